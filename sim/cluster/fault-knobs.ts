@@ -31,7 +31,15 @@ const kinds = [
 
 /** Drawn apart, so that a seed keeps what it drew before they were thought of. */
 const later_kinds = ['store-errors', 'store-full', 'power-midway'] as const;
-const latest_kinds = ['ambush', 'shut-down', 'ailing', 'stuck-board', 'odd-clock', 'user-shutdown'] as const;
+const latest_kinds = [
+  'ambush',
+  'shut-down',
+  'ailing',
+  'stuck-board',
+  'odd-clock',
+  'user-shutdown',
+  'start-midway',
+] as const;
 
 export type FaultKind = (typeof kinds)[number] | (typeof later_kinds)[number] | (typeof latest_kinds)[number];
 

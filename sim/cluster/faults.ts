@@ -11,7 +11,7 @@ import type { FaultKind, FaultKnobs } from './fault-knobs.ts';
 import { FaultScene } from './fault-scene.ts';
 import type { SimHost } from './host/sim-host.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
-import { armMidway, armPowerMidway } from './midway-faults.ts';
+import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
 
 const hour_ms = 3_600_000;
 
@@ -175,6 +175,9 @@ export class Faults {
         return;
       case 'power-midway':
         armPowerMidway(scene, host);
+        return;
+      case 'start-midway':
+        strikeStartMidway(scene, host, most_ms);
         return;
       case 'swizzle':
         swizzle(scene);

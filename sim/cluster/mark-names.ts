@@ -23,6 +23,7 @@ export const mark_names = [
   'fault: bit turned over',
   'fault: leader taken midway',
   'fault: power cut midway',
+  'fault: start struck midway',
   'fault: leader taken between configurations',
   'fault: host shut down',
   'fault: host ails',

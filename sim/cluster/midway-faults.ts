@@ -9,7 +9,7 @@ import type { SimHost } from './host/sim-host.ts';
 /** Takes the leader some entries into a failover or a migration, or while the group is between two configurations. */
 export function armMidway(scene: FaultScene): void {
   const { knobs, acts, cluster } = scene;
-  const { marks, oracles, time } = cluster;
+  const { marks, oracles } = cluster;
   const joint = knobs.chance(0.3);
   let skips = joint ? 0 : knobs.integer(0, 12);
   const power = knobs.chance(0.3);
@@ -21,10 +21,7 @@ export function armMidway(scene: FaultScene): void {
       : member.state.list('jobs').some(isRunningMove);
     if (!met || skips-- > 0) return;
     oracles.leaderApplied = () => undefined;
-    // Acts happen on whole milliseconds.
-    const now_ms = acts.now_ms;
-    time.after(Math.ceil(now_ms) - now_ms + delay_ms, () => {
-      if (!scene.on) return;
+    soon(scene, delay_ms, () => {
       acts.perform({ do: power ? 'power-off' : 'kill-agent', host: host.name });
       if (power) scene.later(down_ms, { do: 'power-on', host: host.name });
       marks.hit('fault: leader taken midway');
@@ -46,12 +43,52 @@ export function armPowerMidway(scene: FaultScene, host: SimHost): void {
   host.onWrite = () => {
     if (skips-- > 0) return;
     host.onWrite = () => undefined;
-    const now_ms = acts.now_ms;
-    cluster.time.after(Math.ceil(now_ms) - now_ms, () => {
-      if (!scene.on || !acts.perform({ do: 'power-off', host: host.name })) return;
+    soon(scene, 0, () => {
+      if (!acts.perform({ do: 'power-off', host: host.name })) return;
       scene.onLost(host);
       scene.later(down_ms, { do: 'power-on', host: host.name });
       cluster.marks.hit('fault: power cut midway');
     });
   };
+}
+
+/** By then the keeper mostly has the process, and the agent has not said so. */
+const spawned_ms = 110;
+const kill_every_ms = 50;
+
+/**
+ * Ends a guest, and strikes while it is started again, so that the keeper is asked for what was right when its agent looked,
+ * and is not any more. Either the keeper stands still while the lease runs out; or no agent lives until the keeper has released
+ * the guest, and the one that does then is asked for the same start once more.
+ *
+ * @param freeze_ms the longest that a keeper may stand still: almost a lease
+ */
+export function strikeStartMidway(
+  scene: FaultScene,
+  { name: host, kernel }: SimHost,
+  freeze_ms: number,
+): void {
+  const { knobs, acts, cluster } = scene;
+  if (kernel === null || !acts.perform({ do: 'end-guest', host })) return;
+  const freezeKeeper = () => acts.perform({ do: 'freeze-keeper', host, ms: freeze_ms });
+  const killAgents = () => {
+    for (let at_ms = spawned_ms; at_ms < 1.3 * freeze_ms; at_ms += kill_every_ms)
+      scene.later(at_ms, { do: 'kill-agent', host });
+  };
+  const strike = knobs.pick([freezeKeeper, killAgents]);
+  kernel.onGuardedStart = () => {
+    kernel.onGuardedStart = () => undefined;
+    soon(scene, 0, () => {
+      strike();
+      cluster.marks.hit('fault: start struck midway');
+    });
+  };
+}
+
+/** From within a host, at any moment: acts happen on whole milliseconds. */
+function soon(scene: FaultScene, delay_ms: number, strike: () => void): void {
+  const { now_ms } = scene.acts;
+  scene.cluster.time.after(Math.ceil(now_ms) - now_ms + delay_ms, () => {
+    if (scene.on) strike();
+  });
 }

@@ -104,6 +104,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
       if (running.tag === tag) return confirmed();
       throw new DriverError('exists', `${guest.name} runs already as ${running.tag}, not as ${tag}`);
     }
+    if (guest.protected) kernel.onGuardedStart();
     await proc.sleep(knobs.range(5, 100));
     if (knobs.chance(world.habits.start_fails)) throw new DriverError('failed', `cannot start ${guest.name}`);
     try {

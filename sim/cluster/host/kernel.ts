@@ -52,6 +52,8 @@ export class Kernel {
   #held: (() => void)[] = [];
   /** Told when a guest's process has ended. */
   onExit: (guest: SimGuest, signal: string | null, code: number | null) => void = () => undefined;
+  /** Told some milliseconds before the keeper is asked to start a guest that it is to guard. */
+  onGuardedStart: () => void = () => undefined;
 
   constructor(world: World, host: string) {
     this.#world = world;
