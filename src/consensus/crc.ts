@@ -15,7 +15,11 @@ export function crc32(bytes: Uint8Array): number {
 
 /** The chain hash of a record whose bytes include its predecessor's chain hash. */
 export function chainHash(record: Uint8Array): Uint8Array {
-  return new Uint8Array(hash('sha256', record, 'buffer').subarray(0, chain_bytes));
+  // As text: a buffer from Node costs twice as much as the hash in it.
+  const digest = hash('sha256', record, 'binary');
+  const chain = new Uint8Array(chain_bytes);
+  for (let at = 0; at < chain_bytes; at += 1) chain[at] = digest.charCodeAt(at);
+  return chain;
 }
 
 /** Whether two byte strings are equal. For hashes: of so few bytes a loop is over before a call of Node's has begun. */
