@@ -21,7 +21,15 @@ const answer: JoinAnswer = {
 
 /** A host that keeps what it is told in memory; each member asked answers in turn. */
 function rig(answers: readonly (JoinAnswer | RpcError)[]) {
-  const env = createTestEnv();
+  const pauses_ms: number[] = [];
+  const env = {
+    ...createTestEnv(),
+    after(delay_ms: number, fn: () => void) {
+      pauses_ms.push(delay_ms);
+      queueMicrotask(fn);
+      return () => undefined;
+    },
+  };
   const disk = new MemoryDisk();
   const asked: { peer_id: string; request: JoinRequest }[] = [];
   let written: unknown = null;
@@ -58,6 +66,7 @@ function rig(answers: readonly (JoinAnswer | RpcError)[]) {
   });
   return {
     asked,
+    pauses_ms,
     join: () => joinCluster(deps, parseJoining(deps, { token: text })),
     written: () => written,
     fill(now_full: boolean) {
@@ -95,4 +104,22 @@ test('all members are asked in the same life, and again after a full disk; it is
     asked.map(({ peer_id, request }) => `${peer_id} ${request.life}`),
     ['peer-1 life-1', 'peer-2 life-1', 'peer-1 life-1'],
   );
+});
+
+const busy = new RpcError('busy', 'other hosts are joining, try again');
+
+test('a member that is busy with other hosts is asked again, ever later; one that is silent is not', async () => {
+  const { join, asked, pauses_ms } = rig([new RpcError('timeout', 'no answer'), busy, busy, answer]);
+  assert.equal((await join()).member, 4);
+  assert.deepEqual(
+    asked.map(({ peer_id }) => peer_id),
+    ['peer-1', 'peer-2', 'peer-2', 'peer-2'],
+  );
+  assert.ok(pauses_ms[0]! < pauses_ms[1]!, `${pauses_ms}`);
+});
+
+test('members that stay busy are given up', async () => {
+  const { join, asked } = rig(Array(100).fill(busy));
+  await assert.rejects(join(), /let this host in: .*other hosts are joining/);
+  assert.equal(asked.length, 12);
 });

@@ -16,6 +16,8 @@ import type { Env } from './real-env.ts';
 
 /** One member may take this long to answer before the next is asked. */
 const request_timeout_ms = 15_000;
+/** Up to twice as long each, so that many hosts do not come back together; fewer than a member allows in a minute. */
+const busy_pauses_ms = [250, 500, 1_000, 2_000, 4_000];
 const new_token = 'make a new token on any member: skein node add';
 const nodes_there = 'on a member: skein node list';
 /** A refusal that any member would give: as what it is passed on, and what to try. */
@@ -65,9 +67,9 @@ export function parseJoining(deps: Pick<JoiningDeps, 'options' | 'env'>, params:
   }
 }
 
-/** Asks each member that the token names until one answers; a refusal by any is final. */
+/** Asks each member that the token names until one answers; a refusal by any is final. Busy ones are asked again. */
 async function askMembers(deps: JoiningDeps, { token, name }: Joining): Promise<JoinAnswer> {
-  const { options } = deps;
+  const { options, env } = deps;
   const request: JoinRequest = {
     token_id: token.id,
     secret: token.secret,
@@ -76,34 +78,38 @@ async function askMembers(deps: JoiningDeps, { token, name }: Joining): Promise<
     primary_ip: primaryIp(options),
     boot: deps.boot,
     life: deps.life,
-    levels: deps.env.levels ?? known_levels,
+    levels: env.levels ?? known_levels,
   };
   const mesh = await deps.host.openMesh(0);
-  const failures: string[] = [];
+  const failures = new Map<string, string>();
+  let peers = token.peers;
   try {
-    for (const peer of token.peers) {
-      try {
-        return (await mesh.requestJoin(
-          peer.addresses,
-          peer.peer_id,
-          request,
-          request_timeout_ms,
-        )) as JoinAnswer;
-      } catch (error) {
-        const { code = '', message } = error as { code?: string; message: string };
-        if (code in final_codes) {
-          const known = final_codes[code as keyof typeof final_codes];
-          throw new ApiFailure(known.code, `cluster ${token.cluster_name} refused: ${message}`, known.next);
+    for (const pause_ms of [...busy_pauses_ms, null]) {
+      const busy = [];
+      for (const peer of peers) {
+        const { addresses, peer_id } = peer;
+        try {
+          return (await mesh.requestJoin(addresses, peer_id, request, request_timeout_ms)) as JoinAnswer;
+        } catch (error) {
+          const { code = '', message } = error as { code?: string; message: string };
+          if (code in final_codes) {
+            const known = final_codes[code as keyof typeof final_codes];
+            throw new ApiFailure(known.code, `cluster ${token.cluster_name} refused: ${message}`, known.next);
+          }
+          if (code === 'busy') busy.push(peer);
+          failures.set(peer_id, `${addresses.join(' ')}: ${message}`);
         }
-        failures.push(`${peer.addresses.join(' ')}: ${message}`);
       }
+      if (busy.length === 0 || pause_ms === null) break;
+      peers = busy;
+      await new Promise<void>((resolve) => void env.after(pause_ms * (1 + env.random()), resolve));
     }
   } finally {
     await mesh.close();
   }
   throw new ApiFailure(
     'unavailable',
-    `no member of ${token.cluster_name} let this host in: ${failures.join('; ')}`,
+    `no member of ${token.cluster_name} let this host in: ${[...failures.values()].join('; ')}`,
     'check the network to these addresses, then try again',
   );
 }
