@@ -22,6 +22,7 @@ interface SimOptions {
   readonly forever?: boolean;
   readonly resume?: string;
   readonly jobs?: string;
+  readonly shrink?: string;
   readonly keepGoing?: boolean;
   readonly protectionChanges?: boolean;
   readonly fromCluster?: boolean;
@@ -56,6 +57,7 @@ function argumentsOf(session: Session, options: SimOptions): readonly string[] {
     ...flag('forever', options.forever),
     ...valued('resume', options.resume),
     ...valued('jobs', options.jobs),
+    ...valued('shrink', options.shrink),
     ...flag('keep-going', options.keepGoing),
     ...flag('protection-changes', options.protectionChanges),
     ...valued('shape', options.shape),
@@ -102,6 +104,7 @@ export const register: Register = (program, wrap) => {
     .option('--resume <file>', 'keep account in this file, and go on from it')
     .option('--jobs <n>', 'processes at a time (default: 1)')
     .option('--keep-going', 'do not stop at the first seed that breaks a rule')
+    .option('--shrink <time>', 'for making a scenario of such a seed; 0: none (default: 10m)')
     .option('--protection-changes', 'instances become protected, and cease to be, while they run')
     .option('--from-cluster', 'a cluster shaped like this one: sizes and settings, no names')
     .option('--shape <file>', `what --from-cluster read; written there (default: ${default_shape_file})`)

@@ -1,12 +1,13 @@
 /**
  * Reduces a failing seed of the cluster simulator to a scenario folder that breaks the same rule.
  *
- *   node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes] [--postcopy] [--budget T] [--out FOLDER]
+ *   node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes] [--postcopy]
+ *     [--shape FILE|-] [--budget T] [--out FOLDER]
  *
  * The options are those of the line that replays the seed. `--budget` is real time (default 10m); the best so far is
  * written when it is over. Ends with status 1 when the seed breaks no rule.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { TimedAct } from './cluster/acts.ts';
@@ -18,6 +19,7 @@ import { playScenario } from './scenarios/play.ts';
 import { type Candidate, toScenario } from './shrink/candidate.ts';
 import { shrink } from './shrink/shrink.ts';
 import { parseSeconds } from './swarm/duration.ts';
+import { parseShape } from './swarm/shape.ts';
 
 /** While shrinking, what has not converged by then counts as never. */
 const most_settle_ms = 150_000;
@@ -29,6 +31,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '10' },
     'protection-changes': { type: 'boolean', default: false },
     postcopy: { type: 'boolean', default: false },
+    shape: { type: 'string' },
     budget: { type: 'string', default: '10m' },
     out: { type: 'string' },
   },
@@ -39,10 +42,15 @@ async function record(seed: number): Promise<{ candidate: Candidate; broken: str
   let cluster: SimCluster | null = null;
   let broken = '';
   const minutes = Number(values.minutes);
+  const like =
+    values.shape === undefined
+      ? null
+      : parseShape(readFileSync(values.shape === '-' ? 0 : values.shape, 'utf8'));
   try {
     await runSeed({
       seed,
-      nodes: values.nodes === undefined ? null : Number(values.nodes),
+      nodes: values.nodes === undefined ? (like?.nodes ?? null) : Number(values.nodes),
+      shape: like,
       minutes,
       protection_changes: values['protection-changes'],
       postcopy: values.postcopy || null,

@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { mark_names } from './cluster/mark-names.ts';
 import { formatSeed } from './kit/seed.ts';
 import type { SwarmAnswer, SwarmOrder } from './run-swarm-child.ts';
+import { shrinkSeed } from './run-swarm-shrink.ts';
 import { checkoutCommit, readState, writeState } from './run-swarm-state.ts';
 import {
   emptyState,
@@ -26,6 +27,8 @@ export interface SwarmRun {
   readonly settings: SwarmSettings;
   readonly say: (line: string) => void;
   readonly json: boolean;
+  /** Real time for shrinking the first seed that breaks a rule; 0: none. */
+  readonly shrink_s: number;
   readonly budget_s: number;
   /** The state file. null: none. */
   readonly resume: string | null;
@@ -74,7 +77,9 @@ export function runSwarm(run: SwarmRun): Promise<number> {
       keep();
       if (run.json) console.log(JSON.stringify(state, null, 2));
       for (const line of swarmSummary(state, mark_names)) run.say(line);
-      resolve(state.breaches.length > breaches_before ? 1 : 0);
+      const breach = state.breaches[breaches_before];
+      if (breach === undefined) resolve(0);
+      else resolve(shrinkSeed(breach.seed, state.settings, stopping ? 0 : run.shrink_s).then(() => 1));
     };
     const stop = () => {
       if (stopping) return;

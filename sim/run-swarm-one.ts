@@ -2,6 +2,7 @@
 import { mark_names } from './cluster/mark-names.ts';
 import { runSeed } from './cluster/run-seed.ts';
 import { formatSeed } from './kit/seed.ts';
+import { shrinkSeed } from './run-swarm-shrink.ts';
 import { countsOf, type SwarmSettings } from './swarm/state.ts';
 import { marksTable, speedLine } from './swarm/summary.ts';
 import { Timeline } from './swarm/timeline.ts';
@@ -11,6 +12,8 @@ export interface OneRun {
   readonly settings: SwarmSettings;
   readonly say: (line: string) => void;
   readonly json: boolean;
+  /** Real time for shrinking the first seed that breaks a rule; 0: none. */
+  readonly shrink_s: number;
 }
 
 /** Resolves to the exit status: 0 when all rules held. */
@@ -56,6 +59,7 @@ export async function runOne(run: OneRun): Promise<number> {
     );
   if (result === null) {
     say(breach ?? '');
+    await shrinkSeed(seed, settings, run.shrink_s);
     return 1;
   }
   for (const line of marksTable(marks, mark_names)) say(line);

@@ -1,7 +1,7 @@
 /** The long run as people start it: it keeps its account, goes on from it, and ends in order when it is told to. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -16,8 +16,12 @@ before(() => {
 });
 after(() => rmSync(dir, { recursive: true, force: true }));
 
-function start(args: readonly string[]) {
-  const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+function start(args: readonly string[], env = process.env) {
+  const child = spawn(process.execPath, [program, ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    cwd: dir,
+    env,
+  });
   const said = { out: '', err: '' };
   child.stdout.on('data', (chunk: Buffer) => {
     said.out += chunk.toString();
@@ -72,5 +76,33 @@ test('wrong arguments are told apart from broken rules', { timeout: 60_000 }, as
     const { child, said } = start(args);
     assert.equal(await ended(child), 2, said.out);
     assert.match(said.err, /^sim: .*\nTry: /);
+  }
+});
+
+/** A module that has whoever loads it first run wrong code. */
+const with_mutant = `
+import { registerHooks } from 'node:module';
+import { filesOf, patched } from '${new URL('./mutants/mutant.ts', import.meta.url)}';
+import { mutants } from '${new URL('./mutants/table.ts', import.meta.url)}';
+const mutant = mutants.find(({ name }) => name === 'lease-counted-from-the-reply');
+registerHooks({
+  load(url, context, next) {
+    const loaded = next(url, context);
+    const file = [...filesOf(mutant)].find((one) => url.endsWith(one));
+    return file ? { ...loaded, source: patched(file, String(loaded.source), mutant.edits) } : loaded;
+  },
+});`;
+
+test('a seed that breaks a rule says how it is replayed, and leaves a scenario', {
+  timeout: 120_000,
+}, async () => {
+  writeFileSync(join(dir, 'mutant.mjs'), with_mutant);
+  const env = { ...process.env, NODE_OPTIONS: '--import ./mutant.mjs' };
+  for (const how of [[], ['--budget', '1m']]) {
+    const { child, said } = start([...short, ...how, '--shrink', '2s'], env);
+    assert.equal(await ended(child), 1, said.out + said.err);
+    const [, seed] = /^replay: .* --seed 0x(\w+)/m.exec(said.out) ?? assert.fail(said.out);
+    assert.match(said.err, /acts after \d+ runs; O1/);
+    assert.match(readFileSync(join(dir, `seed-${seed}`, 'why.md'), 'utf8'), /It broke: O1/);
   }
 });

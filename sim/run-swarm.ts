@@ -6,7 +6,8 @@
  *   node sim/run-swarm.ts --budget 2h | --forever [--resume FILE] [--jobs J] [--keep-going] …
  *       seed after seed in J processes, until the time is over or somebody stops it
  *
- * Ends with status 1, and the line that replays it, when a rule is broken; with 2 when the arguments are wrong.
+ * Ends with status 1, and the line that replays it, when a rule is broken, after that seed was shrunk to a scenario for
+ * `--shrink TIME`; with 2 when the arguments are wrong.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -27,6 +28,7 @@ function readArguments() {
       resume: { type: 'string' },
       jobs: { type: 'string', default: '1' },
       'keep-going': { type: 'boolean', default: false },
+      shrink: { type: 'string', default: '10m' },
       shape: { type: 'string' },
       'protection-changes': { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
@@ -57,14 +59,16 @@ async function main(): Promise<number> {
     shape,
   };
   const seed = values.seed === undefined ? Date.now() >>> 0 : parseSeed(values.seed);
+  const shrink_s = parseSeconds(values.shrink);
   const say = values.json ? (line: string) => console.error(line) : (line: string) => console.log(line);
   if (values.budget === undefined && !values.forever) {
     if (values.resume !== undefined) throw new RangeError('--resume FILE is for --budget and --forever');
-    return runOne({ seed, settings, say, json: values.json });
+    return runOne({ seed, settings, say, json: values.json, shrink_s });
   }
   const budget_s = values.budget === undefined || values.forever ? 0 : parseSeconds(values.budget);
   return runSwarm({
     base: seed,
+    shrink_s,
     settings,
     say,
     json: values.json,

@@ -1,0 +1,39 @@
+/** A seed that broke a rule shrinks itself: `run-shrink.ts`, in a process in which nothing is left of the broken run. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import { formatSeed } from './kit/seed.ts';
+import type { SwarmSettings } from './swarm/state.ts';
+
+const program = fileURLToPath(new URL('./run-shrink.ts', import.meta.url));
+
+/** Leaves the scenario folder `seed-…` in the working directory, after about `budget_s` at most; talks on standard error. */
+export async function shrinkSeed(seed: number, settings: SwarmSettings, budget_s: number): Promise<void> {
+  if (budget_s === 0) return;
+  const { minutes, nodes, protection_changes, shape } = settings;
+  const folder = `seed-${formatSeed(seed).slice(2)}`;
+  console.error(`shrinking it to ${folder}/, for up to ${budget_s} s (--shrink 0: not at all)`);
+  const args = [
+    ...[
+      '--seed',
+      formatSeed(seed),
+      '--minutes',
+      String(minutes),
+      '--budget',
+      String(budget_s),
+      '--out',
+      folder,
+    ],
+    ...(nodes === null ? [] : ['--nodes', String(nodes)]),
+    ...(protection_changes ? ['--protection-changes'] : []),
+    ...(shape === null ? [] : ['--shape', '-']),
+  ];
+  const child = spawn(process.execPath, [program, ...args], {
+    stdio: [shape === null ? 'ignore' : 'pipe', 2, 2],
+  });
+  child.stdin?.end(JSON.stringify(shape));
+  const stop = () => child.kill();
+  process.on('SIGTERM', stop);
+  await once(child, 'exit');
+  process.off('SIGTERM', stop);
+}
