@@ -3,8 +3,8 @@
  * files at once take half as long, and more of them would make a slow machine look like lost nodes.
  * `node scripts/test.ts [unit|simulator|cluster] [file…]`. Ends with the runner's own counts, summed over all.
  *
- * What tests draw at random is drawn from SKEIN_TEST_SEED, and that from the commit, unless it is set: other cases with
- * every commit, the same ones wherever a commit is tested.
+ * What tests draw at random is drawn from SKEIN_TEST_SEED, and that from what is committed in src, unless it is set: other
+ * cases with every change of the code, the same ones wherever it is tested.
  */
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
@@ -46,7 +46,7 @@ const suites: Record<
 
 /** 1 outside of a git checkout. */
 function seedOfCommit(): number {
-  const { stdout } = spawnSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8', timeout: 10_000 });
+  const { stdout } = spawnSync('git', ['rev-parse', '--verify', 'HEAD:src'], { encoding: 'utf8', timeout: 10_000 });
   return Number.parseInt(stdout?.slice(0, 7) || '1', 16);
 }
 

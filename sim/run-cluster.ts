@@ -1,7 +1,7 @@
 /**
  * The cluster simulator's command line: whole agents in one process and virtual time, one seed after the other.
  *
- *   node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N] [--minutes M] [--protection-changes] [--postcopy] [--trace]
+ *   node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M] [--minutes M] [--protection-changes] [--postcopy] [--trace]
  *   node sim/run-cluster.ts --seed S --history FILE     what its clients saw of registers (docs/history-format.md)
  *
  * Ends with status 1 at the first seed that fails, after its one-line replay and the last lines of its trace.
@@ -11,6 +11,7 @@ import { parseArgs } from 'node:util';
 import { mark_names } from './cluster/mark-names.ts';
 import { runSeed } from './cluster/run-seed.ts';
 import { formatRecord, type HistoryRecord } from './history/jsonl.ts';
+import { Knobs } from './kit/knobs.ts';
 import { Marks } from './kit/marks.ts';
 import { formatSeed, nthSeed, parseSeed } from './kit/seed.ts';
 
@@ -37,7 +38,7 @@ function positive(name: string, text: string): number {
 
 const base = values.seed === undefined ? null : parseSeed(values.seed);
 const minutes = positive('minutes', values.minutes);
-const nodes = values.nodes === undefined ? null : positive('nodes', values.nodes);
+const sizes = values.nodes?.split('-').map((text) => positive('nodes', text)) ?? null;
 const budget_ms = values.budget === undefined ? null : positive('budget', values.budget) * 1000;
 const seeds =
   values.seeds !== undefined
@@ -68,7 +69,7 @@ for (; done < seeds; done += 1) {
   const from_ms = performance.now();
   const result = await runSeed({
     seed: running,
-    nodes,
+    nodes: sizes && new Knobs(running).integer(Math.min(...sizes), Math.max(...sizes)),
     minutes,
     protection_changes: values['protection-changes'],
     postcopy: values.postcopy || null,
