@@ -46,7 +46,10 @@ const suites: Record<
 
 /** 1 outside of a git checkout. */
 function seedOfCommit(): number {
-  const { stdout } = spawnSync('git', ['rev-parse', '--verify', 'HEAD:src'], { encoding: 'utf8', timeout: 10_000 });
+  const { stdout } = spawnSync('git', ['rev-parse', '--verify', 'HEAD:src'], {
+    encoding: 'utf8',
+    timeout: 10_000,
+  });
   return Number.parseInt(stdout?.slice(0, 7) || '1', 16);
 }
 
