@@ -60,6 +60,7 @@ export const nodes = [
     sinst_cnt: 0,
     offline: false,
     health: 'member',
+    condition: 'member',
     tags: [],
   },
   {
@@ -74,6 +75,7 @@ export const nodes = [
     sinst_cnt: 0,
     offline: true,
     health: 'lost',
+    condition: 'lost',
     tags: ['rack1'],
   },
 ];

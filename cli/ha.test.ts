@@ -3,6 +3,8 @@ import { after, before, test } from 'node:test';
 import { type FakeAgent, runCli, startFakeAgent } from './fake-agent.ts';
 import { haLines } from './ha.ts';
 
+const free = { too_few: '', held: '' };
+
 let agent: FakeAgent;
 before(async () => {
   agent = await startFakeAgent();
@@ -25,13 +27,22 @@ test('disarming asks first, and takes a time as people write it', async () => {
 
 test('the status says what holds, and whose silence proves nothing', () => {
   const time_only = [{ node: 'n3', reason: 'no watchdog' }];
-  assert.deepEqual(haLines({ disarmed: null, unconfirmed: [], time_only }), [
+  assert.deepEqual(haLines({ ...free, disarmed: null, unconfirmed: [], time_only }), [
     'Armed: guests of lost hosts are started elsewhere.',
     'n3 is protected by time only: no watchdog',
   ]);
   assert.match(
-    haLines({ disarmed: null, unconfirmed: ['n2'], time_only: [] })[1]!,
+    haLines({ ...free, disarmed: null, unconfirmed: ['n2'], time_only: [] })[1]!,
     /silence proves nothing: n2/,
   );
-  assert.match(haLines({ disarmed: { left_s: 61 }, unconfirmed: [], time_only: [] })[0]!, /another 2 min/);
+  assert.match(
+    haLines({ ...free, disarmed: { left_s: 61 }, unconfirmed: [], time_only: [] })[0]!,
+    /another 2 min/,
+  );
+});
+
+test('the status promises no failover where there is none', () => {
+  const armed = { ...free, disarmed: null, unconfirmed: [], time_only: [] };
+  assert.deepEqual(haLines({ ...armed, too_few: 'a single host' }), ['Armed, but:', '  a single host']);
+  assert.deepEqual(haLines({ ...armed, held: 'storm brake' }), ['Armed, but:', '  storm brake']);
 });

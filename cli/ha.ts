@@ -12,12 +12,15 @@ interface DisarmOptions {
 const longest_s = 86_400;
 
 /** Lines for people. */
-export function haLines({ disarmed, unconfirmed, time_only }: HaStatus): readonly string[] {
+export function haLines({ too_few, held, disarmed, unconfirmed, time_only }: HaStatus): readonly string[] {
   const minutes = (s: number) => `${Math.ceil(s / 60)} min`;
+  const limits = [held, too_few].filter((text) => text !== '');
+  const armed = limits.length === 0 ? 'Armed: guests of lost hosts are started elsewhere.' : 'Armed, but:';
   return [
     disarmed === null
-      ? 'Armed: guests of lost hosts are started elsewhere.'
+      ? armed
       : `Disarmed for another ${minutes(disarmed.left_s)}: nothing is paused, killed, fenced or failed over. To arm it now: skein ha arm`,
+    ...limits.map((text) => `  ${text}`),
     ...(disarmed === null && unconfirmed.length > 0
       ? [
           `Not heard since it was disarmed, so that their silence proves nothing: ${unconfirmed.join(', ')}. If one is off: skein node vouch-off NODE`,
@@ -30,7 +33,7 @@ export function haLines({ disarmed, unconfirmed, time_only }: HaStatus): readonl
 export const register: Register = (program, wrap) => {
   const ha = program.command('ha').description('high availability as a whole');
   ha.command('status')
-    .description('whether it is armed, and which hosts have a watchdog that is proven')
+    .description('whether it is armed, what holds it back, and which hosts have a watchdog that is proven')
     .action(
       wrap(async (session) => {
         const status = await session.call('ha.status', {});

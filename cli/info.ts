@@ -5,7 +5,15 @@ import { CliError, usageError } from './exit-status.ts';
 import { formatTime, type Row } from './fields.ts';
 import type { Session } from './session.ts';
 
-const times = new Set(['ctime', 'mtime', 'health_since', 'received_ts', 'start_ts', 'end_ts']);
+const times = new Set([
+  'ctime',
+  'mtime',
+  'health_since',
+  'unknown_since',
+  'received_ts',
+  'start_ts',
+  'end_ts',
+]);
 
 /** Name first, times readable. */
 function readable(row: Row): Record<string, unknown> {

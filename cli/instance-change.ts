@@ -209,14 +209,15 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('-f, --force', 'do not ask')
     .option('-n, --target-node <node>', 'left out: the cluster chooses')
     .option('--shutdown-timeout <time>', 'how long the guest may take to power off (2m)')
-    .option('--ignore-consistency', 'even if its disks are degraded')
+    .option('--ignore-consistency', 'after cluster recover: from a second copy that may lack the last writes')
     .option('--ignore-ipolicy', 'beyond the limits of the instance policy')
     .action(
       wrap(async (session, name: string, options: FailoverOptions) => {
         const op = failoverOp(name, options);
         if (!options.force) {
           const way = await wayOf(session, name, options.targetNode);
-          await confirm(session.terminal, `This will stop and restart instance ${way}.`, false);
+          const loss = options.ignoreConsistency ? ' What its second copy lacks is lost for good.' : '';
+          await confirm(session.terminal, `This will stop and restart instance ${way}.${loss}`, false);
         }
         return submitJobs(session, [[op]], options);
       }),

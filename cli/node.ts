@@ -126,7 +126,7 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap((session, names: string[], options: ListOptions, list: Command) =>
         // Scripts know the columns of gnt-node.
-        printList(session, 'node', names, options, null, list.parent?.name() === 'node' ? ['health'] : []),
+        printList(session, 'node', names, options, null, list.parent?.name() === 'node' ? ['condition'] : []),
       ),
     );
   addListFields(node, wrap, 'node');

@@ -33,6 +33,6 @@ export function addNodeCommands(node: Command, wrap: Wrap): void {
     .description('stop every instance of a node and start it on another')
     .argument('<node>')
     .option('-f, --force', 'do not ask')
-    .option('--ignore-consistency', 'even if their disks are degraded')
+    .option('--ignore-consistency', 'after cluster recover: from second copies that may lack the last writes')
     .action(wrap((session, name: string, options: FailoverOptions) => failover(session, name, options)));
 }

@@ -216,7 +216,8 @@ export function initParams(record: LabRecord): ClusterInitParams {
     shared_file_storage_dir: join(record.dir, 'shared'),
     nicparams: record.namespaces ? { mode: 'bridged', link: 'br0' } : { mode: 'user', link: '' },
     hvparams: {},
-    ha: record.lease === 'scaled' ? { lease: 'scaled' } : {},
+    // A lab is there to lose hosts again and again; the scaled set drains none either.
+    ha: record.lease === 'scaled' ? { lease: 'scaled' } : { drain_after_losses: 0 },
     candidate_pool_size: 5,
     ipolicy: { minmax: [lab_bounds] },
   };

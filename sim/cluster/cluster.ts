@@ -290,7 +290,8 @@ export class SimCluster {
       shared_file_storage_dir: shared_dir,
       nicparams: {},
       hvparams: postcopy ? { fake: { migration_caps: postcopy_capability } } : {},
-      ha: { lease },
+      // Hosts are lost all the time here, and nobody would undrain them.
+      ha: { lease, drain_after_losses: 0 },
       candidate_pool_size,
       ipolicy: loose_ipolicy,
     });

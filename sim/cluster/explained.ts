@@ -13,6 +13,7 @@ const reasons = [
   // Of a mirrored disk: the only copy with all that was acknowledged went with the node.
   /^\S+ is not up to date on /,
   /^\S+ has no second copy/,
+  /^its copy on \S+ may lack what was written last/,
   /^repair may not/,
   /^repair tried it last/,
   /^there is no node to start it on: /,

@@ -9,6 +9,8 @@
  *   web has a copy on n3                            of its mirrored disks, whether it counts or not
  *   node n2 is member | lost | fenced | returning | drained | ailing | gone | vouched | disarmed      in the configuration
  *   n2 votes | n2 holds the address | n2 has power | n2 is in | n2 stands down
+ *   n2 has a lease                                  by its own agent, which may start guests
+ *   n2 is heard in an old boot                      the leader goes by a report of a boot that the log says is over
  *   job make is running | ended | success | error | canceled | held   by request
  *   request make is taken                           a client was told of its job
  *   all is well                                     everything is as it should be
@@ -86,6 +88,19 @@ function meaning(cluster: SimCluster, words: string): Look | null {
     [/^(\S+) is gone$/, (name) => inState(cluster, (state) => instanceOf(state, name) === undefined)],
     [/^(\S+) votes$/, (name) => votes(cluster, name)],
     [/^(\S+) has power$/, (name) => ofHost(cluster, name, (host) => host.power)],
+    [
+      /^(\S+) has a lease$/,
+      (name) => ofHost(cluster, name, (host) => host.member?.lease.mayStart() === null),
+    ],
+    [
+      /^(\S+) is heard in an old boot$/,
+      (name) =>
+        inState(cluster, (state) => {
+          const node = state.list('nodes').find((one) => one.name === name);
+          const heard = node && cluster.leader()?.member.liveNodes().get(node.uuid);
+          return node !== undefined && heard !== undefined && heard.boot < node.boot;
+        }),
+    ],
     [/^(\S+) stands down$/, (name) => ofHost(cluster, name, (host) => host.agent?.stands_down === true)],
     [/^(\S+) is in$/, (name) => ofHost(cluster, name, (host) => host.member !== null)],
     [/^(\S+) holds the address$/, (name) => () => cluster.oracles.holders.includes(name)],

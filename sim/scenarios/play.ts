@@ -25,6 +25,7 @@ const look_every_ms = 100;
 const kept_lines = 60;
 const setup_s = 120;
 const settled_ms = 1000;
+const answer_ms = 30_000;
 
 export interface PlayOptions {
   /** Sees each line of the trace. */
@@ -95,6 +96,7 @@ class Player {
       // What is due at once happens in the same turn, as the acts of a seed do.
       if (waits !== null) await waits;
       if ('act' in step) this.#do(step.act);
+      if ('ask' in step) await this.#ask(step);
     }
     await cluster.run(rest_s * 1000);
     if (heal) {
@@ -144,6 +146,15 @@ class Player {
   #do(act: ScenarioAct): void {
     this.#log(`> ${actText(act)}`);
     this.#acts!.perform(this.#resolve(act));
+  }
+
+  async #ask({ ask, host, params, says }: Extract<Step, { ask: string }>): Promise<void> {
+    const agent = this.cluster.hosts.find(({ name }) => name === host)?.agent;
+    if (!agent) throw new Breach(`${host} has no agent to be asked ${ask}`);
+    const answer = JSON.stringify(await this.cluster.done(ask, answer_ms, agent.call(ask, params)));
+    const missing = says.find((text) => !answer.includes(text));
+    if (missing !== undefined)
+      throw new Breach(`expected of ${ask} on ${host}: ${missing}; it says ${answer}`);
   }
 
   /** `leader` becomes who leads now. @throws Breach when nobody does */

@@ -72,6 +72,15 @@ const step = z.union([
   z.strictObject({ at_s: z.number().min(0).optional(), after_s: z.number().min(0).optional(), act }),
   /** Waits until all of it holds. */
   z.strictObject({ until: words, within_s: z.number().min(0).default(60) }),
+  /** Calls a method of a host's API: its answer, as JSON, must contain each text of `says`. */
+  z.strictObject({
+    at_s: z.number().min(0).optional(),
+    after_s: z.number().min(0).optional(),
+    ask: z.string(),
+    host,
+    params: z.record(z.string(), z.unknown()).default({}),
+    says: z.array(z.string().min(1)).min(1),
+  }),
 ]);
 
 const chance = z.number().min(0).max(1);

@@ -2,7 +2,7 @@
  * Commands on instances. The rule of this file: an instance has one owner at any index, and every change of owner
  * raises the epoch and is conditional on the old one (docs/ha.md, node lease, rule 8).
  */
-import { checkCopies, checkNewMirror, promoteMirrors } from './apply-mirror.ts';
+import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from './apply-mirror.ts';
 import { refuseUnreached, withGivenAddresses } from './apply-network.ts';
 import { refuseUnseen } from './apply-recover.ts';
 import type { Command, OwnerResult } from './commands.ts';
@@ -114,7 +114,8 @@ export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>):
       `instance ${before.name} cannot change its node: its ${before.disk_template} disks are where they are`,
     );
   }
-  promoteMirrors(draft, before, node, kind === 'migrated' && command.alone !== true, command.time);
+  if (command.doubted === true) promoteDoubted(draft, before, node, command.time);
+  else promoteMirrors(draft, before, node, kind === 'migrated' && command.alone !== true, command.time);
   const switched = kind === 'migrated' ? migrationTo(before, node) : null;
   const owner = giveTo(draft, before, node, command, switched);
   if (switched !== null && command.postcopy === true) {

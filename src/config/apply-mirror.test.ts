@@ -267,6 +267,25 @@ describe('mirrored disks', () => {
     assert.equal(mirrorOf(state).since, mirrorOf(state).epoch);
   });
 
+  it('a word is good for a copy that counted until the recovery, while its owner is off and not seen', () => {
+    const recover: Command = { type: 'cluster-recover', time, generation: 1, node: 'node-2', words: [] };
+    const onWord = (node: string, kind = 'word') =>
+      ({ ...owner(node), evidence: { kind, text: 'said' }, doubted: true }) as Command;
+    const seen: Command = { type: 'node-seen', time, uuid: 'node-1' };
+    for (const before of [
+      [inSync()],
+      [recover],
+      [inSync(), recover, seen],
+      [inSync(), { ...recover, node: 'node-1' }],
+    ])
+      refuses(made(...before), onWord('node-2'), 'invalid', /counted until a recovery/);
+    const state = made(inSync(), recover, { ...recover, generation: 2 }, { ...seen, uuid: 'node-2' });
+    refuses(state, onWord('node-3'), 'invalid', /counted until a recovery/);
+    refuses(state, onWord('node-2', 'horizon'), 'invalid', /expected evidence power or word/);
+    accept(state, onWord('node-2'));
+    assert.deepEqual([mirrorOf(state).in_sync, mirrorOf(state).doubted], [['node-2'], undefined]);
+  });
+
   it('refuses a disk that begins otherwise', () => {
     const enable: Command = {
       type: 'cluster-set',

@@ -165,16 +165,45 @@ export function checkNewMirror(
  * What the lost voters decided last is not known here: a copy may have left the set, under epochs that are not used again.
  * Only owners' copies count until they are brought up to date.
  */
-export function recoverMirrors(draft: Draft, time: number): void {
+export function recoverMirrors(draft: Draft, survivor: string, time: number): void {
   for (const disk of [...draft.values('disks')]) {
     const { mirror } = disk;
     const owner = draft.get('instances', disk.instance)?.owner;
     if (mirror === undefined || owner === undefined) continue;
-    const { even: _not_known, ...known } = mirror;
+    const { even: _not_known, doubted, ...rest } = mirror;
+    const is_doubted = owner.node !== survivor && (doubted === true || mirror.in_sync.length > 1);
+    const known: DiskMirror = is_doubted ? { ...rest, doubted: true } : rest;
     const epoch = mirror.epoch + epochs_per_generation;
     // Nor with which other copy the owner's was a pair: all is copied anew.
     const changes = { epoch, since: epoch, in_sync: [owner.node] };
     draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...known, ...changes } }, time));
+  }
+}
+
+/** The node whose copies of all these disks are {@link DiskMirror.doubted}; null: there is none. */
+export function doubtedCopy(disks: readonly Pick<Disk, 'mirror'>[]): string | null {
+  if (!disks.every(({ mirror }) => mirror?.doubted)) return null;
+  const mirror = disks[0]?.mirror;
+  return mirror?.nodes.find((node) => !mirror.in_sync.includes(node)) ?? null;
+}
+
+/** On a person's word only the doubted copies count from here on. @throws a refusal unless that node has them */
+export function promoteDoubted(draft: Draft, instance: Instance, node: Node, time: number): void {
+  const disks = mirroredDisks(draft, instance);
+  if (doubtedCopy(disks) !== node.uuid)
+    refuse(
+      'invalid',
+      `instance ${instance.name} cannot go to node ${node.name}: expected copies there that counted until a recovery, and an owner not seen since`,
+    );
+  for (const disk of disks) putAlone(draft, disk, node.uuid, time);
+}
+
+/** An owner is back after a recovery: it writes over its second copies, which are of no use until that is done. */
+export function endDoubts(draft: Draft, owner_node: string, time: number): void {
+  for (const disk of copiesOn(draft, owner_node)) {
+    if (disk.mirror?.doubted !== true || draft.instance(disk.instance).owner.node !== owner_node) continue;
+    const { doubted: _over, ...mirror } = disk.mirror;
+    draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
   }
 }
 
@@ -189,7 +218,7 @@ function checkHolder(node: Node): void {
 }
 
 function putAlone(draft: Draft, disk: MirroredDisk, node: string, time: number): void {
-  const { even: _over, ...known } = disk.mirror;
+  const { even: _over, doubted: _decided, ...known } = disk.mirror;
   const mirror: DiskMirror = { ...known, epoch: known.epoch + 1, in_sync: [node] };
   draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
 }

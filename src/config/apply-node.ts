@@ -8,6 +8,7 @@ import { forgetUnseen } from './apply-recover.ts';
 import type { Command } from './commands.ts';
 import { type Draft, touched } from './draft.ts';
 import { meta_key } from './keys.ts';
+import { isLostTooOften, withLoss } from './losses.ts';
 import type { Node, PowerOff } from './model.ts';
 import { refuse } from './refused.ts';
 
@@ -27,7 +28,7 @@ const roles = ['offline', 'drained', 'master_candidate'] as const;
  * becomes a candidate again if the pool is short. Value: null.
  */
 export function applyNodeSet(draft: Draft, command: Of<'node-set'>): null {
-  const { returns: had, ...before } = draft.node(command.uuid);
+  const { returns: had, losses, ...before } = draft.node(command.uuid);
   const { returns = had, ...changes } = command.changes;
   const raised = roles.filter((role) => changes[role] === true);
   if (raised.length > 1)
@@ -49,6 +50,7 @@ export function applyNodeSet(draft: Draft, command: Of<'node-set'>): null {
 
   // Whoever undrains it has taken it into their own hands.
   if (returns != null && changes.drained !== false) after = { ...after, returns };
+  if (losses !== undefined && !broughtBack) after = { ...after, losses };
 
   if (!after.vm_capable) refuseIfItOwns(draft, before, 'cannot lose vm_capable');
   if (after.group !== before.group) {
@@ -112,7 +114,7 @@ export function applyNodeHealth(draft: Draft, command: Of<'node-health'>): null 
   if (node.health === command.health && node.health_reason === command.reason) return null;
   const since = node.health === command.health ? node.health_since : command.time;
   const after = {
-    ...node,
+    ...(isAway(command) && !isAway(node) ? lostOnceMore(draft, node, command.time) : node),
     health: command.health,
     health_since: since,
     health_reason: command.reason,
@@ -120,6 +122,16 @@ export function applyNodeHealth(draft: Draft, command: Of<'node-health'>): null 
   };
   draft.put('nodes', node.uuid, touched(after, command.time));
   return null;
+}
+
+const isAway = ({ health }: Pick<Node, 'health'>) => health === 'lost' || health === 'fenced';
+
+function lostOnceMore(draft: Draft, node: Node, time: number): Node {
+  const { ha } = draft.cluster();
+  const after = withLoss(node, ha, time);
+  // The last candidate is drained by nobody.
+  if (after === node || !isLostTooOften(after, ha) || !hasOtherCandidate(draft, node)) return after;
+  return { ...after, drained: true, master_candidate: false };
 }
 
 /** Value: null. Once a boot, unless it failed. */
@@ -185,10 +197,12 @@ function refuseIfItOwns(draft: Draft, node: Node, what: string): void {
   );
 }
 
+function hasOtherCandidate(draft: Draft, node: Node): boolean {
+  return [...draft.values('nodes')].some((other) => other.uuid !== node.uuid && other.master_candidate);
+}
+
 export function refuseIfLastCandidate(draft: Draft, node: Node): void {
-  for (const other of draft.values('nodes')) {
-    if (other.uuid !== node.uuid && other.master_candidate) return;
-  }
+  if (hasOtherCandidate(draft, node)) return;
   refuse('in-use', `node ${node.name} is the last master candidate: make another node one first`);
 }
 

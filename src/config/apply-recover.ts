@@ -3,7 +3,7 @@
  * in it, whatever the lost voters decided last may be in force there: such a node is never given up on for its silence
  * or its boot number, only on out-of-band power or an operator's word.
  */
-import { epochs_per_generation, recoverMirrors } from './apply-mirror.ts';
+import { endDoubts, epochs_per_generation, recoverMirrors } from './apply-mirror.ts';
 import type { Command } from './commands.ts';
 import { type Draft, touched } from './draft.ts';
 import { cluster_key, meta_key } from './keys.ts';
@@ -27,7 +27,7 @@ export function applyClusterRecover(draft: Draft, command: Of<'cluster-recover'>
     const lost = { health: 'lost', health_since: time, health_reason: unseen_reason } as const;
     draft.put('nodes', other.uuid, touched({ ...other, ...lost }, time));
   }
-  recoverMirrors(draft, time);
+  recoverMirrors(draft, node, time);
   // The lost voters may have named epochs that no log here tells of.
   for (const instance of [...draft.values('instances')]) {
     const { owner } = instance;
@@ -42,6 +42,7 @@ export function applyClusterRecover(draft: Draft, command: Of<'cluster-recover'>
 /** A node renewed its lease in this generation. Known already: no change. Value: null. */
 export function applyNodeSeen(draft: Draft, command: Of<'node-seen'>): null {
   forgetUnseen(draft, command.uuid);
+  endDoubts(draft, command.uuid, command.time);
   return null;
 }
 

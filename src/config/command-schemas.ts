@@ -297,6 +297,7 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     boot: is.count,
     evidence: is.evidence,
     alone: z.exactOptional(z.literal(true)),
+    doubted: z.exactOptional(z.literal(true)),
     postcopy: z.exactOptional(z.literal(true)),
   }),
   'migration-begin': z.strictObject({

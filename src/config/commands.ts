@@ -346,6 +346,8 @@ export type Command =
       readonly evidence: Evidence;
       /** Of a migrated one: only the new owner's copies of its mirrored disks count, though the others have everything too. */
       readonly alone?: true;
+      /** A person says that it is to go on from copies of its mirrored disks that are doubted since a recovery. */
+      readonly doubted?: true;
       /** Of a migrated one: it goes on before all of its memory is there, so that its former process has to stay until `migration-end`. */
       readonly postcopy?: true;
     }

@@ -151,6 +151,7 @@ export const default_ha: HaParams = {
   host_shutdown: 'migrate',
   host_shutdown_ms: 300_000,
   fix_storage_after_ms: 600_000,
+  drain_after_losses: 3,
 };
 
 /** The same rules, faster, for tests and labs on one quiet machine. */
@@ -168,4 +169,5 @@ export const scaled_ha: HaParams = {
   host_shutdown: 'migrate',
   host_shutdown_ms: 300_000,
   fix_storage_after_ms: 120_000,
+  drain_after_losses: 0,
 };

@@ -42,6 +42,8 @@ export interface HaParams {
   readonly power_off_after_ms?: number;
   /** Repairs that run at a time in the cluster. Absent: eight. */
   readonly max_repairs?: number;
+  /** A node that is lost so often within an hour is drained. 0 or absent: never. */
+  readonly drain_after_losses?: number;
   /** What becomes of the guests of a host that is shut down in order. Absent: `migrate`. */
   readonly host_shutdown?: HostShutdown;
   /** For so long they may leave it. Absent: five minutes. */
@@ -216,6 +218,8 @@ export interface Node extends Item, Tagged {
   readonly returns?: 'drained' | 'undrained';
   /** What the host reports to be wrong with itself, or a leader finds. Absent: nothing. */
   readonly ailing?: Ailing;
+  /** When it was lost, within an hour of the last time and since it was last undrained. Absent: never. */
+  readonly losses?: readonly number[];
   /** Operations for which it has hook scripts, such as `instance-add-pre` (docs/hooks.md). Absent: none. */
   readonly hooks?: readonly string[];
   /** Absent: none. */
@@ -400,6 +404,11 @@ export interface DiskMirror {
    * is to write takes it away first. Absent: not known.
    */
   readonly even?: true;
+  /**
+   * The second copy counted until the cluster was recovered, as far as this log knows, and the owner was not seen since: a
+   * person may have the guest go on from it.
+   */
+  readonly doubted?: true;
   /** uuids of nodes that had a copy, and may have it still: they remove it by themselves. Absent: none. */
   readonly stale?: readonly string[];
 }

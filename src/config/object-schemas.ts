@@ -94,6 +94,7 @@ export const ha_fields = {
   power_off: z.exactOptional(z.enum(['no', 'yes'])),
   power_off_after_ms: z.exactOptional(z.int().min(0).max(86_400_000)),
   max_repairs: z.exactOptional(z.int().min(1).max(1_000)),
+  drain_after_losses: z.exactOptional(z.int().min(0).max(100)),
   host_shutdown: z.exactOptional(z.enum(['migrate', 'failover', 'stop'])),
   host_shutdown_ms: z.exactOptional(ms),
   fix_storage_after_ms: z.exactOptional(z.int().min(0).max(86_400_000)),

@@ -134,6 +134,14 @@ export function nodesInSync(disks: readonly Pick<Disk, 'mirror'>[]): ReadonlySet
 /** With fewer hosts that may vote nobody can tell a lost peer from a lost link. */
 const least_voting_nodes = 3;
 
+/** What a cluster of these nodes cannot do, and what ends that; '' when enough of them may vote. */
+export function tooFewHosts(nodes: readonly Pick<Node, 'master_capable'>[]): string {
+  if (nodes.length === 1) return 'a single host: when it is lost its guests are down until it is back';
+  if (nodes.length === 0 || nodes.filter((node) => node.master_capable).length >= least_voting_nodes)
+    return '';
+  return 'fewer than three hosts may vote: no guest of a silent host is started elsewhere by itself, and the loss of the only voter takes skein cluster recover, which may lose its last changes; a witness is a third: skein node add --vm-capable no';
+}
+
 /** Whether a guest that is started now, under a new epoch, is to be guarded ({@link Instance.guarded}). `time` in seconds. */
 export function isToBeGuarded(
   cluster: Pick<Cluster, 'tags' | 'ha'>,

@@ -7,6 +7,7 @@ import { mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { disarmedLeft_s, timeOnlyReason } from '../config/fencing.ts';
 import { meta_key } from '../config/keys.ts';
+import { tooFewHosts } from '../config/protected.ts';
 import { copyDurable, syncDirectory } from '../drivers/process/durable-file.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { memberMethods } from './api-methods.ts';
@@ -260,6 +261,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     const nameOf = (id: number) => nodes.find((node) => node.member === id)?.name ?? `member ${id}`;
     if (stood) warnings.push(`${supersededText(stood)}; ${superseded_next}`);
     if (member) warnings.push(...unseenWarnings(member.state));
+    const too_few = member ? tooFewHosts(nodes) : '';
+    if (too_few !== '') warnings.push(too_few);
     if (raft) warnings.push(...faultWarnings(raft, nameOf));
     for (const driver of deps.drivers.hypervisors.values()) {
       try {
@@ -402,7 +405,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   else await removeSsconf(options.run_dir);
   const server = await startApiServer(join(options.run_dir, 'api.sock'), current, env, () => {
     const disarmed = member?.state.get('meta', meta_key)?.disarmed;
-    if (disarmed === undefined) return '';
+    if (disarmed === undefined) return member?.repairHeld() ?? '';
     const minutes = Math.ceil(disarmedLeft_s(disarmed, env.wall_s()) / 60);
     return `high availability is disarmed for another ${minutes} min: no guest of a lost host is started elsewhere (skein ha arm)`;
   });

@@ -9,6 +9,7 @@ import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../config/fencing.t
 import { horizonMs } from '../config/horizon.ts';
 import { jobKey, meta_key } from '../config/keys.ts';
 import type { Instance, Job, Node } from '../config/model.ts';
+import { tooFewHosts } from '../config/protected.ts';
 import { shownJob } from '../config/secrets.ts';
 import { checkId } from '../config/validate.ts';
 import { diskTroubles } from '../ops/disk-troubles.ts';
@@ -25,6 +26,7 @@ import { stepsUnderWay } from './job-why.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from './join-token.ts';
 import type { Member } from './member.ts';
 import type { ByteStream } from './mesh-types.ts';
+import { unknownLines } from './query/condition.ts';
 import { queryMethods } from './query/methods.ts';
 import { queueMethods } from './queue-methods.ts';
 import { readState } from './read-state.ts';
@@ -258,6 +260,8 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
       .list('nodes')
       .toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
     return {
+      too_few: tooFewHosts(nodes),
+      held: member.repairHeld(),
       disarmed: disarmed ? { left_s: disarmedLeft_s(disarmed, env.wall_s()) } : null,
       unconfirmed: nodes.filter((node) => node.disarmed !== undefined).map(({ name }) => name),
       time_only: nodes.flatMap((node) => {
@@ -356,7 +360,9 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
       evidence: change.evidence,
     }));
     const [first = '', ...others] = whyLines(state, instance, env.wall_s());
-    return { lines: [first, ...troubles.map((text) => `it ${text}`), ...others], log };
+    const unknown = unknownLines({ state, live: member.liveNodes(), wall_s: env.wall_s() }, instance);
+    const held = [member.repairHeld()].filter((text) => text !== '');
+    return { lines: [first, ...troubles.map((text) => `it ${text}`), ...others, ...unknown, ...held], log };
   });
 
   on(

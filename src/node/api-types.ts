@@ -255,8 +255,11 @@ export interface RecoverLook {
   readonly unseen: readonly { readonly name: string; readonly word: boolean }[];
 }
 
-/** Of what is to run on a node: what would be started elsewhere, and what would stay. */
 export interface HaStatus {
+  /** What a cluster of one or two hosts cannot do; '': it has more. */
+  readonly too_few: string;
+  /** What holds repair back now, such as the storm brake, and the way on; '': nothing. */
+  readonly held: string;
   readonly disarmed: { readonly left_s: number } | null;
   /** Names of nodes that were disarmed and have not said yet that they guard their guests again. */
   readonly unconfirmed: readonly string[];
@@ -264,6 +267,7 @@ export interface HaStatus {
   readonly time_only: readonly { readonly node: string; readonly reason: string }[];
 }
 
+/** Of what is to run on a node: what would be started elsewhere, and what would stay. */
 export interface VouchLook {
   readonly name: string;
   readonly boot: number;

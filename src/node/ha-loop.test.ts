@@ -96,6 +96,8 @@ test('a higher boot is logged once; one that is refused does not keep the others
     powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
     clocksOff: () => new Map(),
     self_member: 1,
+    self_boot: 1,
+    votesAlone: () => false,
     env,
     machine: { state },
     granter: {
@@ -140,6 +142,8 @@ test('a node that joins is not taken for lost before it had T to be heard, howev
     powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
     clocksOff: () => new Map(),
     self_member: 1,
+    self_boot: 1,
+    votesAlone: () => false,
     env,
     machine: { state },
     granter: {
@@ -230,6 +234,8 @@ function createRepairs(state = createState()) {
     powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
     clocksOff: () => new Map(),
     self_member: 1,
+    self_boot: 1,
+    votesAlone: () => false,
     env,
     machine: { state },
     granter: {

@@ -23,7 +23,9 @@ import {
   observe,
 } from './ha/decide.ts';
 import type { EvidenceView } from './ha/evidence.ts';
+import { heldText } from './ha/held.ts';
 import { createJobWatch } from './ha/job-watch.ts';
+import { awaitedPeers } from './ha/lone-voter.ts';
 import { createPowerOff, unfreeable } from './ha/power-off.ts';
 import { createPowerWatch, type SilentNode } from './ha/power-watch.ts';
 import { type CopyAttempts, copiesToReplace, tendCopyAttempts } from './ha/second-copies.ts';
@@ -40,6 +42,10 @@ export interface HaLoop {
   vouchRefusal(node: Node): string | null;
   /** Against the node; with `instance_uuid`, or that it has given that one up. */
   evidence(node_uuid: string, instance_uuid?: string): Evidence | null;
+  /** This host votes alone, has rebooted, and may start nothing yet (ha/lone-voter.ts). */
+  awaitsPeer(): boolean;
+  /** What holds repair back in the whole cluster, and the way on; '': nothing. */
+  held(): string;
   stop(): void;
 }
 
@@ -51,6 +57,8 @@ export interface HaLoopDeps {
   clocksOff(): ReadonlyMap<string, number>;
   /** The leader's. */
   readonly self_member: number;
+  readonly self_boot: number;
+  votesAlone(): boolean;
   readonly term: number;
   /** When this leader's own-term entry was applied. */
   readonly since_ms: number;
@@ -138,6 +146,11 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       job_ended_at_ms: jobs.look(seen.now_ms),
       job: (id) => state.get('jobs', jobKey(id)),
     };
+  }
+
+  function awaited(): readonly Node[] {
+    const cluster = state.get('cluster', 'cluster');
+    return cluster && deps.votesAlone() ? awaitedPeers(sight(cluster), deps.self_boot) : [];
   }
 
   function silentNodes(cluster: Cluster): readonly SilentNode[] {
@@ -363,6 +376,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       }
       if (node) await attempt(`word on ${node.name}`, () => dropWord(node, heard));
       if (!node || heard.boot <= node.boot) continue;
+      if (awaited().length > 0) continue;
       await attempt(`boot of ${node.name}`, async () => {
         await deps.propose({ type: 'node-boot', time: env.wall_s(), uuid, boot: heard.boot });
       });
@@ -443,6 +457,14 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       return instance?.owner.node === node_uuid
         ? evidenceOn(sight(cluster), instance)
         : evidenceFor(sight(cluster), node_uuid);
+    },
+    awaitsPeer: () => awaited().length > 0,
+    held() {
+      const cluster = state.get('cluster', 'cluster');
+      const peers = awaited();
+      // Asked with every read.
+      if (!cluster || (!memory.storm.on && peers.length === 0)) return '';
+      return heldText(sight(cluster), peers);
     },
     stop() {
       stopped = true;

@@ -49,7 +49,7 @@ export function haParams(wanted: Readonly<Record<string, string | number>>): HaP
       refuse(`ha parameter "${key}" is not known; known: ${Object.keys(base).join(', ')}`);
     if (typeof value !== typeof base[key as keyof HaParams])
       refuse(`ha parameter ${key}: ${JSON.stringify(value)} has the wrong type`);
-    if (typeof value === 'number' && !(value > 0))
+    if (typeof value === 'number' && !(value > 0) && !(value === 0 && key === 'drain_after_losses'))
       refuse(`ha parameter ${key}: ${value}, expected more than 0`);
     merged[key] = value;
   }

@@ -4,6 +4,7 @@
  * node that is gone (docs/ha.md, "Repair"); an unexplained standstill is a bug.
  */
 import type { StateView } from '../config/api.ts';
+import { doubtedCopy } from '../config/apply-mirror.ts';
 import { unseenNodes } from '../config/apply-recover.ts';
 import { meta_key } from '../config/keys.ts';
 import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../config/model.ts';
@@ -143,6 +144,11 @@ function remaking(state: StateView, instance: Instance, cluster: Cluster, time: 
 function behind(state: StateView, instance: Instance, disks: readonly Disk[]): readonly string[] {
   if (nodesInSync(disks)?.size !== 1) return [];
   const name = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
+  const doubted = doubtedCopy(disks);
+  if (doubted !== null)
+    return [
+      `its copy on ${name(doubted)} may lack what was written last before the cluster was recovered; to go on from it, and give that up: skein instance failover --ignore-consistency ${instance.name}`,
+    ];
   return disks.flatMap(({ iv_name, mirror }) => {
     if (mirror === undefined || mirror.in_sync.length > 1) return [];
     if (mirror.nodes.length < 2)

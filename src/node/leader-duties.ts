@@ -42,6 +42,10 @@ export interface LeaderDuties {
   vouch(uuid: string, vouch: { boot: number; by: string; text: string }): Promise<void>;
   /** What the choice of voters waits for or lacks, in words; '' when all is as it should be. */
   votersReason(): string;
+  /** {@link HaLoop.awaitsPeer} */
+  awaitsPeer(): boolean;
+  /** {@link HaLoop.held} */
+  held(): string;
   standings(): readonly MemberStanding[];
   /** @throws CommandRefused `invalid` with nothing proposed, for a command that no replica would take */
   propose(command: Command): Promise<{ index: number; value: unknown }>;
@@ -56,6 +60,7 @@ export interface LeaderDutiesDeps {
   readonly replica: ReplicaApi;
   readonly mesh: Mesh;
   readonly self_member: number;
+  readonly self_boot: number;
   readonly placement: PlacementEngine;
   /** Since when this agent's mesh listens, on its own clock. */
   readonly mesh_since_ms: number;
@@ -94,6 +99,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     ha: () => state.get('cluster', 'cluster')?.ha ?? default_ha,
     loggedBoot: (uuid) => state.get('nodes', uuid)?.boot ?? null,
     hold: () => {
+      if (awaitsPeer()) return true;
       const { ha } = state.get('cluster', 'cluster') ?? { ha: default_ha };
       const kill_ms = Math.max(
         ...state.list('nodes').map((node) => loggedLease(ha, node).kill_ms),
@@ -116,12 +122,15 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     granter,
     clocksOff: clocks.off,
     self_member: deps.self_member,
+    self_boot: deps.self_boot,
+    votesAlone: () => replica.status().configuration.voters.length === 1,
     term,
     since_ms,
     propose,
     isPowered: deps.isPowered,
     powerOff: deps.powerOff,
   });
+  const { awaitsPeer } = ha;
   const voters = createVoterTender({
     env,
     replica,
@@ -181,6 +190,8 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
       await propose({ type: 'node-word', time: env.wall_s(), uuid, vouch });
     },
     votersReason: () => voters.reason(),
+    awaitsPeer,
+    held: ha.held,
     standings: () => voters.standings(),
     propose,
     wake() {

@@ -87,6 +87,8 @@ export interface Member {
   /** Tests only; null in a real agent. */
   readonly crash: CrashPoint | null;
   liveNodes(): ReadonlyMap<string, LiveNode>;
+  /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
+  repairHeld(): string;
   /** How many committed entries each member lacked when the leader last heard of it; by member number. */
   lags(): ReadonlyMap<number, number>;
   /** Resolves when this replica has applied an index that the leader confirmed after the call. `with_live`: brings what the nodes reported last, too. */
@@ -149,6 +151,8 @@ const ask_timeout_ms = 10_000;
 const propose_timeout_ms = 8_000;
 /** For one run of an out-of-band program, as Ganeti's. */
 const power_off_timeout_ms = 60_000;
+/** For so long it is passed on that repair is held back. */
+const held_fresh_ms = 5_000;
 
 class NotLeader extends Error {
   readonly code = 'not-leader';
@@ -218,6 +222,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   let applied_at_ms = env.now_ms();
   let live_from_leader: ReadonlyMap<string, LiveNode> = new Map();
   let lags_from_leader: ReadonlyMap<number, number> = new Map();
+  let held_from_leader = { text: '', until_ms: 0 };
   let duties: LeaderDuties | null = null;
   let closing = false;
   let guard: Guard | null = null;
@@ -426,6 +431,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     deadline() {
       const status = replica.status();
       if (closing || status.role !== 'leader' || !status.established) return null;
+      if (duties?.awaitsPeer() ?? status.configuration.voters.length === 1) return null;
       const deadline_ms = status.quorum_at_ms + election_ms;
       return deadline_ms > env.now_ms() ? deadline_ms : null;
     },
@@ -471,6 +477,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
           replica,
           mesh,
           self_member: file.member,
+          self_boot: keeper.boot,
           placement,
           mesh_since_ms,
           memberRemoved: (member) => tellRemoved({ env, mesh }, member),
@@ -482,6 +489,8 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
         },
         status.term,
       );
+      // Whether one that votes alone may have the address, only its duties know.
+      master.wake();
       env.log('info', 'leader', { term: status.term });
       proposePendingInit().catch((error: Error) =>
         env.log('error', 'the cluster could not be founded', { error: error.message }),
@@ -541,6 +550,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     return {
       index,
       live: with_live ? liveRows() : null,
+      held: duties?.held() ?? '',
       lags: with_live ? [...lagsOf(replica.status().commit, replica.progress())] : [],
     };
   });
@@ -679,6 +689,8 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     opcodeNames: [...opcodes.keys()],
     crash: deps.crash,
     liveNodes: () => (duties ? duties.live() : live_from_leader),
+    repairHeld: () =>
+      duties?.held() ?? (env.now_ms() < held_from_leader.until_ms ? held_from_leader.text : ''),
     lags: () => (duties ? lagsOf(replica.status().commit, replica.progress()) : lags_from_leader),
     async readBarrier(timeout_ms, with_live) {
       const answer = (await leader.call('lead.read', { with_live }, { timeout_ms, repeat: true })) as {
@@ -686,7 +698,9 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
         live: [string, LiveNode][] | null;
         // Not from a leader of an older version.
         lags?: [number, number][];
+        held?: string;
       };
+      held_from_leader = { text: answer.held ?? '', until_ms: env.now_ms() + held_fresh_ms };
       if (answer.lags) lags_from_leader = new Map(answer.lags);
       if (answer.live) live_from_leader = new Map(answer.live);
       await replica.waitApplied(answer.index, timeout_ms);

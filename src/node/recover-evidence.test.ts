@@ -57,6 +57,8 @@ test('a node that renews its lease is recorded as seen, once, and from then on i
     powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
     clocksOff: () => new Map(),
     self_member: 1,
+    self_boot: 1,
+    votesAlone: () => false,
     env,
     machine: { state },
     granter: { bar: () => () => undefined, heard: () => heard, live: () => new Map() },

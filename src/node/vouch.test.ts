@@ -98,6 +98,8 @@ function leaderOf(state: ReturnType<typeof stateWith>, heard: Map<string, HeardN
     powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
     clocksOff: () => new Map(),
     self_member: 1,
+    self_boot: 1,
+    votesAlone: () => false,
     env,
     machine: { state },
     granter: { bar: () => () => undefined, heard: () => heard, live: () => new Map() },

@@ -125,7 +125,7 @@ describe('jobs, on any node', () => {
       ['group', 'list'],
     ];
     // Live figures (memory, when a node was heard) differ from moment to moment, and are not what is compared.
-    const moving = /"(oper_\w+|status|mfree|dfree|mnode|heard_ms)": .*/g;
+    const moving = /"(oper_\w+|status|mfree|dfree|mnode|heard_ms|condition|unknown_since)": .*/g;
     for (const command of commands) {
       const texts = await Promise.all(lab.nodes.map((node) => cliOk(lab, node.name, command)));
       const [first, ...rest] = texts.map((text) => text.replaceAll(moving, ''));

@@ -80,7 +80,7 @@ export function evidenceOn(view: EvidenceView, instance: Instance): Evidence | n
  * An operator's word on this boot, or a later one, once the node has been silent for T: a host that is alive after all
  * has come back by then, or its guests with a guard are ended.
  */
-function vouchedFor(view: EvidenceView, node: Node, of_boot: number): Evidence | null {
+export function vouchedFor(view: EvidenceView, node: Node, of_boot: number): Evidence | null {
   const { uuid, name, word } = node;
   if (word === undefined || word.boot < of_boot) return null;
   const silent_ms = silentMs(view, uuid);

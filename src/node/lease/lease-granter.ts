@@ -23,7 +23,7 @@ export interface LeaseGranterPorts {
   loggedBoot(node_uuid: string): number | null;
   /** Told of each renewal as it comes. */
   heard?(renewal: LeaseRenewal, now_ms: number): void;
-  /** Renewals are heard and none is granted (recover-hold.ts); absent: never. */
+  /** Renewals are heard and none is granted (recover-hold.ts, ha/lone-voter.ts); absent: never. */
   hold?(): boolean;
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string, fields?: Record<string, unknown>): void;
 }

@@ -1,7 +1,9 @@
 /** Fields of instances. */
+
 import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import { redactedParams } from '../../config/secrets.ts';
 import { templateForClients } from '../rapi/field-sets.ts';
+import { silentSince } from './condition.ts';
 import { device_fields } from './device-fields.ts';
 import { alias, type Field, field, itemFields } from './field.ts';
 import type { InstanceRow } from './instance-row.ts';
@@ -207,6 +209,14 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'text',
     'Whether the second copy of its disks is in sync',
     (row) => row.mirror,
+    live,
+  ),
+  field(
+    'unknown_since',
+    'UnknownSince',
+    'timestamp',
+    'Since when its node is silent',
+    ({ context, node }) => (node && !context.heard(node) ? silentSince(context, node) : null),
     live,
   ),
   field('home', 'Home', 'text', 'Drained node that it goes back to', ({ context, instance }) =>

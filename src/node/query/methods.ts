@@ -87,6 +87,7 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         state,
         live: member.liveNodes(),
         lags: member.lags(),
+        stale,
         leader,
         voters: configuration.voters,
         wall_s: env.wall_s(),

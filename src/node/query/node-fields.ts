@@ -3,6 +3,7 @@ import { timeOnlyReason } from '../../config/fencing.ts';
 import type { Node, Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
 import type { LiveNode } from '../../ops/types.ts';
+import { nodeCondition } from './condition.ts';
 import type { QueryContext } from './context.ts';
 import { type Field, field, itemFields, naturalOrder, offline } from './field.ts';
 import { parameterFields } from './parameter-fields.ts';
@@ -234,6 +235,14 @@ const skeins_own: readonly Field<NodeRow>[] = [
   ),
   field('health', 'Health', 'text', 'member, ailing, lost, fenced or returning', (row) =>
     ailing(row) ? 'ailing' : row.node.health,
+  ),
+  field(
+    'condition',
+    'Condition',
+    'text',
+    'Its health, or suspect; besides: repaired, flapping',
+    (row) => nodeCondition(row.context, row.node, ailing(row) ? 'ailing' : row.node.health),
+    { live: true },
   ),
   field(
     'health_since',

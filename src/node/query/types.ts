@@ -70,6 +70,8 @@ export interface QueryWorld {
   /** Members that vote. */
   readonly voters: readonly number[];
   readonly wall_s: number;
+  /** The leader was not asked: `live` may be of any age. */
+  readonly stale?: boolean;
   /** For a client of Ganeti's: mirrored disks are `drbd` in what it is told, and in its filters. */
   readonly ganeti?: boolean;
 }

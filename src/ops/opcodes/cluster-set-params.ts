@@ -125,6 +125,7 @@ const ha_numbers: readonly (keyof HaParams)[] = [
   'max_repairs',
   'host_shutdown_ms',
   'fix_storage_after_ms',
+  'drain_after_losses',
 ];
 const ha_words: { readonly [key: string]: readonly string[] } = {
   autorepair: ['off', 'fix-storage', 'migrate', 'failover', 'reinstall'],
@@ -295,7 +296,7 @@ function checkHa(ha: Params): void {
       );
     } else if (typeof value !== 'number' || value < 0 || (key !== 'drift' && !Number.isSafeInteger(value))) {
       throw wrongInput(
-        `ha parameter ${key} is ${shorten(value)}: expected ${key === 'drift' ? 'a fraction such as 0.01' : key === 'max_repairs' ? 'a whole number' : 'a whole number of milliseconds'}`,
+        `ha parameter ${key} is ${shorten(value)}: expected ${key === 'drift' ? 'a fraction such as 0.01' : !key.endsWith('_ms') ? 'a whole number' : 'a whole number of milliseconds'}`,
       );
     }
   }

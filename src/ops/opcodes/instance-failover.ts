@@ -8,6 +8,7 @@
  * Evidence of an earlier leader does not count: the node may have come back to life under the new one.
  */
 
+import { doubtedCopy } from '../../config/apply-mirror.ts';
 import type { Command } from '../../config/commands.ts';
 import { loggedLease } from '../../config/fencing.ts';
 import { horizonMs } from '../../config/horizon.ts';
@@ -30,12 +31,12 @@ import {
   needNode,
   refOf,
 } from './lookup.ts';
-import { built_in_allocator, pickTarget } from './pick-node.ts';
+import { built_in_allocator, pickCopy, pickTarget } from './pick-node.ts';
 
 const parse = parser({
   ...instance_ref,
   shutdown_timeout: optional(integer(0, 86_400), 120),
-  ignore_consistency: { ...optional(flag, false), unused: true },
+  ignore_consistency: optional(flag, false),
   target_node: nullable(name),
   target_node_uuid: nullable(name),
   ignore_ipolicy: optional(flag, false),
@@ -51,6 +52,8 @@ export interface FailoverParams {
   readonly shutdown_timeout: number;
   readonly target: string | null;
   readonly ignore_ipolicy: boolean;
+  /** The word for a second copy that is doubted since a recovery; one that is known to be behind is never taken. */
+  readonly ignore_consistency: boolean;
   /** Submitted by the repair decider, not by a person. */
   readonly skein_repair: boolean;
   /** false: refused for an instance that is to run, which would be stopped and started elsewhere. */
@@ -65,6 +68,8 @@ interface Plan {
   readonly warning?: string;
   /** What of the policy it breaks where it goes, and is not to be stopped by. */
   readonly ignored: string | null;
+  /** It goes on from doubted copies. */
+  readonly doubted?: true;
 }
 
 const evidence_poll_ms = 500;
@@ -129,6 +134,8 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
       'wrong_state',
     );
   }
+  const doubted = doubtedCopy(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []));
+  if (doubted !== null && (named ?? doubted) === doubted) return planOnWord(ctx, given, facts, doubted);
   const { node: target, warning } = await pickTarget(ctx, instance, given.target, rebooted);
   const source = rebooted
     ? 'rebooted'
@@ -141,6 +148,38 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
     source,
     warning,
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy || given.skein_repair),
+  };
+}
+
+/** After a recovery it takes two words: that the owner is off, and that the copy on node `holder` will do. */
+async function planOnWord(
+  ctx: RunContext,
+  given: FailoverParams,
+  facts: InstanceFacts,
+  holder: string,
+): Promise<Plan> {
+  const target = needNode(ctx.state, holder);
+  const risk = `the copy of ${facts.name} on node ${target.name} may lack what was written last on ${facts.node_name}, which was not seen since the cluster was recovered`;
+  const missing = [
+    ...(ctx.ports.evidence(facts.owner.node, facts.uuid) === null
+      ? [`skein cluster recover --off ${facts.node_name}`]
+      : []),
+    ...(given.ignore_consistency ? [] : ['--ignore-consistency']),
+  ];
+  if (missing.length > 0)
+    throw new OpError(
+      'OpPrereqError',
+      `${risk}: expected your word, by ${missing.join(' and ')}`,
+      'wrong_state',
+    );
+  await pickCopy(ctx, needInstance(ctx.state, facts.uuid), new Set([holder]), target, false);
+  return {
+    facts,
+    target: { uuid: target.uuid, name: target.name, boot: target.boot },
+    source: 'lost',
+    warning: risk,
+    ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy),
+    doubted: true,
   };
 }
 
@@ -173,6 +212,13 @@ async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): 
     node: target.uuid,
     boot: target.boot,
     evidence,
+    ...(plan.doubted && {
+      doubted: true,
+      evidence: {
+        ...evidence,
+        text: `${evidence.text}; job ${ctx.job} vouched for the copy on ${target.name}`,
+      },
+    }),
   }); // prettier-ignore
   if (plan.source === 'rebooted') {
     const text = `node ${facts.node_name} is in boot ${facts.node_boot}; the instance was owned in boot ${facts.owner.boot}`;

@@ -115,7 +115,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
       const { instance, target, ignore_ipolicy } = given;
       return instanceFailover.run(ctx, {
         ...{ instance, target, ignore_ipolicy, shutdown_timeout: 120 },
-        ...{ skein_repair: false, allow_restart: true },
+        ...{ skein_repair: false, allow_restart: true, ignore_consistency: false },
       });
     }
     ctx.foretell({ target: plan.target.uuid });

@@ -260,7 +260,7 @@ export async function pickTargetWithDisks(
 }
 
 /** Where a failover goes whose disks are mirrored: where the other copy is, if that is in sync. */
-async function pickCopy(
+export async function pickCopy(
   ctx: RunContext,
   instance: Instance,
   copies: ReadonlySet<string>,

@@ -39,6 +39,12 @@ function said(state: ReturnType<typeof stateWith>, epoch = 1): readonly Finding[
   return verifyNodes(state, [{ uuid: 'node-1', name: 'node1', report, problem: '' }], now);
 }
 
+test('two hosts are told what they cannot do', () => {
+  const found = verifyConfiguration(stateWith(init, tokenAdd('t2'), nodeJoin(2, 't2')));
+  assert.match(found.join('\n'), /^WARNING,.*fewer than three hosts may vote.*witness.*$/);
+  assert.deepEqual(verifyConfiguration(stateWith(init)), []);
+});
+
 test('an instance that should run on a lost node is named', () => {
   const state = stateWith(...three_nodes, instanceAdd('web1'), instanceAdd('idle'), idle);
   assert.deepEqual(verifyConfiguration(state), []);

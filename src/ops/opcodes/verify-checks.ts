@@ -7,6 +7,7 @@ import type { StateView } from '../../config/api.ts';
 import { first_level } from '../../config/levels.ts';
 import type { Instance } from '../../config/model.ts';
 import { fillBeParams } from '../../config/params.ts';
+import { tooFewHosts } from '../../config/protected.ts';
 import { diskTroubles } from '../disk-troubles.ts';
 import { violators } from '../policy-check.ts';
 import type { LiveNode, NodeVerifyReport } from '../types.ts';
@@ -40,6 +41,9 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
       cluster.cluster_name,
       `${ailing.length} nodes are ailing at once: too many to be believed, so nothing is moved off them`,
     ]);
+  // Nobody takes a single host for more than it is.
+  const too_few = state.list('nodes').length > 1 ? tooFewHosts(state.list('nodes')) : '';
+  if (too_few !== '') found.push(['WARNING', 'ECLUSTERCFG', 'cluster', cluster.cluster_name, too_few]);
   const groups = new Set(state.list('groups').map((group) => group.uuid));
   for (const node of state.list('nodes')) {
     if (!groups.has(node.group))

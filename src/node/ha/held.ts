@@ -1,0 +1,23 @@
+/** What holds repair back in the whole cluster, in words that name the way on. Pure. */
+import type { Node } from '../../config/model.ts';
+import { isLost } from '../../ops/opcodes/lookup.ts';
+import { type EvidenceView, evidenceFor, isSuspect } from './evidence.ts';
+import { calmMs } from './observe.ts';
+
+const most_named = 8;
+
+function named(nodes: readonly Node[]): string {
+  const names = nodes.map(({ name }) => name).sort();
+  const more = names.length > most_named ? ` and ${names.length - most_named} more` : '';
+  return `${names.slice(0, most_named).join(', ')}${more}`;
+}
+
+/** @param awaited by a lone voter (lone-voter.ts); none: it is the storm brake */
+export function heldText(view: EvidenceView, awaited: readonly Node[]): string {
+  if (awaited.length > 0)
+    return `the only voter has rebooted and starts nothing before it hears ${named(awaited)}, where the cluster may have been recovered meanwhile; if it was not, and that host is off: skein node vouch-off NODE`;
+  const silent = view.nodes.filter((node) => !node.offline && !isLost(node) && isSuspect(view, node.uuid));
+  // Before T the brake holds nothing back, and a person could not go on either.
+  if (silent.every(({ uuid }) => evidenceFor(view, uuid) === null)) return '';
+  return `storm brake: too many nodes fell silent together (silent now: ${named(silent)}), so automatic failover waits until few have been for ${calmMs(view.ha) / 1000} s; to go on now: skein instance failover NAME, or for a host that is off: skein node vouch-off NODE`;
+}
