@@ -161,7 +161,7 @@ export const mirror_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/config/apply-mirror.ts',
-        find: 'const { even: _over, ...known } = disk.mirror;',
+        find: 'const { even: _over, doubted: _decided, ...known } = disk.mirror;',
         replace: 'const known = disk.mirror;',
       },
       {

@@ -2,6 +2,7 @@
 import { agent_mutants } from './agents.ts';
 import { damage_mutants } from './damage.ts';
 import { election_mutants } from './elections.ts';
+import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
 import { mirror_mutants } from './mirrors.ts';
 import type { Mutant } from './mutant.ts';
@@ -18,6 +19,7 @@ export const mutants: readonly Mutant[] = [
   ...storage_mutants,
   ...damage_mutants,
   ...agent_mutants,
+  ...latecomer_mutants,
   ...mirror_mutants,
   ...repair_mutants,
 ];

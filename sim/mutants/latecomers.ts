@@ -1,0 +1,106 @@
+/** Mutants that go by what is over: an old boot, step, lease or generation. */
+import type { Mutant } from './mutant.ts';
+
+export const latecomer_mutants: readonly Mutant[] = [
+  {
+    name: 'lone-voter-starts-at-once',
+    danger: 'The rebooted voter of two hosts starts guests that its recovered peer runs.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/ha-loop.ts',
+        find: 'cluster && deps.votesAlone() ?',
+        replace: 'false ?',
+      },
+    ],
+  },
+  {
+    name: 'renewal-of-an-old-boot-counts',
+    danger: 'A renewal that was held up makes the leader go by a boot that is over.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/lease/grant-desk.ts',
+        find: 'if (boot < highest)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    name: 'shorter-leases-count-at-once',
+    danger: 'A new leader waits the short T for a host that still holds a long lease.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/ops/opcodes/cluster-set-params.ts',
+        find: '{ margin_ms: meanwhile.margin_ms }',
+        replace: '{}',
+      },
+    ],
+  },
+  {
+    name: 'horizon-across-a-recovery',
+    danger: 'Silence is evidence against a host that the old majority may still give leases.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/ha/evidence.ts',
+        find: 'if (word !== undefined) {',
+        replace: 'if (word === true) {',
+      },
+      {
+        file: 'src/config/apply-recover.ts',
+        find: "if (evidence.kind === 'power' || evidence.kind === 'word') return;",
+        replace: 'return;',
+      },
+    ],
+  },
+  {
+    name: 'call-served-after-its-step',
+    danger: 'A call that was held up stops a guest after its job has ended.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/actions/index.ts',
+        find: '    if (!recorded) return `job',
+        replace:
+          "    if (!call.key.undo && recorded?.status !== 'open') return null;\n    if (!recorded) return `job",
+      },
+    ],
+  },
+  {
+    name: 'stopped-agent-resumes-late',
+    danger:
+      'An agent that was stopped resumes a guest that runs elsewhere by now, and its keeper took it for paused.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/guard.ts',
+        find: 'deps.setPaused(guest.name, false)',
+        replace: 'deps.setPaused(guest.name, true)',
+      },
+      {
+        file: 'src/node/guard.ts',
+        find: 'deps.mayStart() !== null || !ours(guest) || isMigrating(guest)',
+        replace: '!ours(guest) || isMigrating(guest)',
+      },
+      {
+        file: 'src/node/keeper/fence-action.ts',
+        find: 'freeze.push(p.name);',
+        replace: 'continue;',
+      },
+    ],
+  },
+  {
+    name: 'doubted-copy-taken-unasked',
+    danger: 'After a recovery a guest goes on from a copy that may lack writes, and nobody said so.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/ops/opcodes/instance-failover.ts',
+        find: 'given.ignore_consistency ?',
+        replace: 'true ?',
+      },
+    ],
+  },
+];
