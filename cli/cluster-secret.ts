@@ -1,7 +1,8 @@
-/** `skein cluster renew-crypto`: the secret that clusters have in common between which instances move (docs/moving-in.md). */
+/** `skein cluster renew-crypto`: certificates of the remote API, and the secret that clusters have in common between which instances move (docs/moving-in.md). */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import type { OpInput } from '../src/config/model.ts';
 import { usageError } from './exit-status.ts';
 import type { Wrap } from './register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
@@ -9,6 +10,7 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
 interface SecretOptions extends SubmitOptions {
   readonly clusterDomainSecret?: string;
   readonly newClusterDomainSecret?: boolean;
+  readonly newRapiCertificate?: boolean;
 }
 
 const example = '--cluster-domain-secret FILE, with the one line that the other cluster has';
@@ -38,21 +40,23 @@ function secretOf({
   return path === undefined ? randomBytes(20).toString('hex') : readSecret(path);
 }
 
+function opsOf(options: SecretOptions): OpInput[] {
+  const secret = () => ({ OP_ID: 'OP_CLUSTER_SET_PARAMS', cluster_domain_secret: secretOf(options) });
+  if (!options.newRapiCertificate) return [secret()];
+  const both = options.newClusterDomainSecret || options.clusterDomainSecret !== undefined;
+  return [...(both ? [secret()] : []), { OP_ID: 'OP_CLUSTER_RENEW_CRYPTO', rapi_certificate: true }];
+}
+
 export function registerSecret(cluster: Command, wrap: Wrap): void {
   addSubmitOptions(cluster.command('renew-crypto'))
-    .description('set the secret that this cluster shares with those that instances move from and to')
+    .description(
+      'new certificates for the remote API; the secret shared with clusters that instances move between',
+    )
+    .option('--new-rapi-certificate', 'a new authority, at once: clients that pin the present one fail')
     .option(
       '--cluster-domain-secret <file>',
       'that of the other cluster: Ganeti has it in cluster-domain-secret',
     )
     .option('--new-cluster-domain-secret', 'one that nobody knows: nothing moves any more')
-    .action(
-      wrap((session, options: SecretOptions) =>
-        submitJobs(
-          session,
-          [[{ OP_ID: 'OP_CLUSTER_SET_PARAMS', cluster_domain_secret: secretOf(options) }]],
-          options,
-        ),
-      ),
-    );
+    .action(wrap((session, options: SecretOptions) => submitJobs(session, [opsOf(options)], options)));
 }

@@ -46,6 +46,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./filter.ts')).register,
   },
   {
+    name: 'token',
+    summary: 'tokens of the remote API, and their rights',
+    load: async () => (await import('./token.ts')).register,
+  },
+  {
     name: 'repair',
     summary: 'what the cluster repairs by itself: suspend it, let it go on',
     load: async () => (await import('./repair.ts')).register,

@@ -4,6 +4,7 @@
  * Pure: the outcome depends on the draft and the command alone. Throws `Refused`; the caller drops the draft then,
  * so a command never takes effect in part, however deeply batches are nested.
  */
+import { applyApiTokenAdd, applyApiTokenRemove } from './api-token.ts';
 import { applyClusterDestroy, applyClusterInit, applyClusterSet } from './apply-cluster.ts';
 import { applyDiskGrow } from './apply-disk.ts';
 import { applyDisksSet } from './apply-disks.ts';
@@ -131,6 +132,10 @@ function dispatch(
       return applyNodeHooks(draft, command);
     case 'token-add':
       return applyTokenAdd(draft, command);
+    case 'api-token-add':
+      return applyApiTokenAdd(draft, command);
+    case 'api-token-remove':
+      return applyApiTokenRemove(draft, command);
     case 'token-revoke':
       return applyTokenRevoke(draft, command);
     case 'node-join':

@@ -136,6 +136,18 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     master_capable: z.boolean(),
     vm_capable: z.boolean(),
   }),
+  'api-token-add': z.strictObject({
+    type: z.literal('api-token-add'),
+    ...at,
+    token: z.strictObject({
+      name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'expected at most 63 of a-z, 0-9 and -'),
+      uuid: is.id,
+      secret_hash: secretHash,
+      rights: z.array(z.string().max(512)).min(1).max(limits.rights_per_token),
+      expires: z.nullable(is.time),
+    }),
+  }),
+  'api-token-remove': z.strictObject({ type: z.literal('api-token-remove'), ...at, name: is.id }),
   'token-revoke': z.strictObject({ type: z.literal('token-revoke'), ...at, id: is.id }),
   'node-join': z.strictObject({
     type: z.literal('node-join'),

@@ -5,6 +5,7 @@
  */
 import type {
   AdminState,
+  ApiToken,
   Cluster,
   Disk,
   Evidence,
@@ -141,6 +142,8 @@ export type Command =
       readonly vm_capable: boolean;
     }
   | { readonly type: 'token-revoke'; readonly time: number; readonly id: string }
+  | { readonly type: 'api-token-add'; readonly time: number; readonly token: ApiToken }
+  | { readonly type: 'api-token-remove'; readonly time: number; readonly name: string }
   /**
    * Consumes the token if it is unused, not expired (by `time`) and `secret_hash` matches; or was used by the same peer:
    * then answers the same member again, to the same `life`. A host that is a node already, by its PeerId, becomes a new one

@@ -35,10 +35,11 @@ export const table_names: readonly TableName[] = [
   'requests',
   'meta',
   'networks',
+  'api_tokens',
 ];
 
 /** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
-export const later_tables: ReadonlySet<TableName> = new Set(['filters', 'networks']);
+export const later_tables: ReadonlySet<TableName> = new Set(['filters', 'networks', 'api_tokens']);
 
 export interface DraftWrite {
   readonly table: TableName;

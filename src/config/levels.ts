@@ -29,11 +29,14 @@ const since: { readonly [type in Command['type']]?: number } = {
   'network-remove': 2,
   'network-connect': 2,
   'network-disconnect': 2,
+  'api-token-add': 2,
+  'api-token-remove': 2,
 };
 
 /** Tables that are empty below a level. */
 const tables_since: readonly (readonly [table: TableName, level: number, what: string])[] = [
   ['networks', 2, 'networks'],
+  ['api_tokens', 2, 'API tokens'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

@@ -57,7 +57,9 @@ export const limits = {
   log_lines_per_op: 1_000,
   log_text_chars: 64 * 1024,
   steps_per_op: 100_000,
+  /** To join; and as many of the remote API. */
   tokens: 1_000,
+  rights_per_token: 100,
   /** Rules of the job queue, and what each may consist of. */
   filters: 500,
   filter_predicates: 100,

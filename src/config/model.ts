@@ -132,7 +132,7 @@ export interface Cluster extends Item, Tagged {
   readonly admission_loss?: string;
   /** How the cluster balances itself. Absent or null: it does not. */
   readonly balancing?: Balancing | null;
-  /** Certificate (PEM) that the remote API's are signed with; its key is never here. Absent: none yet. */
+  /** Certificate (PEM) that the remote API's are signed with; its key is never here. Absent or '': one is to be made. */
   readonly rapi_authority?: string;
   /** What values are sealed to that only the cluster's nodes are to read (docs/security.md). Never another one. Absent: none yet. */
   readonly secrets_key?: string;
@@ -521,6 +521,18 @@ export interface JoinToken {
   readonly vm_capable: boolean;
 }
 
+/** Lets its bearer use the remote API. Kept under its name. */
+export interface ApiToken {
+  readonly name: string;
+  /** Tells its jobs from those of an earlier one of that name. */
+  readonly uuid: string;
+  readonly secret_hash: string;
+  /** Each `KIND:VERB,…[:NAME]` (api-token.ts). */
+  readonly rights: readonly string[];
+  /** null: never. */
+  readonly expires: number | null;
+}
+
 /** The last `cluster recover`: what it began, and whom it has not heard since. */
 export interface Recovery {
   readonly generation: number;
@@ -566,6 +578,7 @@ export interface Tables {
   jobs: Job;
   steps: Step;
   tokens: JoinToken;
+  api_tokens: ApiToken;
   filters: JobFilter;
   requests: AcceptedRequest;
   meta: Meta;

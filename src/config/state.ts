@@ -36,6 +36,7 @@ function emptyTables(): TableSet {
     requests: new Table('requests'),
     meta: new Table('meta'),
     networks: new Table('networks'),
+    api_tokens: new Table('api_tokens'),
   };
 }
 

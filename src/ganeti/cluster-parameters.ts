@@ -131,11 +131,14 @@ export function settled(
 }
 
 function takeIPolicy(
-  { ipolicy }: GanetiDocument['cluster'],
+  { ipolicy, enabled_disk_templates }: GanetiDocument['cluster'],
   present: Cluster,
   notes: Notes,
 ): Partial<IPolicy> {
-  const taken = policyParts(ipolicy, about, notes);
+  const { 'disk-templates': allowed, ...rest } = ipolicy as { readonly 'disk-templates'?: unknown };
+  // One that allows whatever is enabled goes on doing so.
+  const allows_all = Array.isArray(allowed) && enabled_disk_templates.every((each) => allowed.includes(each));
+  const taken = policyParts(allows_all ? rest : ipolicy, present, about, notes);
   const filled = fillIPolicy(present, null);
   const changed = Object.fromEntries(
     Object.entries(taken).filter(
@@ -150,10 +153,20 @@ function takeIPolicy(
   return {};
 }
 
-/** A policy without its disk templates: which those are here is another question. */
-export function policyParts(given: object, whose: string, notes: Notes): GroupIPolicy {
-  const { 'disk-templates': templates, ...rest } = given as { readonly 'disk-templates'?: unknown };
-  if (templates !== undefined && whose !== about)
-    notes.add(whose, 'the disk templates that its policy allows are left out: the templates are others here');
-  return rest;
+/** A policy with what its disk templates become here, as far as those are enabled. */
+export function policyParts(given: object, present: Cluster, whose: string, notes: Notes): GroupIPolicy {
+  const { 'disk-templates': theirs, ...rest } = given as { readonly 'disk-templates'?: unknown };
+  if (!Array.isArray(theirs)) return rest;
+  // Disks of DRBD come as files, and are mirrored afterwards.
+  const meant = theirs.flatMap((each) =>
+    typeof each === 'string' ? [templateHere(each), each === 'drbd' && 'mirror'] : [],
+  );
+  const ours = present.enabled_disk_templates.filter((each) => meant.includes(each));
+  if (ours.length === 0) {
+    notes.add(whose, 'the disk templates that its policy allows are left out: none is enabled here');
+    return rest;
+  }
+  if (meant.includes('mirror') && !ours.includes('mirror'))
+    notes.add(whose, 'its policy allows drbd: add mirror to it once that is enabled');
+  return { ...rest, 'disk-templates': ours };
 }

@@ -59,7 +59,7 @@ test('everything keeps its UUID, serial number and times; guests stay down, and 
   assert.equal(cluster.ipolicy?.['vcpu-ratio'], 8);
   assert.deepEqual(
     groups.map(({ uuid, name, serial_no, ipolicy }) => [uuid, name, serial_no, ipolicy]),
-    [[group_uuid, 'default', 125, { 'vcpu-ratio': 6 }]],
+    [[group_uuid, 'default', 125, { 'vcpu-ratio': 6, 'disk-templates': ['file', 'mirror'] }]],
   );
   assert.deepEqual(new Set(nodes.map(({ group }) => group)), new Set([group_uuid]));
   assert.deepEqual([nodes[1]?.secondary_ip, nodes[1]?.tags], ['198.51.100.21', ['rack:r1']]);
@@ -78,6 +78,17 @@ test('everything keeps its UUID, serial number and times; guests stay down, and 
   assert.deepEqual(networks[0]?.reserved, ['10.20.255.246-10.20.255.254']);
   assert.deepEqual(plan(world, document).steps, [], 'nothing is left to do');
   assert.deepEqual(world.calls, [], 'no node was asked for anything');
+});
+
+test("the cluster's policy keeps out what it kept out; rules of the queue are named", async () => {
+  const document = ganetiDocument(1, 1);
+  document.cluster.ipolicy['disk-templates'] = ['plain'];
+  document.filters = { f1: {} };
+  const world = worldOf(1, document);
+  const planned = plan(world, document);
+  await carryOut(world, planned);
+  assert.deepEqual(presentIn(world.state).cluster.ipolicy?.['disk-templates'], ['file']);
+  assert.deepEqual(noteOf(planned, /skein filter add/), ['job filter f1']);
 });
 
 test('whoever is interrupted after any job goes on from there', async () => {

@@ -51,6 +51,9 @@ export function planImport(
   planNodes(planning);
   const { guests, instances } = planInstances(planning, extent_mib);
   planAddresses(planning);
+  // One that pauses or rejects would stop the very jobs that take guests over.
+  for (const uuid of Object.keys(document.filters))
+    planning.notes.add(`job filter ${uuid}`, 'it is left out: skein filter add, once the guests are here');
   return {
     steps,
     notes: planning.notes.list(),

@@ -88,7 +88,7 @@ function takeGroup(
       uuid,
       { mode: 'bridged', link: '', vlan: '', ...takeNicParams(nicparams, about, notes) },
     ]);
-  const ipolicy = policyParts(given.ipolicy, about, notes);
+  const ipolicy = policyParts(given.ipolicy, trial.present().cluster, about, notes);
   return {
     uuid: given.uuid,
     tags: given.tags,

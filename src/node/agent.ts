@@ -137,6 +137,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       version: deps.version,
       crash: deps.crash,
       setImageAside,
+      certificate: async () => rapi?.certificate() ?? null,
       left(reason) {
         // What is left of its state is nothing to answer from.
         methods = outside;

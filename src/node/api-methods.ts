@@ -29,6 +29,7 @@ import type { ByteStream } from './mesh-types.ts';
 import { unknownLines } from './query/condition.ts';
 import { queryMethods } from './query/methods.ts';
 import { queueMethods } from './queue-methods.ts';
+import { makeToken } from './rapi/tokens.ts';
 import { readState } from './read-state.ts';
 import { remoteMethods } from './remote-methods.ts';
 import { reportMethods } from './report-methods.ts';
@@ -79,6 +80,15 @@ const vouch_schema = z.object({
   boot: z.number().int().nonnegative().optional(),
   by: z.string().min(1).max(255),
   text: z.string().max(1_000),
+});
+const api_token_schema = z.object({
+  name: z.string(),
+  rights: z.array(z.string()),
+  expires_s: z
+    .int()
+    .min(1)
+    .max(3650 * 86_400)
+    .nullable(),
 });
 const job_schema = z.object({ job: z.number().int().positive() });
 
@@ -250,6 +260,28 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
   on('token.revoke', async (params) => {
     const { id } = parse(z.object({ id: z.string().min(1).max(64) }), 'token.revoke', params);
     await propose({ type: 'token-revoke', time: env.wall_s(), id });
+    return null;
+  });
+
+  on('api-token.add', async (params) => {
+    const { name, rights, expires_s } = parse(api_token_schema, 'api-token.add', params);
+    const { text, secret_hash } = makeToken(name, env);
+    const time = env.wall_s();
+    const expires = expires_s === null ? null : time + expires_s;
+    await propose({
+      type: 'api-token-add',
+      time,
+      token: { name, uuid: env.uuid(), secret_hash, rights, expires },
+    });
+    return { token: text };
+  });
+  on('api-token.list', async () => {
+    await readState(member, false);
+    return { tokens: state.list('api_tokens').map(({ secret_hash: _, ...rest }) => rest) };
+  });
+  on('api-token.remove', async (params) => {
+    const { name } = parse(z.object({ name: z.string() }), 'api-token.remove', params);
+    await propose({ type: 'api-token-remove', time: env.wall_s(), name });
     return null;
   });
 

@@ -4,7 +4,7 @@
  * The CLI is its first user; names of fields are Ganeti's where Ganeti has the thing.
  */
 import type { Command } from '../config/commands.ts';
-import type { Evidence, IPolicy, Job, JobFilter, OpInput } from '../config/model.ts';
+import type { ApiToken, Evidence, IPolicy, Job, JobFilter, OpInput } from '../config/model.ts';
 import type { Present } from '../ganeti/trial.ts';
 import type { EvacuationMode, NodeEvacuation } from '../ops/evacuation.ts';
 import type { BalancePlan } from '../placement/balance-plan.ts';
@@ -183,6 +183,16 @@ export interface ApiMethods {
     result: { uuid: string };
   };
   'filter.delete': { params: { uuid: string }; result: null };
+  /** The token is told this once. `expires_s` null: never. */
+  'api-token.add': {
+    params: { name: string; rights: readonly string[]; expires_s: number | null };
+    result: { token: string };
+  };
+  'api-token.list': {
+    params: Record<string, never>;
+    result: { tokens: readonly Omit<ApiToken, 'secret_hash'>[] };
+  };
+  'api-token.remove': { params: { name: string }; result: null };
   'queue.info': {
     params: Record<string, never>;
     result: { drained: boolean; running: number; waiting: number };

@@ -29,7 +29,11 @@ export interface Measures {
   /** That guests may be given. */
   readonly cpus: number;
   /** What they are made of. Absent: not known. */
-  readonly topology?: { readonly threads_per_core: number; readonly numa_nodes: number };
+  readonly topology?: {
+    readonly threads_per_core: number;
+    readonly numa_nodes: number;
+    readonly sockets: number;
+  };
   memory(): Space;
   /** Nothing is free in a directory that does not exist. */
   disk(directory: string): Promise<Space>;

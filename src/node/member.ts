@@ -116,6 +116,8 @@ export interface MemberDeps {
   readonly crash: CrashPoint | null;
   /** Moves a damaged state image out of the way, durably; absent: a member with one cannot start. */
   readonly setImageAside?: () => Promise<void>;
+  /** Of its remote API; absent: it has none. */
+  readonly certificate?: ActionWorld['certificate'];
   /** This host was removed from the cluster, or the cluster is no more. */
   left(reason: string): void;
   /** This life of the agent is to end and another to begin; the guests go on. */
@@ -321,6 +323,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     fenceTest: () => keeper.fenceTest(),
     stopping: ended_guests.stopping,
     unseal: secrets.unseal,
+    certificate: deps.certificate ?? (async () => null),
     async ask(uuid, method, params) {
       const node = state.get('nodes', uuid);
       if (!node) throw new Error(`node ${uuid} is not in the configuration`);

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { lstat, mkdir, readdir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readCpuTopology } from '../drivers/process/cpu-topology.ts';
+import { countSockets, readCpuTopology } from '../drivers/process/cpu-topology.ts';
 import { readJson, removeDurable, writeDurableJson } from '../drivers/process/durable-file.ts';
 import { runCommand } from '../drivers/process/run-command.ts';
 import type { AgentOptions } from './agent-options.ts';
@@ -66,13 +66,14 @@ export function createRealMeasures(
   warn: (message: string, fields: Record<string, unknown>) => void,
 ): Measures {
   const told = new Map<string, string>();
-  const { cores } = readCpuTopology();
+  const { cores, online } = readCpuTopology();
   return {
     cpus: cores.flatMap(({ cpus }) => cpus).length,
     topology: {
       // Where cores differ in it, as many as none exceeds.
       threads_per_core: Math.max(...cores.map(({ cpus }) => cpus.length)),
       numa_nodes: new Set(cores.map(({ numa }) => numa)).size,
+      sockets: countSockets(online),
     },
     memory() {
       const text = readFileSync('/proc/meminfo', 'latin1');

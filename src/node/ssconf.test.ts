@@ -14,6 +14,7 @@ test('ssconf: one value a line, as scripts read it; nothing in no cluster', () =
   assert.equal(files.node_primary_ips?.split('\n')[1], `${second!.name} ${second!.primary_ip}`);
   assert.equal(files.node_vm_capable?.split('\n')[0], `${first!.name}=True`);
   assert.equal(files.instance_list, `${state.list('instances')[0]!.name}\n`);
+  assert.equal(files.release_version, '3.0.2\n');
   assert.equal(files.offline_nodes, '');
   assert.match(files.hvparams_kvm ?? '', /^serial_console=true$/m);
 });

@@ -2,6 +2,7 @@
 import type { StateView } from '../config/api.ts';
 import { default_hvparams } from '../config/defaults.ts';
 import type { Node } from '../config/model.ts';
+import { ganeti_version } from './api-types.ts';
 
 const yesNo = (value: boolean): string => (value ? 'True' : 'False');
 
@@ -43,6 +44,7 @@ export function ssconfOf(state: StateView, master: string): Readonly<Record<stri
     offline_nodes: names(nodes.filter((node) => node.offline)),
     online_nodes: names(nodes.filter((node) => !node.offline)),
     primary_ip_family: [String(cluster.primary_ip_family)],
+    release_version: [ganeti_version],
   };
   return Object.fromEntries(
     Object.entries(lists).map(([name, lines]) => [name, lines.map((line) => `${line}\n`).join('')]),

@@ -367,6 +367,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           throw new NodeCallError('failed', `no copy of ${instance.name} waits on ${uuid}`);
         node.guests.set(instance.name, Number(args.epoch));
         return { disks_ms: 1 };
+      case 'node.certificate':
+        return { given: '' };
       case 'node.flush':
         node.flushed = state.get('cluster', 'cluster')?.feature_level ?? 0;
         return true;

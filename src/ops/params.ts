@@ -6,7 +6,7 @@
  * therefore accepted with the values that change nothing (`only`), and refused with any other.
  */
 import type { Params } from '../config/model.ts';
-import type { OpInput } from './types.ts';
+import type { Opcode, OpInput } from './types.ts';
 import { OpError } from './types.ts';
 
 export interface Param<T> {
@@ -18,6 +18,8 @@ export interface Param<T> {
   readonly fallback?: T;
   /** Parameters of that name are checked and then dropped. */
   readonly unused?: true;
+  /** JSON Schema that whatever is acceptable fits. Absent: `expected` alone says it. */
+  readonly schema?: object;
 }
 
 /** Names of parameters whose values are not repeated. */
@@ -26,8 +28,8 @@ const is_secret = /_(private|secret)/;
 type Table = { readonly [name: string]: Param<unknown> };
 export type Parsed<S extends Table> = { readonly [K in keyof S]: S[K] extends Param<infer T> ? T : never };
 
-function required<T>(expected: string, read: Param<T>['read']): Param<T> {
-  return { expected, read, required: true };
+function required<T>(expected: string, read: Param<T>['read'], schema: object = {}): Param<T> {
+  return { expected, read, required: true, schema };
 }
 
 /** Absent means `fallback`. */
@@ -40,58 +42,83 @@ export function nullable<T>(param: Param<T>): Param<T | null> {
   return {
     expected: `${param.expected}, or null`,
     read: (value) => (value === null ? null : param.read(value)),
+    ...(param.schema && { schema: { anyOf: [param.schema, { type: 'null' }] } }),
     required: false,
     fallback: null,
   };
 }
 
-export const text = required<string>('a string', (value) => (typeof value === 'string' ? value : undefined));
-export const name = required<string>('a non-empty string of at most 255 characters', (value) =>
-  typeof value === 'string' && value.length > 0 && value.length <= 255 ? value : undefined,
+export const text = required<string>('a string', (value) => (typeof value === 'string' ? value : undefined), {
+  type: 'string',
+});
+export const name = required<string>(
+  'a non-empty string of at most 255 characters',
+  (value) => (typeof value === 'string' && value.length > 0 && value.length <= 255 ? value : undefined),
+  { type: 'string', minLength: 1, maxLength: 255 },
 );
-export const flag = required<boolean>('true or false', (value) =>
-  typeof value === 'boolean' ? value : undefined,
+export const flag = required<boolean>(
+  'true or false',
+  (value) => (typeof value === 'boolean' ? value : undefined),
+  { type: 'boolean' },
 );
 
 export function integer(least: number, most: number): Param<number> {
-  return required(`an integer from ${least} to ${most}`, (value) =>
-    typeof value === 'number' && Number.isSafeInteger(value) && value >= least && value <= most
-      ? value
-      : undefined,
+  return required(
+    `an integer from ${least} to ${most}`,
+    (value) =>
+      typeof value === 'number' && Number.isSafeInteger(value) && value >= least && value <= most
+        ? value
+        : undefined,
+    { type: 'integer', minimum: least, maximum: most },
   );
 }
 
 export function number(least: number, most: number): Param<number> {
-  return required(`a number from ${least} to ${most}`, (value) =>
-    typeof value === 'number' && Number.isFinite(value) && value >= least && value <= most
-      ? value
-      : undefined,
+  return required(
+    `a number from ${least} to ${most}`,
+    (value) =>
+      typeof value === 'number' && Number.isFinite(value) && value >= least && value <= most
+        ? value
+        : undefined,
+    { type: 'number', minimum: least, maximum: most },
   );
 }
 
 export function oneOf<T extends string>(...values: readonly T[]): Param<T> {
-  return required(`one of ${values.join(', ')}`, (value) => values.find((each) => each === value));
-}
-
-export function listOf<T>(item: Param<T>, most: number): Param<readonly T[]> {
-  return required(`a list of at most ${most}, each ${item.expected}`, (value) => {
-    if (!Array.isArray(value) || value.length > most) return undefined;
-    const items = value.map((each: unknown) => item.read(each));
-    return items.every((each) => each !== undefined) ? (items as T[]) : undefined;
+  return required(`one of ${values.join(', ')}`, (value) => values.find((each) => each === value), {
+    enum: values,
   });
 }
 
+export function listOf<T>(item: Param<T>, most: number): Param<readonly T[]> {
+  return required(
+    `a list of at most ${most}, each ${item.expected}`,
+    (value) => {
+      if (!Array.isArray(value) || value.length > most) return undefined;
+      const items = value.map((each: unknown) => item.read(each));
+      return items.every((each) => each !== undefined) ? (items as T[]) : undefined;
+    },
+    { type: 'array', maxItems: most, items: item.schema ?? {} },
+  );
+}
+
 /** A flat object of strings, numbers, booleans and nulls. */
-export const params = required<Params>('an object of strings, numbers and booleans', (value) =>
-  isObject(value) && Object.keys(value).length <= 256 && Object.values(value).every(isScalar)
-    ? (value as Params)
-    : undefined,
+export const params = required<Params>(
+  'an object of strings, numbers and booleans',
+  (value) =>
+    isObject(value) && Object.keys(value).length <= 256 && Object.values(value).every(isScalar)
+      ? (value as Params)
+      : undefined,
+  { type: 'object', additionalProperties: { type: ['string', 'number', 'boolean', 'null'] } },
 );
 
-export const paramsByName = required<{ readonly [key: string]: Params }>('an object of objects', (value) =>
-  isObject(value) && Object.values(value).every((each) => params.read(each) !== undefined)
-    ? (value as { readonly [key: string]: Params })
-    : undefined,
+export const paramsByName = required<{ readonly [key: string]: Params }>(
+  'an object of objects',
+  (value) =>
+    isObject(value) && Object.values(value).every((each) => params.read(each) !== undefined)
+      ? (value as { readonly [key: string]: Params })
+      : undefined,
+  { type: 'object', additionalProperties: params.schema },
 );
 
 /** A parameter of Ganeti's that has no effect here: only these values are accepted. */
@@ -129,10 +156,27 @@ const base: Table = {
   },
 };
 
+/** A key that no JSON has: a parser hands its table to the function under it. */
+const tell_table = Symbol('tell_table');
+
+/** The table that an opcode reads its input by: asked of its parser, so that there is no second one to keep alike. */
+export function paramsOf(opcode: Opcode<unknown>): Table {
+  const tables: Table[] = [];
+  try {
+    opcode.parse({ OP_ID: opcode.id, [tell_table]: (table: Table) => tables.push(table) });
+  } catch (error) {
+    // Most refuse an input without parameters.
+    if (!(error instanceof OpError)) throw error;
+  }
+  if (tables[0] === undefined) throw new Error(`${opcode.id} is not read by a table`);
+  return tables[0];
+}
+
 /** Parses an opcode by its table. Throws {@link OpError} `wrong_input`. */
 export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S> {
   const known: Table = { ...base, ...table };
   return (input) => {
+    (input as { [tell_table]?: (table: Table) => void })[tell_table]?.(known);
     const id = input.OP_ID;
     for (const key of Object.keys(input)) {
       if (key === 'OP_ID' || Object.hasOwn(known, key)) continue;

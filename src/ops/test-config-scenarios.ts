@@ -67,6 +67,11 @@ export const config_scenarios: readonly Scenario[] = [
     check: (w) => assert.equal(w.job(1).ops[0]!.log.length, 1),
   },
   {
+    name: 'new certificates',
+    op: { OP_ID: 'OP_CLUSTER_RENEW_CRYPTO', rapi_certificate: true },
+    check: (w) => assert.equal(cluster(w).rapi_authority, ''),
+  },
+  {
     name: 'cluster rename',
     op: { OP_ID: 'OP_CLUSTER_RENAME', name: 'geese', master_ip: '192.0.2.2' },
     check: (w) => assert.deepEqual([cluster(w).cluster_name, cluster(w).master_ip], ['geese', '192.0.2.2']),

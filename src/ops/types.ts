@@ -215,6 +215,8 @@ export interface NodeVerbs {
   'node.storage': { args: { directory: string }; result: { size: number; used: number; free: number } };
   /** Everything `cluster verify` wants to know of a node. */
   'node.verify': { args: Record<string, never>; result: NodeVerifyReport };
+  /** Done when its remote API shows no certificate of a former authority any more. `given`: the operator's file that it shows; '': none. */
+  'node.certificate': { args: Record<string, never>; result: { given: string } };
   /** Makes durable what it has applied, so that a start reads nothing of the log before that. Null: it is lost. */
   'node.flush': { args: Record<string, never>; result: true };
   /** Reboots this host by the operator's program, unless it has left the boot `boot` already. Done when that has ended; the host may go down before it answers. `hard`: at once, in no order. */
@@ -290,7 +292,16 @@ export interface InstanceBackup {
   }[];
 }
 
+/** What a node's remote API proves itself by: signed by the `current` or a `former` authority, or `given` by an operator. */
+export type CertificateReport =
+  | { readonly state: 'none' }
+  | { readonly state: 'current' | 'former'; readonly ends: number }
+  | { readonly state: 'given'; readonly path: string; readonly ends: number }
+  | { readonly state: 'unusable'; readonly path: string; readonly problem: string };
+
 export interface NodeVerifyReport {
+  /** Absent: it has no remote API that needs one. */
+  readonly certificate?: CertificateReport;
   readonly guests: readonly {
     name: string;
     uuid: string;
@@ -367,6 +378,7 @@ export interface LiveNode {
   /** What the CPUs are made of. Absent: not known. */
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
+  readonly sockets?: number;
   readonly total_disk_mib: number;
   readonly free_disk_mib: number;
   readonly guests: readonly {

@@ -31,7 +31,7 @@ async function connect(real: RealGaneti, lab: Lab): Promise<void> {
 
 test('a real Ganeti gives an instance to Skein', { timeout: 900_000 }, async (t) => {
   const real = await startGaneti().catch((error: Error) => error);
-  if (real instanceof NoGanetiError) return t.skip(real.message);
+  if (real instanceof NoGanetiError && !process.env.CI) return t.skip(real.message);
   if (real instanceof Error) throw real;
   t.after(() => real.close());
   const lab = await withLab(t, { nodes: 2, lease: 'default' });

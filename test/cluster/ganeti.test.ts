@@ -31,7 +31,7 @@ const answers = async (peer: Peer): Promise<readonly unknown[]> => [
 
 test('Skein answers as a real Ganeti does', { timeout: 590_000 }, async (t) => {
   const real = await startGaneti().catch((error: Error) => error);
-  if (real instanceof NoGanetiError) return t.skip(real.message);
+  if (real instanceof NoGanetiError && !process.env.CI) return t.skip(real.message);
   if (real instanceof Error) throw real;
   t.after(() => real.close());
   const daemon = [join(packageRoot(), 'bin', 'skeind'), '--rapi-require-authentication'];

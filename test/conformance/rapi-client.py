@@ -1,8 +1,7 @@
 """Calls every method of Ganeti's own client (Debian's python3-ganeti-rapi, as it is) on one node of a cluster.
 
 Usage: rapi-client.py ADDRESS, the address of n1. The cluster has the nodes n1, n2 and n3 and nothing on them, and a user
-"writer" with the password "pw". Ends with 0 if each call had the effect that its name says, or was refused since this
-version has no such operation; prints the names of those.
+"writer" with the password "pw". Ends with 0 if each call had the effect that its name says: none may be refused.
 """
 
 import sys
@@ -14,20 +13,12 @@ called = set()
 small = {"os": "noop", "name_check": False, "ip_check": False, "beparams": {"maxmem": 64, "minmem": 64}}
 
 
-def call(name, *args, **kwargs):
-    """Answers (True, result), or (False, None) for what this version does not have."""
+def value(name, *args, **kwargs):
     called.add(name)
     try:
-        return True, getattr(client, name)(*args, **kwargs)
+        return getattr(client, name)(*args, **kwargs)
     except GanetiApiError as error:
-        if error.code == 501 and "is not supported by this version" in str(error):
-            print("not there:", name)
-            return False, None
         raise AssertionError("%s%r %r: %s" % (name, args, kwargs, error))
-
-
-def value(name, *args, **kwargs):
-    return call(name, *args, **kwargs)[1]
 
 
 def ending(job_id):
@@ -50,15 +41,13 @@ def wait(job_id):
 
 
 def job(name, *args, **kwargs):
-    """Waits for the job, and for those that it made. Whether this version has it."""
-    there, job_id = call(name, *args, **kwargs)
-    if there:
-        assert isinstance(job_id, int), (name, job_id)
-        result = wait(job_id)
-        for made, child in result["jobs"] if isinstance(result, dict) else []:
-            assert made, result
-            wait(child)
-    return there
+    """Waits for the job, and for those that it made."""
+    job_id = value(name, *args, **kwargs)
+    assert isinstance(job_id, int), (name, job_id)
+    result = wait(job_id)
+    for made, child in result["jobs"] if isinstance(result, dict) else []:
+        assert made, result
+        wait(child)
 
 
 def check(condition, what):
@@ -111,6 +100,7 @@ def networks():
 def nodes():
     check(value("GetNodes") == ["n1", "n2", "n3"], "nodes")
     check(len(value("GetNodes", bulk=True)) == 3, "nodes in full")
+    check(value("GetNode", "n1")["csockets"] >= 1, "sockets")
     job("ModifyNode", "n3", ndparams={"spindle_count": 3})
     check(value("GetNode", "n3")["ndparams"]["spindle_count"] == 3, "node")
     job("SetNodeRole", "n3", "drained")
@@ -150,7 +140,7 @@ def instances():
     job("RenameInstance", "a", "c.example.com", ip_check=False, name_check=False)
     check(ending(value("RecreateInstanceDisks", "c", disks=[0]))[0] == "error", "a disk that is there")
     job("StartupInstance", "c")
-    call("PrepareExport", "c", "local")
+    job("PrepareExport", "c", "local")
     job("ExportInstance", "c", "local", "n2", shutdown=True)
     one = value("InstanceAllocation", "create", "d.example.com", "diskless", [], [], **small)
     job("InstancesMultiAlloc", [one])

@@ -17,9 +17,9 @@ const program = fileURLToPath(new URL('rapi-client.py', import.meta.url));
 const run = (file: string, args: readonly string[]) =>
   promisify(execFile)(file, args, { timeout: timeout_ms });
 
-/** Why a test is left out; false: it is not. */
+/** Why a test is left out; false: it is not, and never in CI. */
 function lacks(file: string, args: readonly string[], debian_package: string): string | false {
-  return spawnSync(file, args).status === 0 ? false : `needs Debian's ${debian_package}`;
+  return process.env.CI || spawnSync(file, args).status === 0 ? false : `needs Debian's ${debian_package}`;
 }
 
 function letWrite({ nodes }: Lab): string {

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test from 'node:test';
-import { allowedCpus, numaMemory, readCpuTopology } from './cpu-topology.ts';
+import { allowedCpus, countSockets, numaMemory, readCpuTopology } from './cpu-topology.ts';
 
 test('cores and NUMA nodes as the kernel tells of them, without what is off or kept from us', async (t) => {
   const sys = await mkdtemp(join(tmpdir(), 'sys-'));
@@ -23,12 +23,14 @@ Node 1 SReclaimable:     10240 kB
   // CPU 6 is off, and its sibling 2 is alone then.
   const siblings = ['0,4', '1,5', '2', '3,7', '0,4', '1,5', '', '3,7'];
   for (const [cpu, list] of siblings.entries()) files[`cpu/cpu${cpu}/topology/thread_siblings_list`] = list;
+  for (const cpu of [0, 1, 2]) files[`cpu/cpu${cpu}/topology/physical_package_id`] = String(cpu >> 1);
   for (const [name, text] of Object.entries(files)) {
     await mkdir(dirname(join(sys, name)), { recursive: true });
     await writeFile(join(sys, name), `${text}\n`);
   }
   const { online, cores } = readCpuTopology(sys, [0, 1, 2, 3, 5, 6, 7]);
   assert.deepEqual(online, [0, 1, 2, 3, 4, 5, 7]);
+  assert.deepEqual([countSockets(online, sys), countSockets([7], sys)], [2, 1]);
   assert.deepEqual(cores, [
     { cpus: [0], numa: 0 },
     { cpus: [1, 5], numa: 0 },

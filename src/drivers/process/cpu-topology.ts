@@ -53,6 +53,12 @@ export function readCpuTopology(
   return { online, cores: [...cores.values()] };
 }
 
+/** How many sockets those CPUs are in; one where the kernel does not say. */
+export function countSockets(cpus: CpuSet, sys = '/sys/devices/system'): number {
+  const paths = cpus.map((cpu) => join(sys, 'cpu', `cpu${cpu}`, 'topology', 'physical_package_id'));
+  return Math.max(1, new Set(paths.filter(existsSync).map((path) => readFileSync(path, 'latin1'))).size);
+}
+
 function numaNodes(sys: string): readonly number[] {
   const directory = join(sys, 'node');
   // A kernel without NUMA has none.

@@ -103,7 +103,10 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   };
 }
 
-export const verifyNode: Actions['node.verify'] = (world) => verifyReport(world);
+export const verifyNode: Actions['node.verify'] = async (world) => {
+  const certificate = await world.certificate();
+  return { ...(await verifyReport(world)), ...(certificate && { certificate }) };
+};
 
 export const storageOfNode: Actions['node.storage'] = async ({ measures }, { directory }) => {
   const [{ total, free }, used] = await Promise.all([measures.disk(directory), measures.usedBy(directory)]);

@@ -4,7 +4,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
-import type { NodeVerbs, Progress, VerbName } from '../../ops/types.ts';
+import type { CertificateReport, NodeVerbs, Progress, VerbName } from '../../ops/types.ts';
 import type { Drivers } from '../drivers.ts';
 import type { Measures } from '../host.ts';
 import type { Env } from '../real-env.ts';
@@ -30,6 +30,8 @@ export interface ActionWorld {
   ask(node_uuid: string, method: string, params: unknown): Promise<unknown>;
   /** Resolves when it is applied here; rejects when it was refused, or its outcome is not known. */
   propose(command: Command): Promise<void>;
+  /** null: this host has no remote API that needs one. */
+  certificate(): Promise<CertificateReport | null>;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
   /** State hash as of an index. */

@@ -125,10 +125,11 @@ export interface LockRow {
   readonly name: string;
   readonly exclusive: boolean;
   readonly owners: readonly string[];
+  readonly pending: readonly (readonly [mode: string, jobs: readonly string[]])[];
 }
 
 /** Every lock that a running job holds. */
-export function heldLocks(jobs: readonly Job[]): readonly LockRow[] {
+export function heldLocks(jobs: readonly Job[]): readonly Omit<LockRow, 'pending'>[] {
   const locks = new Map<string, { readonly name: string; exclusive: boolean; readonly owners: string[] }>();
   for (const { id, status, locks: held } of jobs) {
     if (status !== 'running' && status !== 'canceling') continue;
@@ -151,6 +152,5 @@ export const lock_fields: readonly Field<LockRow>[] = [
     ({ exclusive }) => (exclusive ? 'exclusive' : 'shared'),
   ),
   field('owner', 'Owner', 'other', 'Current lock owner(s)', ({ owners }) => owners),
-  // The leader alone knows who waits: `skein job why` asks it.
-  field('pending', 'Pending', 'other', 'Jobs waiting for the lock', () => undefined),
+  field('pending', 'Pending', 'other', 'Jobs waiting for the lock', ({ pending }) => pending),
 ];

@@ -151,7 +151,6 @@ const reports: readonly Field<NodeRow>[] = [
     'Random UUID renewed for each system reboot, can be used for detecting reboots by tracking changes',
     ({ boot }) => String(boot),
   ),
-  // Nodes do not say how their processors are built.
   reported(
     'cnodes',
     'CNodes',
@@ -164,7 +163,7 @@ const reports: readonly Field<NodeRow>[] = [
     'CSockets',
     'number',
     'Number of physical CPU sockets (if exported by hypervisor)',
-    () => undefined,
+    ({ sockets }) => sockets,
   ),
   reported('ctotal', 'CTotal', 'number', 'Number of logical processors', ({ cpus }) => cpus),
   // None is kept from the guests.

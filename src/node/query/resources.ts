@@ -4,7 +4,8 @@ import { cluster_fields } from './cluster-fields.ts';
 import { group_fields } from './group-fields.ts';
 import { instance_fields } from './instance-fields.ts';
 import { InstanceRow } from './instance-row.ts';
-import { heldLocks, job_fields, lock_fields } from './job-fields.ts';
+import { job_fields, lock_fields } from './job-fields.ts';
+import { locksWithWaiters } from './lock-waiters.ts';
 import { filter_fields, network_fields } from './network-fields.ts';
 import { networkRow } from './network-row.ts';
 import { node_fields } from './node-fields.ts';
@@ -63,7 +64,7 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
   lock: createResource({
     what: 'lock',
     fields: lock_fields,
-    rows: ({ state }) => heldLocks(state.list('jobs')),
+    rows: ({ state }) => locksWithWaiters(state),
     names: ({ name }) => [name],
   }),
   os: createResource({

@@ -1,9 +1,13 @@
 /**
  * The cluster's own authority: one certificate that clients may pin, whichever node they ask. The log has the certificate;
- * its key is in a file on every member, each of which got it from another over the mesh. A leader makes it, and another
- * one before it ends or when nobody has the key any more.
+ * its key is in a file on every member, each of which got it from another over the mesh. A leader makes it when the
+ * log has none or nobody has the key any more. Before it ends it is renewed with the same key and name, so that clients which
+ * pin the former certificate go on until that ends.
  */
 import type { PemPair } from './make-certificate.ts';
+
+/** `renews`: the certificate of the same key that it follows. */
+export type Authority = PemPair & { readonly renews?: string };
 
 export interface AuthorityDeps {
   /** What the log has; null: none yet. */
@@ -12,9 +16,11 @@ export interface AuthorityDeps {
   /** Whether this node leads: nobody else makes one. */
   leads(): boolean;
   /** Durable. */
-  stored(): Promise<PemPair | null>;
-  store(pair: PemPair): Promise<void>;
+  stored(): Promise<Authority | null>;
+  store(pair: Authority): Promise<void>;
   make(): Promise<PemPair>;
+  /** A later certificate with the same key and name. */
+  renew(pair: PemPair): Promise<PemPair>;
   others(): readonly number[];
   /** null: it has none. Rejects when it does not answer. */
   ask(member: number): Promise<PemPair | null>;
@@ -24,14 +30,14 @@ export interface AuthorityDeps {
   wall_s(): number;
 }
 
-/** A year before its end another one is made: what nodes show is good for 13 months at most. */
+/** A year before its end it is renewed: what nodes show is good for 13 months at most. */
 const renew_before_s = 400 * 86_400;
 /** So long a leader looks for a key that somebody may have who does not answer. */
 const search_ms = 600_000;
 
 /** Answers the authority as it is now; null: there is none yet, or nobody who answers has its key. */
 export function createAuthority(deps: AuthorityDeps): () => Promise<PemPair | null> {
-  let since_ms: number | null = null;
+  let search: { readonly cert: string; readonly since_ms: number } | null = null;
 
   async function fromOthers(cert: string): Promise<{ pair: PemPair | null; all_answered: boolean }> {
     let all_answered = true;
@@ -45,27 +51,29 @@ export function createAuthority(deps: AuthorityDeps): () => Promise<PemPair | nu
     return { pair: null, all_answered };
   }
 
+  /** Whatever else is stored is never published: it may be one that an operator has had replaced. */
+  async function withKey(cert: string): Promise<PemPair | 'lost' | null> {
+    const own = await deps.stored();
+    // Renewed, and not published: this node died in between, or lost the lead.
+    if (own?.cert === cert || own?.renews === cert) return { cert, key: own.key };
+    const { pair, all_answered } = await fromOthers(cert);
+    if (pair) {
+      await deps.store(pair);
+      return pair;
+    }
+    if (search?.cert !== cert) search = { cert, since_ms: deps.now_ms() };
+    return all_answered || deps.now_ms() - search.since_ms >= search_ms ? 'lost' : null;
+  }
+
   return async () => {
     const cert = deps.published();
-    const own = await deps.stored();
-    const ends = cert !== null && deps.endOf(cert) - deps.wall_s() < renew_before_s;
-    if (cert !== null && !(ends && deps.leads())) {
-      if (own?.cert === cert) return own;
-      const { pair, all_answered } = await fromOthers(cert);
-      if (pair) {
-        await deps.store(pair);
-        return pair;
-      }
-      since_ms ??= deps.now_ms();
-      if (!deps.leads() || (!all_answered && deps.now_ms() - since_ms < search_ms)) return null;
-    }
-    if (!deps.leads()) return null;
-    // Made before, and not published: this node died in between, or lost the lead.
-    const unused = own !== null && own.cert !== cert && deps.endOf(own.cert) - deps.wall_s() > renew_before_s;
-    const made = unused ? own : await deps.make();
+    const now = cert === null ? 'lost' : await withKey(cert);
+    if (now === null || !deps.leads()) return now === 'lost' ? null : now;
+    if (now !== 'lost' && deps.endOf(now.cert) - deps.wall_s() >= renew_before_s) return now;
+    const made = now === 'lost' ? await deps.make() : { ...(await deps.renew(now)), renews: now.cert };
     await deps.store(made);
+    if (deps.published() !== cert || !deps.leads()) return null;
     await deps.publish(made.cert);
-    since_ms = null;
     return made;
   };
 }

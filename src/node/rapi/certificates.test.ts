@@ -1,12 +1,22 @@
 /** What the remote API proves itself by: made by openssl, and shared so that every node shows the same authority. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { verifyCertificates } from '../../ops/opcodes/verify-certificates.ts';
+import type { NodeVerifyReport } from '../../ops/types.ts';
 import { type AuthorityDeps, createAuthority } from './authority.ts';
-import { makeAuthority, makeNodeCertificate, type PemPair } from './make-certificate.ts';
+import { certificateReport } from './certificates.ts';
+import {
+  endOf,
+  makeAuthority,
+  makeNodeCertificate,
+  type PemPair,
+  renewAuthority,
+} from './make-certificate.ts';
 
 test('a certificate is good for each name of the node, however long, and by the authority', async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
@@ -39,12 +49,13 @@ function world() {
       stored: async () => keys.get(own) ?? null,
       store: async (pair) => void keys.set(own, pair),
       make: async () => ({ cert: `c${++cluster.made}`, key: 'k' }),
+      renew: async ({ key }) => ({ cert: 'renewed', key }),
       others: () => [1, 2, 3].filter((member) => member !== own),
       ask: async (member) => {
         if (cluster.down.has(member)) throw new Error('no answer');
         return keys.get(member) ?? null;
       },
-      endOf: () => 1e9,
+      endOf: (cert) => (cert === 'ending' ? 1 : 1e9),
       now_ms: () => cluster.now_ms,
       wall_s: () => 0,
     } satisfies AuthorityDeps);
@@ -71,4 +82,66 @@ test('another authority is made only when nobody who answers has the key, and no
   cluster.now_ms = 601_000;
   assert.deepEqual(await leader(), { cert: 'c2', key: 'k' });
   assert.equal(cluster.published, 'c2');
+});
+
+test('an authority that was withdrawn does not come back, whoever leads', async () => {
+  const { cluster, of } = world();
+  await of(1)();
+  await of(2)();
+  cluster.published = null;
+  assert.equal((await of(2, true)())?.cert, 'c2');
+  assert.equal((await of(1, false)())?.cert, 'c2');
+});
+
+test('one that ends keeps its key, also when the first renewal was not published', async () => {
+  const { keys, cluster, of } = world();
+  keys.set(2, { cert: 'ending', key: 'old' });
+  for (const round of ['first', 'again']) {
+    cluster.published = 'ending';
+    assert.deepEqual([(await of(1)())?.key, cluster.published], ['old', 'renewed'], round);
+    keys.delete(2);
+  }
+});
+
+test('who pins an authority trusts what its renewal signs, and not what a new one does', async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const former = await makeAuthority(dir, 'c');
+  await writeFile(join(dir, 'pinned'), former.cert);
+  const trust = async (signer: PemPair) => {
+    assert.notEqual(signer.cert, former.cert);
+    await writeFile(join(dir, 'chain'), (await makeNodeCertificate(dir, signer, ['n1'])).cert);
+    execFileSync('openssl', ['verify', '-CAfile', 'pinned', '-untrusted', 'chain', 'chain'], {
+      cwd: dir,
+      stdio: 'pipe',
+    });
+  };
+  await trust(await renewAuthority(dir, former));
+  await assert.rejects(trust(await makeAuthority(dir, 'c')), /verification failed/);
+});
+
+test("cluster verify names what ends, what is of a former authority, and an operator's file that is wrong", async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const signer = await makeAuthority(dir, 'c');
+  const { cert, key } = await makeNodeCertificate(dir, signer, ['n1']);
+  const path = join(dir, 'rapi.pem');
+  const found = async (left_days: number, authority = signer.cert) => {
+    const report = { certificate: await certificateReport(path, cert, authority) } as NodeVerifyReport;
+    return verifyCertificates(
+      [{ uuid: 'u', name: 'n1', report, problem: '' }],
+      endOf(cert) - left_days * 86_400,
+    ).join();
+  };
+  assert.equal(await found(30), '');
+  assert.match(await found(29), /^WARNING,ECLUSTERCERT,node,n1,.* expires in 29 days$/);
+  assert.match(await found(30, ''), /^WARNING.*not by the present authority/);
+  await writeFile(path, cert + key);
+  assert.equal(await found(30, ''), '');
+  assert.match(await found(6), /^ERROR.*rapi.pem expires in 6 days/);
+  assert.match(await found(-1), /^ERROR.*rapi.pem has expired/);
+  for (const wrong of [cert + signer.key, cert, '']) {
+    await writeFile(path, wrong);
+    assert.match(await found(30), /^ERROR.*rapi.pem is no certificate with its key/);
+  }
 });

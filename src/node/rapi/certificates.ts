@@ -1,10 +1,18 @@
 /** What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the cluster makes. */
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
 import { readJson, writeDurableJson } from '../../drivers/process/durable-file.ts';
+import type { CertificateReport } from '../../ops/types.ts';
 import type { Member } from '../member.ts';
 import { createAuthority } from './authority.ts';
-import { endOf, makeAuthority, makeNodeCertificate, type PemPair } from './make-certificate.ts';
+import {
+  endOf,
+  makeAuthority,
+  makeNodeCertificate,
+  type PemPair,
+  renewAuthority,
+} from './make-certificate.ts';
 
 const ask_timeout_ms = 5_000;
 /** What a node shows is made anew so long before its end. */
@@ -24,6 +32,29 @@ async function operatorsPair(path: string): Promise<PemPair | null> {
   return text === null ? null : { cert: text, key: text };
 }
 
+/**
+ * How it stands with this node's certificate. An operator's file is judged as it is now: as the next start would find it.
+ * @param shown what the server shows; '': nothing yet
+ * @param authority what the log has; '': none
+ */
+export async function certificateReport(
+  operators: string,
+  shown: string,
+  authority: string,
+): Promise<CertificateReport> {
+  try {
+    const given = await operatorsPair(operators);
+    if (given) {
+      createSecureContext(given);
+      return { state: 'given', path: operators, ends: endOf(given.cert) };
+    }
+  } catch (error) {
+    return { state: 'unusable', path: operators, problem: (error as Error).message };
+  }
+  if (shown === '') return { state: 'none' };
+  return { state: authority !== '' && shown.endsWith(authority) ? 'current' : 'former', ends: endOf(shown) };
+}
+
 /** Names and addresses that clients may ask this node by, its own first. */
 function namesOf({ state, node_uuid, file }: Member): readonly string[] {
   const node = state.get('nodes', node_uuid);
@@ -41,7 +72,7 @@ export function createCertificates(member: Member, dir: string, operators: strin
   const { state, mesh, env } = member;
   const authority_path = join(dir, 'authority.json');
   const node_path = join(dir, 'certificate.json');
-  const published = () => state.get('cluster', 'cluster')?.rapi_authority ?? null;
+  const published = () => state.get('cluster', 'cluster')?.rapi_authority || null;
   const stored = async () => (await readJson(authority_path)) as PemPair | null;
   const authority = createAuthority({
     published,
@@ -59,6 +90,7 @@ export function createCertificates(member: Member, dir: string, operators: strin
       await writeDurableJson(authority_path, pair);
     },
     make: () => makeAuthority(dir, member.file.cluster_name),
+    renew: (pair) => renewAuthority(dir, pair),
     others: () =>
       state
         .list('nodes')
@@ -74,7 +106,14 @@ export function createCertificates(member: Member, dir: string, operators: strin
 
   return async () => {
     const given = await operatorsPair(operators);
-    if (given) return given;
+    if (given) {
+      // Other nodes may have no such file, and only a leader makes what they need.
+      if (member.replica.status().role === 'leader')
+        await authority().catch((error: Error) =>
+          env.log('warn', 'the authority of the remote API', { error: error.message }),
+        );
+      return given;
+    }
     const signer = await authority();
     if (!signer)
       throw new Error('the cluster has no authority for it yet, or nobody who answers has its key');

@@ -10,7 +10,18 @@ import type { Env } from '../real-env.ts';
 import { HttpError } from './http-error.ts';
 import { type Dict, type RapiRequest, shortened } from './request.ts';
 
+/** Stands before every call: refuses it, or passes it on, maybe changed. */
+export type Guard = (
+  method: keyof ApiMethods,
+  params: object,
+  pass: (params: object) => Promise<unknown>,
+) => Promise<unknown>;
+
 export interface ClusterApi {
+  /** The same cluster, as far as that guard allows. */
+  behind(guard: Guard): ClusterApi;
+  /** Rejects as the guard would for `events`: a stream that has begun has no status to say it in. */
+  mayFollow(): Promise<unknown>;
   readonly version: string;
   after(delay_ms: number, fn: () => void): () => void;
   call<M extends keyof ApiMethods>(
@@ -61,6 +72,7 @@ export function createClusterApi(
   methods: Pick<ReadonlyMap<string, ApiHandler>, 'get'>,
   version: string,
   env: Pick<Env, 'after' | 'wall_s'>,
+  guard: Guard = (_method, params, pass) => pass(params),
 ): ClusterApi {
   const call: ClusterApi['call'] = async (method, params, signal, onEvent = () => undefined) => {
     const handler = methods.get(method);
@@ -68,12 +80,16 @@ export function createClusterApi(
     const upgrade = () => {
       throw new Error(`${method} is no method for the remote API`);
     };
-    return (await handler(params as Record<string, unknown>, { signal, event: onEvent, upgrade })) as never;
+    const pass = async (given: object) =>
+      handler(given as Record<string, unknown>, { signal, event: onEvent, upgrade });
+    return (await guard(method, params, pass)) as never;
   };
   return {
     version,
     after: env.after,
+    behind: (other) => createClusterApi(methods, version, env, other),
     call,
+    mayFollow: () => guard('events', {}, async () => null),
     async rows({ signal }, what, fields, filter = null, names = []) {
       const { data }: QueryAnswer = await call(
         'query2',

@@ -1,4 +1,6 @@
 /** `/2/filters`, the rules of the job queue: rows of the table of resources. They are changed at once, not by a job. */
+
+import { objectOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { field_sets } from './field-sets.ts';
 import { HttpError } from './http-error.ts';
@@ -6,7 +8,13 @@ import { dictBody, type RapiRequest, shortened } from './request.ts';
 import { get, type Resource } from './resource.ts';
 
 const base = '/2/filters';
-const parameters = ['priority', 'predicates', 'action', 'reason'];
+const properties = {
+  priority: { type: 'integer' },
+  predicates: { type: 'array' },
+  action: { type: ['string', 'array'] },
+  reason: { type: 'array' },
+};
+const parameters = Object.keys(properties);
 
 async function filterOf(request: RapiRequest, cluster: ClusterApi) {
   const uuid = request.path['uuid']!;
@@ -33,7 +41,7 @@ async function setFilter(request: RapiRequest, cluster: ClusterApi) {
 }
 
 const set = (method: 'POST' | 'PUT', path: string, about: string): Resource => ({
-  ...get(path, about, setFilter, { access: 'write' }),
+  ...get(path, about, setFilter, { access: 'write', schema: () => objectOf(properties) }),
   method,
 });
 

@@ -1,4 +1,5 @@
 /** `/2/instances`: rows of the table of resources. */
+import { bodyOf, objectOf } from './body-schema.ts';
 import { HttpError } from './http-error.ts';
 import { findRow, listing, tagsOf } from './listing.ts';
 import { type Dict, dictBody, isDict, type RapiRequest, shortened } from './request.ts';
@@ -43,6 +44,8 @@ function createOpcode(body: Dict, dry_run: boolean) {
   return fillOpcode('OP_INSTANCE_CREATE', fixed, { dry_run }, create_names);
 }
 
+const createBody = () => bodyOf('OP_INSTANCE_CREATE', ['dry_run'], create_names);
+
 const create: Resource = {
   method: 'POST',
   path: base,
@@ -50,6 +53,10 @@ const create: Resource = {
   about: 'Creates an instance; `__version__` is 1',
   query: ['dry-run', 'reason'],
   opcodes: ['OP_INSTANCE_CREATE'],
+  schema() {
+    const { properties, required } = createBody();
+    return objectOf({ __version__: { const: 1 }, ...properties }, ['__version__', ...required]);
+  },
   answer(request, cluster) {
     const { __version__: version = 0, ...body } = dictBody(request.body);
     if (version === 0) throw new HttpError(400, 'Instance creation request version 0 is no longer supported');
@@ -65,6 +72,10 @@ const createMany: Resource = {
   about: 'Places several instances at once and creates them',
   query: ['dry-run', 'reason'],
   opcodes: ['OP_INSTANCE_MULTI_ALLOC'],
+  schema() {
+    const { properties } = bodyOf('OP_INSTANCE_MULTI_ALLOC', ['dry_run']);
+    return objectOf({ ...properties, instances: { type: 'array', items: createBody() } }, ['instances']);
+  },
   answer(request, cluster) {
     const { instances, ...body } = dictBody(request.body);
     if (!Array.isArray(instances) || !instances.every(isDict))
@@ -86,6 +97,8 @@ const reinstall: Resource = {
   about: 'Stops the instance, installs its OS anew and starts it unless `start` is false',
   query: ['os', 'nostartup', 'reason'],
   opcodes: ['OP_INSTANCE_SHUTDOWN', 'OP_INSTANCE_REINSTALL', 'OP_INSTANCE_STARTUP'],
+  schema: () =>
+    objectOf({ os: { type: 'string' }, osparams: { type: 'object' }, start: { type: 'boolean' } }),
   answer(request, cluster) {
     const { query } = request;
     const old_way = query.has('os') || query.has('nostartup');
@@ -133,6 +146,7 @@ const replaceDisks: Resource = {
   about: 'Another second copy for mirrored disks; parameters in the body, or as old clients do in the query',
   query: ['mode', 'disks', 'remote_node', 'iallocator', 'early_release', 'reason'],
   opcodes: ['OP_INSTANCE_REPLACE_DISKS'],
+  schema: () => bodyOf('OP_INSTANCE_REPLACE_DISKS', ['instance_name']),
   answer(request, cluster) {
     const { query } = request;
     const from_query = () => ({

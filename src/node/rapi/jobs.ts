@@ -1,6 +1,7 @@
 /** `/2/jobs`: rows of the table of resources. */
 import { isDeepStrictEqual } from 'node:util';
 import type { JobEvent } from '../api-types.ts';
+import { objectOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { job_fields } from './field-sets.ts';
 import { HttpError } from './http-error.ts';
@@ -110,5 +111,14 @@ export const job_resources: readonly Resource[] = [
       },
     ),
     waits: true,
+    schema: () =>
+      objectOf(
+        {
+          fields: { type: 'array', items: { type: 'string' } },
+          previous_job_info: { type: ['array', 'null'] },
+          previous_log_serial: { type: ['integer', 'null'] },
+        },
+        ['fields'],
+      ),
   },
 ];

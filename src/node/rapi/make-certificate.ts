@@ -31,7 +31,13 @@ function config(name: string, extensions: readonly string[]): string {
   );
 }
 
-async function make(dir: string, text: string, days: number, authority: PemPair | null): Promise<PemPair> {
+async function make(
+  dir: string,
+  text: string,
+  days: number,
+  authority: PemPair | null,
+  key?: string,
+): Promise<PemPair> {
   await mkdir(dir, { recursive: true, mode: 0o700 });
   const scratch = await mkdtemp(join(dir, 'new-'));
   const file = (name: string) => join(scratch, name);
@@ -42,8 +48,10 @@ async function make(dir: string, text: string, days: number, authority: PemPair 
       await writeFile(file('ca.cert'), authority.cert);
       await writeFile(file('ca.key'), authority.key, { mode: 0o600 });
     }
-    const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
-    const out = ['-keyout', file('key'), '-out', file('cert'), '-days', String(days)];
+    if (key !== undefined) await writeFile(file('key'), key, { mode: 0o600 });
+    const fresh = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-keyout'];
+    const kind = [...(key === undefined ? fresh : ['-new', '-key']), file('key')];
+    const out = ['-out', file('cert'), '-days', String(days)];
     const openssl = await requireProgram('openssl');
     await runCommand([openssl, 'req', '-x509', '-config', file('config'), ...kind, ...out, ...signer], {
       timeout_ms,
@@ -56,9 +64,18 @@ async function make(dir: string, text: string, days: number, authority: PemPair 
 
 /** What clients may pin: good for ten years, and for nothing but signing what nodes show. */
 export function makeAuthority(dir: string, cluster_name: string): Promise<PemPair> {
+  return authorityCalled(dir, `Remote API of ${cluster_name}`);
+}
+
+/** Ten years from now, with the same key and name: what it signs is good for who trusts either certificate. */
+export function renewAuthority(dir: string, { cert, key }: PemPair): Promise<PemPair> {
+  return authorityCalled(dir, new X509Certificate(cert).subject.replace(/^CN=/, ''), key);
+}
+
+function authorityCalled(dir: string, name: string, key?: string): Promise<PemPair> {
   const use = ['basicConstraints=critical,CA:TRUE,pathlen:0', 'keyUsage=critical,keyCertSign,cRLSign'];
-  const text = config(`Remote API of ${cluster_name}`, [...use, 'subjectKeyIdentifier=hash']);
-  return make(dir, text, 3650, null);
+  const text = config(name, [...use, 'subjectKeyIdentifier=hash']);
+  return make(dir, text, 3650, null, key);
 }
 
 /** @param names what clients may call this node: host names and addresses; the first is its own */

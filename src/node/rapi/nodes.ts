@@ -1,4 +1,5 @@
 /** `/2/nodes`: rows of the table of resources. */
+import { bodyOf } from './body-schema.ts';
 import { HttpError } from './http-error.ts';
 import { findRow, listing, tagsOf } from './listing.ts';
 import { dictBody, shortened } from './request.ts';
@@ -54,6 +55,7 @@ const migrate: Resource = {
   about: 'Migrates every instance away; its jobs are the result of the job',
   query: ['live', 'mode', 'reason'],
   opcodes: ['OP_NODE_MIGRATE'],
+  schema: () => bodyOf('OP_NODE_MIGRATE', ['node_name']),
   answer(request, cluster) {
     const { query } = request;
     if (query.has('live') && query.has('mode'))
@@ -66,6 +68,7 @@ const migrate: Resource = {
 };
 
 const setRole: Resource = {
+  schema: () => ({ enum: Object.keys(flags_of_role) }),
   ...act('PUT', '/role', 'OP_NODE_SET_PARAMS', 'Sets the role: the body is its name', {
     query: ['force', 'auto-promote'],
     fixed: ({ query, body }) => {

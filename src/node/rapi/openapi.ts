@@ -22,7 +22,7 @@ function parametersOf({ path, query }: Resource) {
 }
 
 function operationOf(resource: Resource) {
-  const { about, access, opcodes, events, method } = resource;
+  const { about, access, opcodes, events, schema } = resource;
   const type = events ? 'text/event-stream' : 'application/json';
   return {
     summary: about,
@@ -30,12 +30,12 @@ function operationOf(resource: Resource) {
       ? { description: `Submits a job of ${opcodes.join(', ')}; answers its number.` }
       : {}),
     parameters: parametersOf(resource),
-    ...(method === 'GET' ? {} : { requestBody: { content: { 'application/json': { schema: {} } } } }),
-    security: access === 'any' ? [{}, { basic: [] }] : [{ basic: [] }],
+    ...(schema && { requestBody: { content: { 'application/json': { schema: schema() } } } }),
+    security: [...(access === 'any' ? [{}] : []), { basic: [] }, { token: [] }],
     responses: {
       200: {
         description: opcodes.length > 0 ? 'The number of the job' : 'The answer',
-        content: { [type]: {} },
+        content: { [type]: opcodes.length > 0 ? { schema: { type: 'integer' } } : {} },
       },
       default: {
         description: 'What was wrong',
@@ -56,7 +56,10 @@ export function describeApi(resources: readonly Resource[], version: string) {
     info: { title: 'Skein', version, description: "Ganeti's remote API, version 2, and Skein's own." },
     paths,
     components: {
-      securitySchemes: { basic: { type: 'http', scheme: 'basic', description: realm } },
+      securitySchemes: {
+        basic: { type: 'http', scheme: 'basic', description: realm },
+        token: { type: 'http', scheme: 'bearer', description: 'From `skein token add`' },
+      },
       schemas: {
         Error: {
           type: 'object',

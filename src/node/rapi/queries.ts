@@ -1,6 +1,7 @@
 /** `/2/query`: rows of the table of resources. */
 import type { QueryFilter, QueryKind } from '../query/types.ts';
 import { query_kinds } from '../query/types.ts';
+import { objectOf } from './body-schema.ts';
 import { HttpError } from './http-error.ts';
 import { dictBody, type RapiRequest, shortened } from './request.ts';
 import { get, type Resource } from './resource.ts';
@@ -34,6 +35,11 @@ export const query_resources: readonly Resource[] = [
   {
     ...get('/2/query/{name}', 'The same, with a filter in the body', query, { access: 'read' }),
     method: 'PUT',
+    schema: () =>
+      objectOf({
+        fields: { type: 'array', items: { type: 'string' } },
+        qfilter: { type: ['array', 'null'] },
+      }),
   },
   get(
     '/2/query/{name}/fields',

@@ -3,10 +3,12 @@
  * server may still have the port), and neither is a reason for the agent not to do its work.
  */
 import { join } from 'node:path';
+import type { CertificateReport } from '../../ops/types.ts';
 import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api-server.ts';
 import type { Member } from '../member.ts';
-import { createCertificates } from './certificates.ts';
+import { readState } from '../read-state.ts';
+import { certificateReport, createCertificates } from './certificates.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
 import { openUsersFile } from './users-file.ts';
@@ -17,6 +19,8 @@ const first_retry_ms = 500;
 const quiet_retry_ms = 2_000;
 
 export interface Rapi {
+  /** null: it speaks plain HTTP. */
+  certificate(): Promise<CertificateReport | null>;
   close(): Promise<void>;
 }
 
@@ -35,11 +39,16 @@ export function runRapi(
     env,
     cluster: createClusterApi(methods, version, env),
     users: openUsersFile(users, env).users,
+    state: () => readState(member, false).then(() => member.state),
     require_authentication,
   };
   let server: RapiServer | null = null;
   let shown = '';
   let closed = false;
+  const authority = () => member.state.get('cluster', 'cluster')?.rapi_authority ?? '';
+  /** The authority when the last look began. */
+  let seen = '';
+  let looking = false;
   let cancel: () => void = () => undefined;
 
   async function look(): Promise<void> {
@@ -55,7 +64,11 @@ export function runRapi(
 
   function again(delay_ms: number, retry_ms: number): void {
     if (closed) return;
-    cancel = env.after(delay_ms, () => {
+    looking = false;
+    cancel();
+    cancel = env.after(authority() === seen ? delay_ms : 0, () => {
+      looking = true;
+      seen = authority();
       look().then(
         () => again(look_ms, first_retry_ms),
         (error: Error) => {
@@ -68,9 +81,16 @@ export function runRapi(
     });
   }
   again(0, first_retry_ms);
+  const unwatch = member.onApplied(() => {
+    if (looking || authority() === seen) return;
+    seen = authority();
+    again(0, first_retry_ms);
+  });
 
   return {
+    certificate: async () => (ssl ? certificateReport(certificate, shown, authority()) : null),
     async close() {
+      unwatch();
       closed = true;
       cancel();
       await server?.close();

@@ -3,10 +3,11 @@
  * at `/skein/v1/openapi.json` and the tests all read the same table.
  */
 import type { OpInput } from '../../config/model.ts';
+import { bodyOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { templatesFromClients } from './field-sets.ts';
 import { HttpError } from './http-error.ts';
-import { type Dict, dictBody, type RapiRequest } from './request.ts';
+import { type Dict, dictBody, QueryArgs, type RapiRequest } from './request.ts';
 import type { Access } from './users.ts';
 
 export type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
@@ -21,6 +22,8 @@ export interface Resource {
   readonly query: readonly string[];
   /** The opcodes that a job is made of. */
   readonly opcodes: readonly string[];
+  /** JSON Schema of its body. Absent: it reads none. */
+  readonly schema?: () => object;
   answer(request: RapiRequest, cluster: ClusterApi): Promise<unknown>;
   /** Its answer takes long and costs little: it does not count among the requests at a time. */
   readonly waits?: true;
@@ -38,7 +41,7 @@ export function get(
   path: string,
   about: string,
   answer: Resource['answer'],
-  more: Partial<Pick<Resource, 'access' | 'query'>> = {},
+  more: Partial<Pick<Resource, 'access' | 'query' | 'schema'>> = {},
 ): Resource {
   return { method: 'GET', path, access: 'any', query: [], opcodes: [], ...more, about, answer };
 }
@@ -55,10 +58,17 @@ export interface Submission {
   readonly renamed?: Readonly<Record<string, string>>;
 }
 
+/** What is fixed has the same names in every request: this one is for learning them. */
+const blank = { path: {}, query: new QueryArgs('') } as RapiRequest;
+
 /** A resource that submits one opcode and answers the job's id. */
 export function submits(method: Method, path: string, given: Submission): Resource {
   const { opcode, about, query = [], fixed, body = false, renamed = {} } = given;
   const source = sourceOf(path);
+  const own = (request: RapiRequest) => ({
+    ...fixed(request),
+    ...(query.includes('dry-run') ? dryRun(request) : {}),
+  });
   return {
     method,
     path,
@@ -66,10 +76,10 @@ export function submits(method: Method, path: string, given: Submission): Resour
     about,
     query: [...query, 'reason'],
     opcodes: [opcode],
+    ...(body && { schema: () => bodyOf(opcode, Object.keys(own(blank)), renamed) }),
     answer: (request, cluster) => {
       const rest = body ? dictBody(request.body) : {};
-      const own = { ...fixed(request), ...(query.includes('dry-run') ? dryRun(request) : {}) };
-      return cluster.submit(request, source, [fillOpcode(opcode, rest, own, renamed)]);
+      return cluster.submit(request, source, [fillOpcode(opcode, rest, own(request), renamed)]);
     },
   };
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { createState } from '../../config/state.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { ApiFailure, type ApiHandler } from '../api-server.ts';
 import { createTestEnv } from '../test-env.ts';
@@ -45,6 +46,7 @@ async function start(t: TestContext, more: Readonly<Record<string, ApiHandler>> 
     env,
     cluster: createClusterApi(methods, '0', env),
     users: async () => users,
+    state: async () => createState(),
     require_authentication: strict,
   });
   t.after(() => server.close());

@@ -3,13 +3,16 @@
  */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { StateView } from '../../config/api.ts';
 import type { Env } from '../real-env.ts';
 import { openEvents, sendJson } from './answer.ts';
 import { type ClusterApi, toHttpError } from './cluster-api.ts';
 import { errorBody, HttpError } from './http-error.ts';
 import { QueryArgs, type RapiRequest } from './request.ts';
-import type { Resource } from './resource.ts';
+import type { Resource, SendEvent } from './resource.ts';
 import { route } from './resources.ts';
+import { tokenGuard } from './token-guard.ts';
+import { bearerOf, needToken } from './tokens.ts';
 import { identify, mayAccess, realm, type User } from './users.ts';
 
 /** As much as the local API takes. */
@@ -20,9 +23,11 @@ const max_depth = 128;
 const beat_ms = 15_000;
 
 export interface ServeDeps {
-  readonly env: Pick<Env, 'after' | 'log' | 'uuid'>;
+  readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;
   readonly cluster: ClusterApi;
   users(): Promise<ReadonlyMap<string, User>>;
+  /** With all that was committed before the call: a node that is cut off believes no token. */
+  state(): Promise<StateView>;
   readonly require_authentication: boolean;
 }
 
@@ -72,27 +77,39 @@ function refuseForeign({ method, headers }: IncomingMessage): void {
     throw new HttpError(403, 'Forbidden: the request comes from another site');
 }
 
+interface Client {
+  /** null: it gave none. */
+  readonly name: string | null;
+  /** As far as it may ask. */
+  readonly cluster: ClusterApi;
+}
+
 /** @throws HttpError 401, 403 */
-async function authorize(
-  deps: ServeDeps,
-  { access }: Resource,
-  header: string | undefined,
-): Promise<User | null> {
-  if (header === undefined && access === 'any' && !deps.require_authentication) return null;
+async function authorize(deps: ServeDeps, { access }: Resource, header: string | undefined): Promise<Client> {
+  const { cluster, env } = deps;
+  if (header === undefined && access === 'any' && !deps.require_authentication)
+    return { name: null, cluster };
+  const text = bearerOf(header);
+  if (text !== null) {
+    const state = await deps.state();
+    const bearer = () => ({ state, token: needToken(state, text, env.wall_s()) });
+    const { name, uuid } = bearer().token;
+    return { name: `token ${name} ${uuid}`, cluster: cluster.behind(tokenGuard(bearer)) };
+  }
   const user = header === undefined ? null : identify(await deps.users(), header);
   if (!user) throw new HttpError(401, 'Unauthorized');
   if (!mayAccess(user, access)) throw new HttpError(403, 'Forbidden');
-  return user;
+  return { name: user.name, cluster };
 }
 
 /**
  * A client that repeats a request under the same `Idempotency-Key` gets the job of the first time. The whole request counts:
  * a key that was used for something else by mistake keeps nothing from happening.
  */
-function requestId(deps: ServeDeps, request: IncomingMessage, user: User | null, body: string): string {
+function requestId(deps: ServeDeps, request: IncomingMessage, user: string | null, body: string): string {
   const key = request.headers['idempotency-key'];
   if (key === undefined) return deps.env.uuid();
-  const parts = [key, user?.name ?? '', request.method, request.url, body];
+  const parts = [key, user ?? '', request.method, request.url, body];
   return `rapi-${createHash('sha256').update(JSON.stringify(parts)).digest('hex')}`;
 }
 
@@ -110,7 +127,8 @@ export async function serve(
     refuseForeign(message);
     const [path = '', ...query] = url.split('?');
     const { resource, params } = route(method, path);
-    const user = await authorize(deps, resource, message.headers.authorization);
+    const admit = () => authorize(deps, resource, message.headers.authorization);
+    const { name: user, cluster } = await admit();
     const text = await readBody(message);
     const request: RapiRequest = {
       path: params,
@@ -121,10 +139,11 @@ export async function serve(
       signal: gone.signal,
     };
     if (resource.waits || resource.events) onWait();
-    const answer = await resource.answer(request, deps.cluster);
-    if (resource.events) return await stream(deps, resource.events, request, response);
+    const answer = await resource.answer(request, cluster);
+    const { events } = resource;
+    if (events) return await stream(deps, (send) => events(request, cluster, send), admit, response);
     if (user && resource.opcodes.length > 0)
-      deps.env.log('info', 'a job over the remote API', { user: user.name, method, path, job: answer });
+      deps.env.log('info', 'a job over the remote API', { user, method, path, job: answer });
     await sendJson(response, 200, answer);
   } catch (error) {
     if (gone.signal.aborted) return;
@@ -136,28 +155,34 @@ export async function serve(
       return;
     }
     const headers: Record<string, string> = {};
-    if (refusal.status === 401) headers['www-authenticate'] = `Basic realm="${realm}"`;
+    const scheme = bearerOf(message.headers.authorization) === null ? 'Basic' : 'Bearer';
+    if (refusal.status === 401) headers['www-authenticate'] = `${scheme} realm="${realm}"`;
     // What is left of the request is not read.
     if (!message.complete) headers['connection'] = 'close';
     await sendJson(response, refusal.status, errorBody(refusal), headers);
   }
 }
 
+/** @param admit asked again with every beat: a stream does not outlast the right to it */
 async function stream(
-  { env, cluster }: ServeDeps,
-  events: NonNullable<Resource['events']>,
-  request: RapiRequest,
+  { env }: ServeDeps,
+  events: (send: SendEvent) => Promise<void>,
+  admit: () => Promise<unknown>,
   response: ServerResponse,
 ): Promise<void> {
   const { send, beat } = openEvents(response);
+  const refused = Promise.withResolvers<never>();
   let cancel: () => void = () => undefined;
   const again = () => {
     beat();
-    cancel = env.after(beat_ms, again);
+    cancel = env.after(beat_ms, () => {
+      admit().catch(refused.reject);
+      again();
+    });
   };
   again();
   try {
-    await events(request, cluster, send);
+    await Promise.race([events(send), refused.promise]);
     response.end();
   } finally {
     cancel();

@@ -20,7 +20,7 @@ export const own_resources: readonly Resource[] = [
     ...get(
       `${base}/events`,
       'What happens in the cluster, as server-sent events',
-      async (request) => resumeAt(request),
+      (request, cluster) => cluster.mayFollow().then(() => resumeAt(request)),
       {
         access: 'read',
         query: ['since'],

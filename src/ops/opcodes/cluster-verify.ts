@@ -11,6 +11,7 @@ import { name, nullable, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
 import { cluster_shared, clusterOf, needGroup } from './lookup.ts';
+import { verifyCertificates } from './verify-certificates.ts';
 import {
   type Finding,
   type NodeReport,
@@ -80,6 +81,7 @@ function nodeFindings(
   skipped: readonly string[],
 ): readonly Finding[] {
   return [
+    ...verifyCertificates(reports, ctx.wall()),
     ...verifyNodes(ctx.state, reports, ctx.wall()),
     ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node)),
     ...(skipped.includes('nplusone_mem') ? [] : verifyMemory(ctx.state, reports)),

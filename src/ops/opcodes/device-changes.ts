@@ -50,6 +50,7 @@ export function deviceChanges(why: string): Param<readonly DeviceChange[]> {
     expected: `a list of at most ${most_changes} changes such as ["add", -1, {…}], ["modify", 0, {…}] or ["remove", 0, {}]${why}`,
     required: false,
     fallback: [],
+    schema: { type: 'array', maxItems: most_changes, items: { type: 'array', minItems: 2, maxItems: 3 } },
     read(value) {
       if (!Array.isArray(value) || value.length > most_changes) return undefined;
       const changes = value.map(readChange);

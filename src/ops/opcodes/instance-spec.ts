@@ -36,6 +36,7 @@ export const max_nics = 8;
 export function dicts(most: number): Param<readonly Record<string, unknown>[]> {
   return {
     expected: `a list of at most ${most} objects`,
+    schema: { type: 'array', maxItems: most, items: { type: 'object' } },
     required: true,
     read: (value) =>
       Array.isArray(value) && value.length <= most && value.every(isObject) ? value : undefined,

@@ -10,6 +10,7 @@ import { clusterImport } from './cluster-import.ts';
 import { clusterActivateMasterIp, clusterDeactivateMasterIp } from './cluster-master-ip.ts';
 import { clusterRedistConf } from './cluster-redist-conf.ts';
 import { clusterRename } from './cluster-rename.ts';
+import { clusterRenewCrypto } from './cluster-renew-crypto.ts';
 import { clusterSetParams } from './cluster-set-params.ts';
 import { clusterUpgrade } from './cluster-upgrade.ts';
 import { clusterVerify, clusterVerifyConfig, clusterVerifyGroup } from './cluster-verify.ts';
@@ -82,6 +83,7 @@ const all: readonly Opcode<unknown>[] = [
   erased(clusterDeactivateMasterIp),
   erased(clusterRedistConf),
   erased(clusterRename),
+  erased(clusterRenewCrypto),
   erased(clusterSetParams),
   erased(clusterVerify),
   erased(clusterVerifyConfig),

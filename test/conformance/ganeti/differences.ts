@@ -9,7 +9,6 @@ export const differences: readonly (readonly [pattern: RegExp, why: string])[] =
   [/ body\.(enabled_data_collectors|data_collector_interval)\.\S+: missing/, 'nodes tell without collectors'],
   [/ body\.(compression_tools|gluster_storage_dir): /, 'nothing is compressed, and there is no Gluster'],
   [/^gnt-(cluster|group) info\b.* \| output\..*: missing/, 'the same for people'],
-  [/csockets: /, 'nodes do not tell it'],
 
   // What is Skein's own.
   [/ body\.vcs_version: /, 'says whose software it is'],

@@ -1,0 +1,78 @@
+/** Tokens of the remote API and their rights (docs/rapi.md). The state holds the hash of a token, never the token. */
+import type { Command } from './commands.ts';
+import type { Draft } from './draft.ts';
+import { limits } from './limits.ts';
+import { refuse, shown } from './refused.ts';
+
+type Of<T extends Command['type']> = Extract<Command, { type: T }>;
+
+const verbs_of = {
+  instance: ['read', 'create', 'modify', 'remove', 'tag', 'power', 'move', 'export'],
+  node: ['read', 'modify', 'tag', 'power', 'move'],
+  group: ['read', 'create', 'modify', 'remove', 'tag'],
+  network: ['read', 'create', 'modify', 'remove', 'tag', 'use'],
+  cluster: ['read', 'modify', 'tag'],
+  job: ['read', 'cancel'],
+} as const;
+
+/** What a right is about. */
+export type RightKind = keyof typeof verbs_of;
+/** What it allows. */
+export type RightVerb = (typeof verbs_of)[RightKind][number];
+/** Every one. */
+export const right_kinds = Object.keys(verbs_of) as readonly RightKind[];
+
+/** What was expected instead of that `KIND:VERB,…[:NAME]`; null: it is a right. */
+function wrongRight(right: string): string | null {
+  const [kind, verbs, name, ...more] = right.split(':');
+  if (verbs === undefined || more.length > 0) return 'KIND:VERB,… or KIND:VERB,…:NAME';
+  const kinds = right_kinds.filter((each) => kind === '*' || kind === each);
+  if (kinds.length === 0) return `a kind of ${right_kinds.join(', ')}, or *`;
+  const known = new Set<string>(kinds.flatMap((each) => verbs_of[each]));
+  if (verbs !== '*' && !verbs.split(',').every((verb) => known.has(verb)))
+    return `verbs of ${[...known].join(', ')}, or *`;
+  if (name === undefined) return null;
+  if (kinds.includes('cluster') || kind === 'job') return `no name for the kind ${kind}`;
+  return name !== '' && /^[\w.-]*(\*[\w.-]*)?$/.test(name) ? null : 'a name with one * at most';
+}
+
+/** The names that rights allow a verb for, each with one `*` at most. */
+export function namesAllowed(rights: readonly string[], kind: RightKind, verb: RightVerb): readonly string[] {
+  return rights.flatMap((right) => {
+    const [of, verbs = '', name = '*'] = right.split(':');
+    return (of === '*' || of === kind) && (verbs === '*' || verbs.split(',').includes(verb)) ? [name] : [];
+  });
+}
+
+/** Whether a name is one of those that {@link namesAllowed} answered. */
+export function isAmong(name: string, allowed: readonly string[]): boolean {
+  return allowed.some((pattern) => {
+    const [head = '', tail] = pattern.split('*');
+    return tail === undefined
+      ? name === head
+      : name.startsWith(head) && name.slice(head.length).endsWith(tail);
+  });
+}
+
+/** Value: null. */
+export function applyApiTokenAdd(draft: Draft, { token }: Of<'api-token-add'>): null {
+  draft.cluster();
+  for (const right of token.rights) {
+    const expected = wrongRight(right);
+    if (expected !== null) refuse('invalid', `the right ${shown(right)} means nothing: expected ${expected}`);
+  }
+  if (draft.get('api_tokens', token.name) !== undefined)
+    refuse('exists', `there is an API token ${token.name} already`);
+  if (draft.count('api_tokens') >= limits.tokens)
+    refuse('full', `there are ${limits.tokens} API tokens: remove some first`);
+  draft.put('api_tokens', token.name, token);
+  return null;
+}
+
+/** Value: null. */
+export function applyApiTokenRemove(draft: Draft, { name }: Of<'api-token-remove'>): null {
+  if (draft.get('api_tokens', name) === undefined)
+    refuse('not-found', `there is no API token ${shown(name)}`);
+  draft.delete('api_tokens', name);
+  return null;
+}

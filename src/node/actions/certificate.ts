@@ -1,0 +1,22 @@
+/** The verb that waits for this host's remote API to take up a new authority, which it does by itself (rapi/rapi.ts). */
+import type { Actions } from './types.ts';
+
+const timeout_ms = 90_000;
+const look_ms = 200;
+
+/** Fails when it has not in time, or never will. */
+export const awaitCertificate: Actions['node.certificate'] = async (
+  { env, certificate },
+  _args,
+  { signal },
+) => {
+  const until_ms = env.now_ms() + timeout_ms;
+  while (env.now_ms() < until_ms) {
+    signal.throwIfAborted();
+    const now = await certificate();
+    if (now?.state === 'unusable') throw new Error(`${now.path} cannot be used: ${now.problem}`);
+    if (now?.state !== 'former') return { given: now?.state === 'given' ? now.path : '' };
+    await new Promise<void>((resolve) => void env.after(look_ms, resolve));
+  }
+  throw new Error(`it still shows its former certificate after ${timeout_ms / 1000} s: its log says why`);
+};

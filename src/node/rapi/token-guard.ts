@@ -1,0 +1,107 @@
+/**
+ * A token's rights, held against what resources ask of the cluster rather than against addresses: whichever resource asks,
+ * and however the request said it. A method that is not named here is refused. Pure.
+ */
+import { isAmong, namesAllowed, right_kinds } from '../../config/api-token.ts';
+import { jobKey } from '../../config/keys.ts';
+import type { Job } from '../../config/model.ts';
+import type { ApiMethods } from '../api-types.ts';
+import type { QueryAnswer } from '../query/types.ts';
+import type { Guard } from './cluster-api.ts';
+import { HttpError } from './http-error.ts';
+import { type Bearer, lacks, mayAll, needAll, permitOp } from './token-ops.ts';
+
+type Params<M extends keyof ApiMethods> = ApiMethods[M]['params'];
+type Pass = Parameters<Guard>[2];
+
+/** In a job's reasons, whose sources no client of the remote API can choose. */
+const source = 'skein:token';
+const markOf = ({ token }: Bearer) => `${token.name} ${token.uuid}`;
+const isOwn = (who: Bearer, reason: Job['reason']) =>
+  reason.some(([from, text]) => from === source && text === markOf(who));
+
+function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
+  const job = id > 0 ? who.state.get('jobs', jobKey(id)) : undefined;
+  if (!job || !isOwn(who, job.reason)) needAll(who, 'job', verb, `job ${id}`);
+}
+
+/** For what tells of objects of every kind. */
+function needEverything(who: Bearer, what: string): void {
+  for (const kind of right_kinds) needAll(who, kind, 'read', what);
+}
+
+async function query(who: Bearer, params: Params<'query2'>, pass: Pass): Promise<unknown> {
+  const { what, fields = [] } = params;
+  async function only(field: string, keep: (value: unknown) => boolean) {
+    const found = (await pass({ ...params, fields: [field, ...fields] })) as QueryAnswer;
+    const data = found.data.filter(([cell]) => keep(cell?.[1])).map((row) => row.slice(1));
+    return { ...found, fields: found.fields.slice(1), data };
+  }
+  switch (what) {
+    case 'job':
+      return mayAll(who, what, 'read')
+        ? pass(params)
+        : only('reason', (reason) => isOwn(who, reason as Job['reason']));
+    case 'instance':
+    case 'node':
+    case 'group':
+    case 'network': {
+      const allowed = namesAllowed(who.token.rights, what, 'read');
+      if (allowed.length === 0) throw lacks(who, what, 'read', 'any of them');
+      return only('name', (name) => isAmong(String(name), allowed));
+    }
+    case 'cluster':
+    case 'os':
+    case 'filter':
+      needAll(who, 'cluster', 'read', `a query of ${what}`);
+      return pass(params);
+    default:
+      needEverything(who, `a query of ${what}`);
+      return pass(params);
+  }
+}
+
+function permitJobs(who: Bearer, params: Params<'submit'>): Params<'submit'> {
+  const jobs = params.jobs.map((job) => {
+    const { priority = 0, depends = [], reason = [] } = job;
+    if (priority < 0) needAll(who, 'cluster', 'modify', `the priority ${priority}`);
+    for (const other of depends) needJob(who, 'read', other.job);
+    const mark = [source, markOf(who), reason.at(-1)?.[2] ?? 0] as const;
+    return { ...job, ops: job.ops.map((op) => permitOp(who, op)), reason: [...reason, mark] };
+  });
+  return { ...params, jobs };
+}
+
+/** @param bearer asked at each call: a request may take long to arrive, and its token be gone by then */
+export function tokenGuard(bearer: () => Bearer): Guard {
+  return async (method, params, pass) => {
+    const who = bearer();
+    switch (method) {
+      case 'submit':
+        return pass(permitJobs(who, params as Params<'submit'>));
+      case 'query2':
+        return query(who, params as Params<'query2'>, pass);
+      case 'query':
+        if ((params as Params<'query'>).resource === 'cluster')
+          needAll(who, 'cluster', 'read', 'the cluster');
+        else needEverything(who, 'that query');
+        break;
+      case 'job.watch':
+      case 'job.cancel':
+        needJob(who, method === 'job.watch' ? 'read' : 'cancel', (params as Params<typeof method>).job);
+        break;
+      case 'filter.set':
+      case 'filter.delete':
+        needAll(who, 'cluster', 'modify', 'rules of the job queue');
+        break;
+      case 'events':
+        needEverything(who, 'events');
+        break;
+      case 'query.fields':
+        break;
+      default:
+        throw new HttpError(403, `Forbidden: no token may use ${method}`);
+    }
+    return pass(params);
+  };
+}

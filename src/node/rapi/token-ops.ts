@@ -1,0 +1,176 @@
+/**
+ * Which opcodes a token may submit. What is not in the table here, be it an opcode or a parameter, needs `cluster:modify`:
+ * parameters reach other objects (`instance_uuid`, `src_path`) and the hosts themselves (`hvparams`, `ndparams`). Pure.
+ */
+import type { StateView } from '../../config/api.ts';
+import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
+import type { ApiToken, OpInput } from '../../config/model.ts';
+import { findNamed } from '../../ops/full-names.ts';
+import { findNetwork } from '../../ops/opcodes/lookup.ts';
+import { opcodes } from '../../ops/opcodes/registry.ts';
+import { paramsOf } from '../../ops/params.ts';
+import { HttpError } from './http-error.ts';
+import { isDict, shortened } from './request.ts';
+
+/** Who asks, and the state that it is judged by. */
+export interface Bearer {
+  readonly token: ApiToken;
+  readonly state: StateView;
+}
+
+type Kind = Exclude<RightKind, 'cluster' | 'job'>;
+type Rule = readonly [kind: Kind, verb: RightVerb, params?: string];
+
+const os = 'osparams osparams_private osparams_secret force_variant';
+const shape = `disks nics disk_template beparams wait_for_sync ${os}`;
+const checks = 'name_check ip_check';
+const addresses = 'gateway network6 gateway6 mac_prefix add_reserved_ips';
+const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_locking', 'shutdown_timeout'];
+
+const rules: Readonly<Record<string, Rule>> = {
+  OP_INSTANCE_CREATE: [
+    'instance',
+    'create',
+    `${shape} ${checks} mode hypervisor os_type no_install pnode snode group_name start tags`,
+  ],
+  OP_INSTANCE_REMOVE: ['instance', 'remove'],
+  OP_INSTANCE_STARTUP: ['instance', 'power', 'force no_remember'],
+  OP_INSTANCE_SHUTDOWN: ['instance', 'power', 'timeout no_remember'],
+  OP_INSTANCE_REBOOT: ['instance', 'power', 'reboot_type ignore_secondaries'],
+  OP_INSTANCE_SET_PARAMS: ['instance', 'modify', `${shape} os_name hotplug hotplug_if_possible`],
+  OP_INSTANCE_RENAME: ['instance', 'modify', `new_name ${checks}`],
+  OP_INSTANCE_REINSTALL: ['instance', 'modify', `os_type ${os}`],
+  OP_INSTANCE_GROW_DISK: ['instance', 'modify', 'disk amount absolute wait_for_sync'],
+  OP_INSTANCE_RECREATE_DISKS: ['instance', 'modify', 'disks'],
+  OP_INSTANCE_ACTIVATE_DISKS: ['instance', 'modify', 'ignore_size'],
+  OP_INSTANCE_DEACTIVATE_DISKS: ['instance', 'modify'],
+  OP_INSTANCE_MIGRATE: ['instance', 'move', 'mode live target_node cleanup allow_failover'],
+  OP_INSTANCE_FAILOVER: ['instance', 'move', 'target_node'],
+  OP_INSTANCE_REPLACE_DISKS: ['instance', 'move', 'mode remote_node disks early_release'],
+  OP_BACKUP_PREPARE: ['instance', 'export', 'mode'],
+  OP_BACKUP_EXPORT: [
+    'instance',
+    'export',
+    'mode target_node shutdown compress x509_key_name destination_x509_ca',
+  ],
+  OP_BACKUP_REMOVE: ['instance', 'export'],
+  OP_NODE_SET_PARAMS: ['node', 'modify', 'drained offline master_candidate auto_promote'],
+  OP_NODE_POWERCYCLE: ['node', 'power', 'force'],
+  OP_NODE_EVACUATE: ['node', 'move', 'mode remote_node early_release'],
+  OP_NODE_MIGRATE: ['node', 'move', 'mode live target_node'],
+  OP_GROUP_ADD: ['group', 'create', 'alloc_policy ipolicy'],
+  OP_GROUP_SET_PARAMS: ['group', 'modify', 'alloc_policy ipolicy'],
+  OP_GROUP_RENAME: ['group', 'modify', 'new_name'],
+  OP_GROUP_REMOVE: ['group', 'remove'],
+  OP_NETWORK_ADD: ['network', 'create', `network ${addresses} tags`],
+  OP_NETWORK_SET_PARAMS: ['network', 'modify', `${addresses} remove_reserved_ips`],
+  OP_NETWORK_RENAME: ['network', 'modify', 'new_name'],
+  OP_NETWORK_REMOVE: ['network', 'remove'],
+};
+
+/** The refusal that names the right which is lacking. */
+export function lacks({ token }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
+  return new HttpError(403, `Forbidden: the token ${token.name} lacks ${kind}:${verb} for ${what}`);
+}
+
+/** Whether it may do that to every object of the kind. */
+export function mayAll({ token }: Bearer, kind: RightKind, verb: RightVerb): boolean {
+  return namesAllowed(token.rights, kind, verb).includes('*');
+}
+
+/** @throws HttpError 403 unless {@link mayAll} */
+export function needAll(who: Bearer, kind: RightKind, verb: RightVerb, what: string): void {
+  if (!mayAll(who, kind, verb)) throw lacks(who, kind, verb, what);
+}
+
+const find = ({ state }: Bearer, kind: Kind, word: string) =>
+  findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
+
+/**
+ * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
+ * there is refused as another's is.
+ */
+function pinned(who: Bearer, kind: Kind, verb: RightVerb, word: unknown): unknown {
+  if (mayAll(who, kind, verb)) return word;
+  const found = typeof word === 'string' ? find(who, kind, word) : undefined;
+  if (found && isAmong(found.name, namesAllowed(who.token.rights, kind, verb))) return found.uuid;
+  throw lacks(who, kind, verb, shortened(word));
+}
+
+/** Of a name that something is to get: nor may it be the UUID or the short name of another's. */
+function needName(who: Bearer, kind: Kind, verb: RightVerb, name: unknown): void {
+  if (mayAll(who, kind, verb)) return;
+  if (typeof name !== 'string' || !isAmong(name, namesAllowed(who.token.rights, kind, verb)))
+    throw lacks(who, kind, verb, shortened(name));
+  if (find(who, kind, name)) pinned(who, kind, verb, name);
+}
+
+const isEmpty = (value: unknown): boolean =>
+  value === undefined || value === null || (typeof value === 'object' && Object.keys(value).length === 0);
+
+/** Clients send parameters with their defaults, too. */
+function needParams(who: Bearer, op: OpInput, allowed: readonly string[]): void {
+  const table = paramsOf(opcodes.get(op.OP_ID)!);
+  for (const [key, value] of Object.entries(op)) {
+    if (everywhere.includes(key) || allowed.includes(key)) continue;
+    const param = Object.hasOwn(table, key) ? table[key] : undefined;
+    const is_default = param?.fallback !== undefined && param.read(value) === param.fallback;
+    if (!isEmpty(value) && !is_default) needAll(who, 'cluster', 'modify', `the parameter ${shortened(key)}`);
+  }
+}
+
+/** New NICs, or changes to some. Who names a bridge or a MAC gets at the traffic of others. */
+function needNics(who: Bearer, nics: unknown): void {
+  for (const [key, value] of [nics].flat(2).filter(isDict).flatMap(Object.entries)) {
+    if (value === null || key === 'name' || key === 'ip' || (key === 'mac' && value === 'auto')) continue;
+    if (key !== 'network') needAll(who, 'cluster', 'modify', `${shortened(key)} of a NIC`);
+    else needName(who, 'network', 'use', findNetwork(who.state, value)?.name ?? value);
+  }
+}
+
+/** Those that name their objects in ways of their own, and those that nobody has judged. */
+function permitOther(who: Bearer, op: OpInput): OpInput {
+  const read = (kind: Kind, words: unknown) =>
+    (words as unknown[]).map((word) => pinned(who, kind, 'read', word));
+  // Resources make what is cast here, not clients.
+  switch (op.OP_ID) {
+    case 'OP_INSTANCE_QUERY_DATA':
+      return { ...op, instances: read('instance', op['instances']) };
+    case 'OP_NODE_QUERY_STORAGE':
+      return { ...op, nodes: read('node', op['nodes']) };
+    case 'OP_INSTANCE_MULTI_ALLOC':
+      if (isEmpty(op['instances'])) needAll(who, 'instance', 'create', op.OP_ID);
+      needParams(who, op, ['instances']);
+      return { ...op, instances: (op['instances'] as OpInput[]).map((each) => permitOp(who, each)) };
+    case 'OP_TAGS_SET':
+    case 'OP_TAGS_DEL': {
+      const kind = (op['kind'] === 'nodegroup' ? 'group' : op['kind']) as Kind | 'cluster';
+      if (kind !== 'cluster') return { ...op, name: pinned(who, kind, 'tag', op['name']) };
+      needAll(who, kind, 'tag', 'its tags');
+      return op;
+    }
+    default:
+      needAll(who, 'cluster', 'modify', op.OP_ID);
+      return op;
+  }
+}
+
+/** The opcode as it is to be submitted. @throws HttpError 403 */
+export function permitOp(who: Bearer, op: OpInput): OpInput {
+  const rule = rules[op.OP_ID];
+  if (!rule) return permitOther(who, op);
+  const [kind, verb, params = ''] = rule;
+  const key = `${kind}_name`;
+  needParams(who, op, [key, ...params.split(' ')]);
+  needNics(who, op['nics']);
+  // Or it would come under other rights of this token.
+  if ('new_name' in op) {
+    pinned(who, kind, 'remove', op[key]);
+    needName(who, kind, 'create', op['new_name']);
+  }
+  if (verb !== 'create') return { ...op, [key]: pinned(who, kind, verb, op[key]) };
+  needName(who, kind, verb, op[key]);
+  if (!isEmpty(op['tags'])) needName(who, kind, 'tag', op[key]);
+  if ((op['mode'] ?? 'create') !== 'create') needAll(who, 'cluster', 'modify', 'an import');
+  return op;
+}
