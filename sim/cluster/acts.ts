@@ -49,6 +49,8 @@ export type Act =
       readonly store: 'image' | 'journal';
       readonly code: 'EIO' | 'ENOSPC' | null;
     }
+  /** Its copies of mirrored disks answer writes with errors, or work again. */
+  | { readonly do: 'copy-errors'; readonly host: string; readonly on: boolean }
   /** Its management board says yes and switches nothing, or works again. */
   | { readonly do: 'board'; readonly host: string; readonly stuck: boolean }
   /** It begins to fail, and can tell; '': it is as good as new. */
@@ -156,6 +158,7 @@ export class Acts {
   healAll(): void {
     const { hosts, links, options } = this.#cluster;
     links.healAll();
+    this.#cluster.failing_copies.clear();
     links.setDelays(options.delays);
     for (const host of hosts) {
       host.disk_slowness = 1;
@@ -265,6 +268,10 @@ export class Acts {
       case 'store-fault':
         cluster.note(host.name, `${act.store} answers ${act.code ?? 'as usual'}`);
         host[act.store].fault = act.code;
+        return true;
+      case 'copy-errors':
+        cluster.note(host.name, act.on ? 'copies fail' : 'copies fail no more');
+        cluster.failing_copies[act.on ? 'add' : 'delete'](host.name);
         return true;
       case 'board':
         cluster.note(host.name, act.stuck ? 'board is stuck' : 'board works');

@@ -148,6 +148,11 @@ export class SimCluster {
     return this.#world.shared_files;
   }
 
+  /** {@link MirrorNet.failing} */
+  get failing_copies(): Set<string> {
+    return this.#world.mirrors.failing;
+  }
+
   /** One more, its power off. */
   addHost(): SimHost {
     const { drift } = this.options;

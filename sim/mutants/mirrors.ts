@@ -216,4 +216,59 @@ export const mirror_mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'mirror-copied-the-wrong-way',
+    danger: 'A copy that has failed is made the one that counts, and the sound one is overwritten with it.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/config/apply-mirror.ts',
+        find: 'if (sound === null) return;',
+        replace: 'if (sound === null || !sound.offline) return;',
+      },
+    ],
+  },
+  {
+    name: 'mirror-released-a-second-time',
+    danger:
+      'A guest goes on alone under an epoch whose release was withdrawn, in which the log may have taken the other copy back.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/mirror/decide.ts',
+        find: "if (!view.needs_second) return 'alone';",
+        replace: "if (!view.needs_second) return view.in_sync ? 'alone' : 'release';",
+      },
+      {
+        file: 'sim/cluster/host/mirror.ts',
+        find: 'if (epoch <= promised(disk).withdrawn)',
+        replace: 'if (epoch < promised(disk).withdrawn)',
+      },
+    ],
+  },
+  {
+    name: 'mirror-in-sync-before-the-withdrawal',
+    danger:
+      'The log is told that both copies count while the gate still lets the guest write without the second.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/mirror/decide.ts',
+        find: "if (gate.mode !== 'relay') return 'relay';",
+        replace: "if (gate.mode !== 'relay') return view.in_sync ? 'relay' : 'in-sync';",
+      },
+    ],
+  },
+  {
+    name: 'mirror-followed-under-a-guest',
+    danger: 'A copy is brought up to date while a former guest on its host can still write it.',
+    simulator: 'scenarios',
+    edits: [
+      {
+        file: 'src/node/mirror/follow.ts',
+        find: 'if (!(await guestHere(instance.uuid))) return',
+        replace: 'if (instance) return',
+      },
+    ],
+  },
 ];

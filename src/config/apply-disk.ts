@@ -2,6 +2,7 @@
  * A disk grows, and never shrinks. The log is first: each host brings its copy up to the size that the log says whenever it
  * uses it, so that no file is ever larger than its disk, nor one that is used smaller.
  */
+import { keepSoundCopy } from './apply-mirror.ts';
 import type { Command } from './commands.ts';
 import { type Draft, touched } from './draft.ts';
 import { limits } from './limits.ts';
@@ -22,6 +23,7 @@ export function applyDiskGrow(draft: Draft, command: Extract<Command, { type: 'd
       'invalid',
       `${disk.iv_name} of ${name} has ${disk.size} MiB: expected more, and at most ${limits.disk_mib}, not ${size}`,
     );
+  keepSoundCopy(draft, instance);
   const mirror = disk.mirror && grown(disk.mirror, owner.node);
   draft.put(
     'disks',

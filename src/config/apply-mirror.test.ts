@@ -305,3 +305,39 @@ describe('mirrored disks', () => {
     refuses(state, { ...file, instance, disks: of_file }, 'invalid', /and with no other/);
   });
 });
+
+describe("an owner's copy that has failed", () => {
+  const of_web = { time, uuid, if_epoch: 1 };
+  const failed: Command = { type: 'mirror-failed', ...of_web, disk };
+  const giving_up: readonly Command[] = [
+    alone(),
+    owner('node-1'),
+    { type: 'mirror-secondary', ...of_web, node: 'node-3' },
+    { type: 'disk-grow', ...of_web, disk, size: 100_000 },
+  ];
+
+  it('never counts alone in place of a sound one, unless the node of that is marked offline', () => {
+    for (const command of giving_up) {
+      const state = made(inSync(), failed);
+      refuses(state, command, 'denied', /has failed on its node, and is whole on node/);
+      accept(state, { type: 'node-set', time, uuid: 'node-2', changes: { offline: true } });
+      accept(state, command);
+    }
+  });
+
+  it('is the best there is until the other has caught up', () => {
+    refuses(made(failed, alone(), inSync(2)), alone(2), 'denied', /expected a failover/);
+  });
+
+  it('counts no more once the other node owns the instance, whatever was said of both', () => {
+    const even: Command = { type: 'mirror-even', ...of_web, disks: [{ uuid: disk, if_epoch: 1 }] };
+    const state = made(inSync(), failed, even, owner('node-2'));
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 2,
+      in_sync: ['node-2'],
+      since: 1,
+    });
+    refuses(state, failed, 'stale', /epoch 2: expected 1/);
+  });
+});

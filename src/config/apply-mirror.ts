@@ -1,13 +1,15 @@
 /**
  * Mirrored disks: which copies count. The rules of this file (docs/mirror.md): the owner's copy always counts; whatever
  * takes a copy out of the set raises the disk's epoch in the same entry, so that whoever acts under the old one is
- * refused; a copy comes into the set under the epoch in which it was brought up to date, and under no other.
+ * refused; a copy comes into the set under the epoch in which it was brought up to date, and under no other; none
+ * leaves it in favour of one that has failed.
  */
 import type { Command } from './commands.ts';
 import { type Draft, touched } from './draft.ts';
 import { limits } from './limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from './model.ts';
 import { refuse, shown } from './refused.ts';
+import { soundNodeIn } from './sound-copy.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
@@ -19,6 +21,7 @@ export const epochs_per_generation = 1_000_000;
 /** Value: null. */
 export function applyMirrorAlone(draft: Draft, command: Of<'mirror-alone'>): null {
   const instance = inEpoch(draft, command.uuid, command.if_epoch);
+  keepSoundCopy(draft, instance);
   for (const { uuid, if_epoch } of command.disks) {
     const disk = diskOf(draft, instance, uuid, if_epoch);
     putAlone(draft, disk, instance.owner.node, command.time);
@@ -39,6 +42,29 @@ export function applyMirrorEven(draft: Draft, command: Of<'mirror-even'>): null 
 }
 
 /** Value: null. */
+export function applyMirrorFailed(draft: Draft, command: Of<'mirror-failed'>): null {
+  const instance = inEpoch(draft, command.uuid, command.if_epoch);
+  // It is so whichever copies count by now.
+  const disk = diskOf(draft, instance, command.disk, null);
+  const { even: _not_known, ...known } = disk.mirror;
+  draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...known, own_failed: true } }, command.time));
+  return null;
+}
+
+/**
+ * Before the owner's copies are to count alone, after which the others are overwritten with them, or removed.
+ * @throws a refusal if one of them has failed, and the other has everything
+ */
+export function keepSoundCopy(draft: Draft, instance: Instance): void {
+  const sound = soundNodeIn(draft, instance);
+  if (sound === null) return;
+  refuse(
+    'denied',
+    `a disk of instance ${instance.name} has failed on its node, and is whole on node ${sound.name}: expected a failover first, or that node marked offline`,
+  );
+}
+
+/** Value: null. */
 export function applyMirrorInSync(draft: Draft, command: Of<'mirror-in-sync'>): null {
   const instance = inEpoch(draft, command.uuid, command.if_epoch);
   const disk = diskOf(draft, instance, command.disk, command.if_disk_epoch);
@@ -53,6 +79,7 @@ export function applyMirrorInSync(draft: Draft, command: Of<'mirror-in-sync'>): 
 /** Value: null. */
 export function applyMirrorSecondary(draft: Draft, command: Of<'mirror-secondary'>): null {
   const instance = inEpoch(draft, command.uuid, command.if_epoch);
+  keepSoundCopy(draft, instance);
   const { owner } = instance;
   const node = command.node === null ? null : draft.node(command.node);
   if (node !== null) checkHolder(node);
@@ -108,8 +135,12 @@ export function promoteMirrors(
   time: number,
 ): void {
   checkCopies(draft, instance, node);
+  const stays = node.uuid === instance.owner.node;
+  if (stays) keepSoundCopy(draft, instance);
   for (const disk of mirroredDisks(draft, instance)) {
-    if (!together && disk.mirror.even === undefined) putAlone(draft, disk, node.uuid, time);
+    const { own_failed, ...sound } = disk.mirror;
+    if (own_failed && !stays) putAlone(draft, { ...disk, mirror: sound }, node.uuid, time);
+    else if (!together && disk.mirror.even === undefined) putAlone(draft, disk, node.uuid, time);
     else {
       const mirror = { ...disk.mirror, epoch: disk.mirror.epoch + 1 };
       draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
@@ -195,7 +226,10 @@ export function promoteDoubted(draft: Draft, instance: Instance, node: Node, tim
       'invalid',
       `instance ${instance.name} cannot go to node ${node.name}: expected copies there that counted until a recovery, and an owner not seen since`,
     );
-  for (const disk of disks) putAlone(draft, disk, node.uuid, time);
+  for (const disk of disks) {
+    const { own_failed: _of_the_former, ...mirror } = disk.mirror;
+    putAlone(draft, { ...disk, mirror }, node.uuid, time);
+  }
 }
 
 /** An owner is back after a recovery: it writes over its second copies, which are of no use until that is done. */
@@ -237,11 +271,11 @@ function inEpoch(draft: Draft, uuid: string, if_epoch: number): Instance {
   return instance;
 }
 
-function diskOf(draft: Draft, instance: Instance, uuid: string, if_epoch: number): MirroredDisk {
+function diskOf(draft: Draft, instance: Instance, uuid: string, if_epoch: number | null): MirroredDisk {
   const disk = mirroredDisks(draft, instance).find((candidate) => candidate.uuid === uuid);
   if (disk === undefined)
     return refuse('not-found', `instance ${instance.name} has no mirrored disk ${uuid}`);
-  if (disk.mirror.epoch !== if_epoch)
+  if (if_epoch !== null && disk.mirror.epoch !== if_epoch)
     refuse(
       'stale',
       `disk ${uuid} of ${instance.name} is in epoch ${disk.mirror.epoch}: expected ${if_epoch}`,

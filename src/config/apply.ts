@@ -40,6 +40,7 @@ import {
   applyMirrorAlone,
   applyMirrorCopyGone,
   applyMirrorEven,
+  applyMirrorFailed,
   applyMirrorInSync,
   applyMirrorSecondary,
 } from './apply-mirror.ts';
@@ -186,6 +187,8 @@ function dispatch(
       return applyMirrorAlone(draft, command);
     case 'disk-grow':
       return applyDiskGrow(draft, command);
+    case 'mirror-failed':
+      return applyMirrorFailed(draft, command);
     case 'mirror-even':
       return applyMirrorEven(draft, command);
     case 'mirror-in-sync':

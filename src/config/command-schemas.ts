@@ -355,6 +355,13 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
       .min(1)
       .max(limits.disks_per_instance),
   }),
+  'mirror-failed': z.strictObject({
+    type: z.literal('mirror-failed'),
+    ...at,
+    uuid: is.id,
+    if_epoch: is.ordinal,
+    disk: is.id,
+  }),
   'mirror-in-sync': z.strictObject({
     type: z.literal('mirror-in-sync'),
     ...at,

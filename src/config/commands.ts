@@ -407,6 +407,14 @@ export type Command =
       readonly if_epoch: number;
       readonly disks: readonly { readonly uuid: string; readonly if_epoch: number }[];
     }
+  /** The owner's copy of this disk has answered an error. Value: null. */
+  | {
+      readonly type: 'mirror-failed';
+      readonly time: number;
+      readonly uuid: string;
+      readonly if_epoch: number;
+      readonly disk: string;
+    }
   /** Every acknowledged write of this disk is in both copies, and none will be acknowledged without, in this epoch. Value: null. */
   | {
       readonly type: 'mirror-in-sync';

@@ -409,6 +409,8 @@ export interface DiskMirror {
    * person may have the guest go on from it.
    */
   readonly doubted?: true;
+  /** The owner's copy has answered its guest with an error, and may lack what the other has. Until another node owns it. */
+  readonly own_failed?: true;
   /** uuids of nodes that had a copy, and may have it still: they remove it by themselves. Absent: none. */
   readonly stale?: readonly string[];
 }

@@ -338,6 +338,7 @@ const diskMirror: z.ZodType<DiskMirror> = z.strictObject({
   in_sync: z.array(id).min(1).max(2),
   since: ordinal,
   even: z.exactOptional(z.literal(true)),
+  own_failed: z.exactOptional(z.literal(true)),
   stale: z.exactOptional(z.array(id).max(limits.stale_copies)),
 });
 

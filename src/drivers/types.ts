@@ -176,7 +176,7 @@ export interface MirrorJob {
   readonly left_bytes: number;
   /** The disk's epoch in which it began to remember what differs; 0: none. */
   readonly since: number;
-  /** The own copy has answered a write or a flush with an error since the guest came here: it may be another than the replica. */
+  /** The own copy has answered an error since the guest came here: it may be another than the replica. */
   readonly own_failed?: true;
 }
 
@@ -398,6 +398,8 @@ export interface GuestInfo {
   readonly pid: number;
   /** Disks, by index, that are full: it stands still with a write that found no room ({@link HypervisorDriver.tryAgain}). */
   readonly full_disks?: readonly number[];
+  /** Mirrored disks, by uuid, with {@link MirrorJob.own_failed}. */
+  readonly failed_disks?: readonly string[];
   /** As {@link KeptProcess.held}. */
   readonly held?: boolean;
 }
@@ -470,7 +472,8 @@ export interface HypervisorDriver {
   start(guest: GuestSpec, options: { readonly paused: boolean; readonly here?: boolean }): Promise<void>;
   /**
    * Asks the guest to power off; after `timeout_ms` (0: at once) kills it. Resolves when proven gone, NICs taken down.
-   * Answers how its mirrored disks stood when it did, if it could be made to stand still first, and nothing otherwise.
+   * Answers how its mirrored disks stood when it did, if it could be made to stand still first; otherwise only those
+   * that are known to have failed.
    */
   stop(name: string, timeout_ms: number): Promise<readonly MirrorJob[]>;
   /** Reset without the process ending. */

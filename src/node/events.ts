@@ -90,6 +90,8 @@ function describeCopies(
   const { mirror, iv_name } = disk;
   const was = before?.mirror;
   if (mirror === undefined || was === undefined) return null;
+  if (mirror.own_failed && !was.own_failed)
+    return `${iv_name} has answered an error on the instance's own node`;
   if (mirror.in_sync.join() === was.in_sync.join() && mirror.nodes.join() === was.nodes.join()) return null;
   const behind = mirror.nodes.filter((node) => !mirror.in_sync.includes(node)).map(nodeName);
   if (mirror.nodes.length < 2) return `${iv_name} has no second copy any more`;

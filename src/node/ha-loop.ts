@@ -293,6 +293,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
             OP_ID: 'OP_INSTANCE_FAILOVER',
             instance_name: nameOf(action.instance),
             ...(action.target ? { target_node: nodeName(action.target) } : {}),
+            ...(action.shutdown_timeout_s ? { shutdown_timeout: action.shutdown_timeout_s } : {}),
             skein_repair: true,
           },
           action.reason,

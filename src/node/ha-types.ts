@@ -93,6 +93,8 @@ export type HaAction =
       readonly instance: string;
       readonly target: string | null;
       readonly reason: string;
+      /** For a guest that may still run. Absent: as long as with any failover. */
+      readonly shutdown_timeout_s?: number;
     }
   /** Submit a job that makes it anew elsewhere: its data is lost for good. */
   | { readonly type: 'remake'; readonly instance: string; readonly reason: string }

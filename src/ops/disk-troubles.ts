@@ -20,7 +20,14 @@ export function diskTroubles(
     );
   for (const [index, uuid] of instance.disks.entries()) {
     const problem = live?.mirrors?.find(({ disk }) => disk === uuid)?.problem;
-    const { nodes = [], in_sync = [] } = state.get('disks', uuid)?.mirror ?? {};
+    const { nodes = [], in_sync = [], own_failed } = state.get('disks', uuid)?.mirror ?? {};
+    if (own_failed)
+      troubles.push(
+        `has a copy of disk/${index} that has answered an error, on node ${name(instance.owner.node)}: ` +
+          (in_sync.length > 1
+            ? 'it is not started there again; a failover takes it to the other copy'
+            : 'no other copy is up to date'),
+      );
     const behind = nodes.find((node) => !in_sync.includes(node));
     if (problem === undefined || behind === undefined) continue;
     troubles.push(

@@ -3,12 +3,13 @@
  * guests and hosts.
  */
 import assert from 'node:assert/strict';
-import { closeSync, openSync, readdirSync, readFileSync, readSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
-import { cli, cliOk, type Lab, leaderOf, othersThan, suiteLab, waitUntil } from './support.ts';
+import { faultyQemu } from '../../src/drivers/testing/faulty-qemu.ts';
+import { cli, cliOk, type Lab, leaderOf, othersThan, rowOf, suiteLab, waitUntil } from './support.ts';
 import { countOnConsole, runInGuest, runsOnce } from './support-guest.ts';
 import { addMirrored, imagesOf, inSync, instance, processOf } from './support-mirror.ts';
 
@@ -139,5 +140,42 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     await cliOk(lab, leader, ['instance', 'migrate', '-f', instance], { timeout_ms: 240_000 });
     await write('again');
     assert.deepEqual(begins(), ['again', 'again']);
+  });
+
+  test('a guest whose own copy answers an error is taken to the other by repair, with what it wrote', async () => {
+    const bad = String((await rowOf(lab, leader, 'instance', instance)).pnode);
+    const good = bad === home ? second : home;
+    const sector = 120_000;
+    const errors = [{ event: 'write_aio', iotype: 'write', errno: 5, sector }];
+    const qemu = await faultyQemu(lab.node(bad).dir, errors);
+    await cliOk(lab, leader, ['instance', 'shutdown', '--timeout', '20', instance], { timeout_ms: 120_000 });
+    await cliOk(lab, leader, ['instance', 'startup', '-H', `kvm_path=${qemu}`, instance]);
+    await inSync(lab, leader);
+    const write = (at: number) => `echo promised | dd of=/dev/vda seek=${at} conv=fsync`;
+    await runInGuest(lab, leader, instance, write(sector - 8));
+    // The copy that is about to fail has lost it.
+    const dir = join(lab.node(bad).disk_dir!, instance);
+    const at = (sector - 8) * 512;
+    const path = readdirSync(dir)
+      .map((name) => join(dir, name))
+      .find((one) => statSync(one).size > at)!;
+    const image = openSync(path, 'r+');
+    writeSync(image, 'all gone', at);
+    closeSync(image);
+    await runInGuest(lab, leader, instance, `( (sleep 1; ${write(sector)}) & )`);
+    await waitUntil(
+      async () => (await rowOf(lab, leader, 'instance', instance)).pnode === good,
+      'a failover',
+    );
+    await inSync(lab, leader);
+    assert.equal((await runsOnce(lab, leader, instance)).node, good);
+    for (const node of [good, bad])
+      assert.equal(
+        imagesOf(lab, node)
+          .find(({ length }) => length > at)
+          ?.toString('latin1', at, at + 8),
+        'promised',
+        node,
+      );
   });
 });

@@ -295,6 +295,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         .map((row) => {
           const at = row.tag.lastIndexOf(':');
           const guest = kernel.guests.get(row.name);
+          const failed = guest ? world.mirrors.jobsOf(guest).filter(({ own_failed }) => own_failed) : [];
           return {
             name: row.name.slice(prefix.length),
             uuid: row.tag.slice(0, at),
@@ -304,6 +305,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
             vcpus: guest?.guest.vcpus ?? 0,
             pid: row.pid,
             held: row.held ?? false,
+            ...(failed.length > 0 && { failed_disks: failed.map(({ disk }) => disk) }),
           };
         });
     },

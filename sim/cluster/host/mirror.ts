@@ -5,6 +5,7 @@
  * arrives late, and is judged when it arrives.
  *
  * A copy's content is the number that was written to it last: enough to tell whether it lacks an acknowledged write.
+ * A copy that fails under its guest loses that, as after a flush that failed; the guest writes no more then.
  */
 import { createTurns } from '../../../src/drivers/process/turns.ts';
 import {
@@ -56,6 +57,8 @@ interface Primary {
   released: number;
   link: Link | null;
   waits_since_ms: number | null;
+  /** What the replica answered last, if that was an error. */
+  reason?: string;
 }
 
 interface Replica {
@@ -87,6 +90,8 @@ interface Job {
   since: number;
   /** Whatever it has copied is in this one. */
   file: object | null;
+  /** The own copy has answered an error. */
+  own_failed?: true;
 }
 
 /** What all hosts' mirrored disks share: who is where, which number was written last. */
@@ -98,6 +103,8 @@ export class MirrorNet {
   readonly #stores = new Map<string, MirrorStore>();
   readonly #written = new Map<string, number>();
   readonly #jobs = new WeakMap<SimGuest, readonly Job[]>();
+  /** Hosts whose copies answer every write with an error. */
+  readonly failing = new Set<string>();
 
   constructor(world: World) {
     this.#world = world;
@@ -172,6 +179,15 @@ export class MirrorNet {
       this.#world.fail(`O2: ${guest.guest.name} goes on on ${kernel.host} without its second copies`);
   }
 
+  /** Another host writes the copy from here on: what a guest of this one still wrote there would be in no other. */
+  followed(kernel: Kernel, disk: string): void {
+    for (const guest of kernel.guests.values())
+      if (!guest.gone && this.#jobs.get(guest)?.some((job) => job.disk.uuid === disk))
+        this.#world.fail(
+          `O2: ${kernel.host} lets another host write ${disk}, which a guest of its own has open`,
+        );
+  }
+
   /** Its gate has to answer, and nobody else may write the copy. */
   #startsFrom(kernel: Kernel, disk: string): void {
     if ((kernel.gate.primaries.get(disk)?.mode ?? 'hold') === 'hold')
@@ -184,10 +200,16 @@ export class MirrorNet {
   }
 
   jobsOf(guest: SimGuest): readonly MirrorJob[] {
-    return (this.#jobs.get(guest) ?? []).map(({ disk, state, since, pending }) => {
+    return (this.#jobs.get(guest) ?? []).map(({ disk, state, since, pending, own_failed }) => {
       const even = state === 'in-sync' && pending === null;
       const now = state === 'in-sync' && !even ? 'copying' : state;
-      return { disk: disk.uuid, state: now, since, left_bytes: even ? 0 : 1 };
+      return {
+        disk: disk.uuid,
+        state: now,
+        since,
+        left_bytes: even ? 0 : 1,
+        ...(own_failed && { own_failed }),
+      };
     });
   }
 
@@ -220,7 +242,11 @@ export class MirrorNet {
     const store = this.#stores.get(kernel.host);
     if (stands || store === undefined) return;
     const { uuid } = job.disk;
-    if (job.pending === null && guest.running) {
+    const writes = job.pending === null && guest.running && !job.own_failed;
+    if (writes && this.failing.has(kernel.host)) {
+      job.own_failed = true;
+      store.copies.set(uuid, 0);
+    } else if (writes) {
       const next = (this.#written.get(uuid) ?? 0) + 1;
       this.#written.set(uuid, next);
       store.copies.set(uuid, next);
@@ -280,6 +306,8 @@ export class MirrorNet {
       if (there === undefined || there.frozen || !there.on || replica === undefined || store === undefined)
         return lost();
       if (!this.#admits(replica, link, store)) return lost();
+      entry.reason = this.failing.has(peer) ? 'the export answered error 5' : '';
+      if (entry.reason !== '') return lost();
       // What another file was sent is not sent again: this one never has all of it.
       const file = store.files.get(uuid) ?? null;
       job.file ??= file;
@@ -442,6 +470,7 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
         if (spec.epoch <= promised(spec.disk).closed)
           throw new DriverError('invalid', `the door of ${promised(spec.disk).closed} was closed`);
         await tell(() => {
+          world.mirrors.followed(kernel, spec.disk);
           if (!store.copies.has(spec.disk)) store.copies.set(spec.disk, 0);
           if (!store.files.has(spec.disk)) store.files.set(spec.disk, {});
           const known = kernel.gate.replicas.get(spec.disk);
@@ -465,14 +494,14 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
     status: () =>
       tell(() => [
         ...[...kernel.gate.primaries.values()].map(
-          ({ spec, mode, link, waits_since_ms }): MirrorStatus => ({
+          ({ spec, mode, link, waits_since_ms, reason = '' }): MirrorStatus => ({
             role: 'primary',
             disk: spec.disk,
             epoch: spec.epoch,
             mode,
             waiting_ms: waits_since_ms === null ? 0 : world.time.now_ms - waits_since_ms,
             connected: link !== null,
-            reason: '',
+            reason,
           }),
         ),
         ...[...kernel.gate.replicas.values()].map(

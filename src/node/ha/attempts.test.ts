@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
-import type { Instance, Job, Node } from '../../config/model.ts';
+import type { Disk, Instance, Job, Node } from '../../config/model.ts';
 import { createState } from '../../config/state.ts';
 import { init, instanceAdd, node } from '../../config/test-fixtures.ts';
 import { type Attempt, type AttemptsView, failuresOf, stable_ms, tendAttempts } from './attempts.ts';
@@ -125,4 +125,11 @@ test('what a person stopped or removed is forgotten; only failures make the deci
     ['c', at('failed', 9, 2)],
   ]);
   assert.deepEqual([...failuresOf(attempts)], [['c', at('failed', 9, 2)]]);
+});
+
+test('a guest that runs on from a copy that has failed was not repaired by that: the next attempt waits', () => {
+  assert.deepEqual(look(at('failed'), { runs: true }), at('started'));
+  const disks = [{ instance: web, mirror: { own_failed: true } } as Disk];
+  const attempts = new Map([[web, at('failed')]]);
+  assert.deepEqual(tendAttempts(attempts, { ...view({ runs: true }), disks }), attempts);
 });

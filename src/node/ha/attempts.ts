@@ -3,7 +3,7 @@
  * attempts. A repair has succeeded only when its guest has run for a minute: a job that ended well and a guest that
  * ended again right after it are a crash loop, and a crash loop must be slowed down like any other failure.
  */
-import type { Instance, Job } from '../../config/model.ts';
+import type { Disk, Instance, Job } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { HaView } from '../ha-types.ts';
 import { evidenceFor, isWell } from './evidence.ts';
@@ -32,6 +32,7 @@ export type Attempts = ReadonlyMap<string, Attempt>;
 
 export interface AttemptsView extends Omit<HaView, 'failures'> {
   readonly job_ended_at_ms: ReadonlyMap<string, number>;
+  readonly disks?: readonly Disk[];
   /** undefined: not in the configuration any more. */
   job(id: number): Job | undefined;
 }
@@ -68,6 +69,9 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
       return hasEnded(instance, view) ? become('failed') : attempt;
     }
     case 'failed':
+      // That it runs is no success where it was to leave its disk.
+      if (view.disks?.some((disk) => disk.instance === instance.uuid && disk.mirror?.own_failed))
+        return attempt;
       // Somebody else started it.
       return !view.busy.has(instance.uuid) && isSeenRunning(instance, view) ? become('started') : attempt;
   }

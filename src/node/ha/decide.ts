@@ -8,6 +8,7 @@ import type { Evidence, Instance, Node } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';
 import { isProtected, nodesInSync } from '../../config/protected.ts';
 import { remakeProblem } from '../../config/remake.ts';
+import { soundNode } from '../../config/sound-copy.ts';
 import { waitsForHost } from '../../config/waits-for-host.ts';
 import type { HaAction, HaView } from '../ha-types.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
@@ -22,6 +23,8 @@ export type { HaWorld } from './world.ts';
 
 /** Guests started at a time on one node: more would slow each other into their timeouts. */
 export const max_starts_per_node = 4;
+/** A guest whose disk answers errors may never get to the end of its shutdown. */
+const failed_shutdown_s = 10;
 const priority_tag = 'skein:priority:';
 
 /** From the tag `skein:priority:N`; higher goes first, 0 without one. */
@@ -113,17 +116,27 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
   const free = () =>
     well.reduce((sum, node) => sum + Math.max(0, max_starts_per_node - (starts.get(node.uuid) ?? 0)), 0);
   const actions: HaAction[] = [];
+  const failed = new Map(
+    world.disks.filter(({ mirror }) => mirror?.own_failed).map((disk) => [disk.uuid, disk]),
+  );
   // Nearly all instances of a large cluster are well: only the others are put in order.
   const queue: { readonly instance: Instance; readonly wanted: Repair | UserDown }[] = [];
   for (const instance of world.instances) {
     if (instance.admin_state !== 'up' || world.busy.has(instance.uuid)) continue;
     const owner = nodes.get(instance.owner.node);
     if (owner === undefined) continue;
+    const sound = soundNode(
+      instance,
+      (uuid) => failed.get(uuid),
+      (uuid) => nodes.get(uuid),
+    );
     const wanted = isDownByUser(world, instance, owner)
       ? ({ type: 'user-down', instance: instance.uuid } as const)
       : isWaiting(world, instance)
         ? null
-        : actionFor(world, instance, owner, storm, held);
+        : sound !== null && isWell(world, owner)
+          ? leaveFailed(world, instance, owner, sound)
+          : actionFor(world, instance, owner, storm, held);
     if (wanted !== null) queue.push({ instance, wanted });
   }
   queue.sort(
@@ -204,6 +217,19 @@ function actionFor(
     return null;
   }
   return { type: 'failover', instance: instance.uuid, target: null, reason };
+}
+
+/** Its own copy of a disk has failed: it goes to the other one, running or not, or is left as it is. */
+function leaveFailed(world: HaWorld, instance: Instance, owner: Node, sound: Node): Repair | null {
+  if (!isMovable(world, instance, owner)) return null;
+  const reason = `its disk has answered an error on ${owner.name}, and is whole on ${sound.name}`;
+  return {
+    type: 'failover',
+    instance: instance.uuid,
+    target: sound.uuid,
+    reason,
+    shutdown_timeout_s: failed_shutdown_s,
+  };
 }
 
 /** Whether repair may start it on another node at all. */

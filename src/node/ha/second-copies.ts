@@ -8,6 +8,7 @@
 import { default_ha } from '../../config/defaults.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../config/model.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../config/protected.ts';
+import { soundNode } from '../../config/sound-copy.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';
 import { evidenceFor, isWell, silentMs } from './evidence.ts';
@@ -119,6 +120,9 @@ function mayBegin(
   if (owner === undefined || live === undefined || !isWell(world, owner)) return false;
   if (owner.boot !== instance.owner.boot || world.busy.has(instance.uuid)) return false;
   if (runsNot(instance, live, world.now_ms, world.job_ended_at_ms)) return false;
+  const diskOf = (uuid: string) => world.disks.find((disk) => disk.uuid === uuid);
+  // The lost copy is the better one.
+  if (soundNode(instance, diskOf, (uuid) => nodes.get(uuid)) !== null) return false;
   const group = world.groups.find(({ uuid }) => uuid === owner.group) ?? null;
   if (!permitsFixStorage(autorepairPolicy(world.cluster, group, instance, world.wall_s, owner))) return false;
   const taken = new Set(copies.flatMap(({ nodes: all, stale }) => [...all, ...(stale ?? [])]));

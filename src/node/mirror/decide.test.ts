@@ -22,6 +22,8 @@ const well: MirrorView = {
   follows: true,
   same_pair: true,
   may_copy: true,
+  newly_failed: false,
+  needs_second: false,
   job: 'in-sync',
 };
 const alone: MirrorView = {
@@ -62,6 +64,16 @@ describe('decideMirror', () => {
     const hold = { ...waits, mode: 'hold' } as const;
     assert.equal(decideMirror({ ...alone, job: 'unknown', gate: hold }), 'release');
     assert.equal(decideMirror({ ...alone, job: 'unknown', follows: false }), null);
+  });
+
+  it('an own copy that has failed is told first; from then on the second one is waited for, and asked back', () => {
+    const waits = { ...well, job: 'unknown', gate: { ...gate, waiting_ms: mirror_patience_ms } } as const;
+    assert.equal(decideMirror({ ...waits, newly_failed: true }), 'failed');
+    assert.equal(decideMirror({ ...waits, needs_second: true }), 'ask');
+    assert.equal(
+      decideMirror({ ...waits, needs_second: true, gate: { ...waits.gate, mode: 'hold' } }),
+      'relay',
+    );
   });
 
   it('asks once: what the log has granted is used, however long it took', () => {
@@ -125,6 +137,8 @@ describe('decideMirror', () => {
       follows: fc.boolean(),
       same_pair: fc.boolean(),
       may_copy: fc.boolean(),
+      newly_failed: fc.boolean(),
+      needs_second: fc.boolean(),
       job: fc.constantFrom('none' as const, 'stopped' as const, 'copying' as const, 'in-sync' as const),
     });
     fc.assert(

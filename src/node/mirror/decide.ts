@@ -28,13 +28,17 @@ export interface MirrorView {
   readonly same_pair: boolean;
   /** Not too many others are brought up to date from this host. */
   readonly may_copy: boolean;
+  /** The own copy has answered an error, and the log does not know. */
+  readonly newly_failed: boolean;
+  /** The log gives up no second copy of this instance, since an own one has failed. */
+  readonly needs_second: boolean;
   /** `unknown`: the hypervisor was not asked, or has not answered. */
   readonly job: MirrorJob['state'] | 'unknown';
 }
 
 /**
  * `renew`: have the hypervisor begin anew, with all of the disk to be copied. `lead`: tell the gate of this epoch. `ask`: have the replica's host follow. `alone`: propose that the own copy alone
- * counts. `in-sync`: propose that both do. null: nothing.
+ * counts. `in-sync`: propose that both do. `failed`: tell the log of the own copy's error. null: nothing.
  */
 export type MirrorAct =
   | 'lead'
@@ -45,16 +49,21 @@ export type MirrorAct =
   | 'resume'
   | 'alone'
   | 'in-sync'
+  | 'failed'
   | null;
 
 export function decideMirror(view: MirrorView): MirrorAct {
   const { epoch, gate, withdrawn } = view;
+  if (view.newly_failed) return 'failed';
   // Of an epoch that is not applied here yet: nothing under an older one.
   if (gate !== null && gate.epoch > epoch) return null;
   if (gate === null || gate.epoch < epoch) return 'lead';
   const may_release = !view.in_sync && withdrawn < epoch;
   if (may_release && gate.mode !== 'release') return 'release';
-  if (gate.waiting_ms >= mirror_patience_ms && gate.mode !== 'release') return 'alone';
+  if (gate.waiting_ms >= mirror_patience_ms && gate.mode !== 'release') {
+    if (!view.needs_second) return 'alone';
+    return view.follows && gate.mode === 'hold' ? 'relay' : 'ask';
+  }
   // What the hypervisor is told from here on it would be told in vain.
   if (view.job === 'unknown') return null;
   // None: who began it died halfway.

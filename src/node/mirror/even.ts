@@ -1,7 +1,7 @@
 /**
  * After a guest with mirrored disks has ended: if it stood still before, with nothing in flight, both copies are the same,
  * and the log is told so. The next start, on whichever of the two hosts, copies nothing then (prepare.ts takes the word back
- * before anything is written). Whatever goes wrong here costs a copy, and no more.
+ * before anything is written). If the own copy has failed instead, the log is told that.
  */
 import type { GuestInfo, MirrorJob } from '../../drivers/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
@@ -17,6 +17,8 @@ export async function recordEven(
 ): Promise<void> {
   const instance = world.state.get('instances', guest.uuid);
   if (replicas.length === 0 || instance?.owner.epoch !== guest.epoch) return;
+  const failed = replicas.filter(({ own_failed }) => own_failed);
+  if (failed.length > 0) return await recordFailed(world, guest, failed);
   const disks = mirroredDisks(world.state, instance).filter(({ disk, mirror }) => {
     const job = replicas.find((one) => one.disk === disk.uuid);
     return mirror.in_sync.length > 1 && job?.state === 'in-sync' && job.since >= mirror.since;
@@ -32,5 +34,23 @@ export async function recordEven(
   await within(world.env.after, said, propose_timeout_ms, 'saying that both copies are the same').catch(
     (error: Error) =>
       world.env.log('info', 'the next start copies all', { instance: instance.name, error: error.message }),
+  );
+}
+
+async function recordFailed(
+  world: ActionWorld,
+  { uuid, epoch }: Pick<GuestInfo, 'uuid' | 'epoch'>,
+  failed: readonly MirrorJob[],
+): Promise<void> {
+  const said = failed.map(({ disk }) =>
+    world.propose({ type: 'mirror-failed', time: world.env.wall_s(), uuid, if_epoch: epoch, disk }),
+  );
+  // The guest is gone whatever becomes of this, which is what the job has to be told.
+  await within(world.env.after, Promise.all(said), propose_timeout_ms, 'saying that a copy has failed').catch(
+    (error: Error) =>
+      world.env.log('error', 'a copy has failed, and the log may not know', {
+        instance: uuid,
+        error: error.message,
+      }),
   );
 }

@@ -7,6 +7,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Disk, Instance } from '../../config/model.ts';
+import { soundNodeIn } from '../../config/sound-copy.ts';
 import type { HypervisorDriver, MirrorJob, MirrorPeer, MirrorStatus } from '../../drivers/types.ts';
 import { type Drivers, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
@@ -73,6 +74,8 @@ interface Memory {
   problem: string;
   /** How long it is left alone after the next such failure. */
   rest_ms: number;
+  /** The owner's epoch whose guest was answered an error by the own copy; 0: none. */
+  failed_in: number;
   /** As the hypervisor said last; null: it was not asked yet. */
   job: MirrorJob | null;
   /** At which the hypervisor was told last to copy; null: it was not told. */
@@ -109,6 +112,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       last_error: '',
       problem: '',
       rest_ms: rest_min_ms,
+      failed_in: 0,
       job: null,
       rate_bytes_s: null,
     };
@@ -154,6 +158,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       for (const instance of owned) {
         const guest = listed.find(({ uuid }) => uuid === instance.uuid);
         if (guest?.epoch !== instance.owner.epoch) continue;
+        for (const disk of guest.failed_disks ?? []) memoryOf(disk).failed_in = guest.epoch;
         found.push({ driver, disks: mirroredDisks(state, instance) });
       }
     }
@@ -196,7 +201,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       found.map(async ({ driver, disks }) => {
         const { name } = disks[0]!.instance;
         // In sync and connected: nothing that the hypervisor says would change what is to be done.
-        const well = disks.every((disk) => isWell(disk, statuses));
+        const well = disks.every((disk) => isWell(disk, statuses) && !isNewlyFailed(disk));
         const waits = disks.some(({ disk }) => (gateOf(disk.uuid, statuses)?.waiting_ms ?? 0) > silent_ms);
         const jobs = well ? [] : waits ? null : await jobsOf(driver, name);
         // It came from another host and has not gone on yet: whoever sees to that tells the gate.
@@ -227,6 +232,9 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       },
     ];
   }
+
+  const isNewlyFailed = ({ instance, disk, mirror }: MirroredDisk): boolean =>
+    memoryOf(disk.uuid).failed_in === instance.owner.epoch && mirror.own_failed !== true;
 
   function isWell({ disk, mirror }: MirroredDisk, statuses: readonly MirrorStatus[]): boolean {
     const gate = gateOf(disk.uuid, statuses);
@@ -290,11 +298,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
   }
 
   async function viewOf(
-    { disk, mirror }: MirroredDisk,
+    mirrored: MirroredDisk,
     memory: Memory,
     gate: MirrorView['gate'],
     jobs: readonly MirrorJob[] | null,
   ): Promise<MirrorView> {
+    const { instance, disk, mirror } = mirrored;
     const job = jobs?.find((one) => one.disk === disk.uuid);
     const { peer, told } = memory;
     return {
@@ -307,6 +316,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
         peer !== null && peer.epoch === mirror.epoch && told?.epoch === mirror.epoch && told.at === peer.at,
       same_pair: (job?.since ?? 0) >= mirror.since,
       may_copy: turns.has(disk.instance),
+      newly_failed: isNewlyFailed(mirrored),
+      needs_second: soundNodeIn(state, instance) !== null,
       job: jobs === null ? 'unknown' : (job?.state ?? 'none'),
     };
   }
@@ -355,6 +366,14 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
           disks,
         });
       }
+      case 'failed':
+        return deps.propose({
+          type: 'mirror-failed',
+          time: env.wall_s(),
+          uuid: instance.uuid,
+          if_epoch,
+          disk: uuid,
+        });
       case 'in-sync':
         await deps.propose({
           type: 'mirror-in-sync',

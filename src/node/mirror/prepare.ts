@@ -71,6 +71,7 @@ async function aloneWithAll(
   readonly even_in: ReadonlyMap<string, number>;
 }> {
   const even_in = new Map<string, number>();
+  let why = '';
   for (let attempt = 1; ; attempt += 1) {
     check();
     const instance = world.state.get('instances', uuid);
@@ -79,7 +80,7 @@ async function aloneWithAll(
     for (const one of disks) if (!(await mayRelease(world, one))) others.push(one);
     if (!instance || others.length === 0) return { disks, even_in };
     if (attempt > attempts)
-      throw new Error(`the log does not let ${instance.name} go on with this host's copies alone`);
+      throw new Error(`the log does not let ${instance.name} go on with this host's copies alone${why}`);
     const command: Command = {
       type: 'mirror-alone',
       time: world.env.wall_s(),
@@ -92,8 +93,10 @@ async function aloneWithAll(
         for (const { disk, mirror } of others)
           if (mirror.even || (arrives && mirror.in_sync.length > 1)) even_in.set(disk.uuid, mirror.epoch + 1);
       },
-      (error: Error) =>
-        world.env.log('info', 'mirrored disks', { instance: instance.name, error: error.message }),
+      (error: Error) => {
+        why = `: ${error.message}`;
+        world.env.log('info', 'mirrored disks', { instance: instance.name, error: error.message });
+      },
     );
     await new Promise<void>((resolve) => void world.env.after(attempt === 1 ? 0 : retry_ms, resolve));
   }

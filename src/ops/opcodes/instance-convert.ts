@@ -7,6 +7,7 @@
 import type { StateView } from '../../config/api.ts';
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Instance, LockRequest, Node } from '../../config/model.ts';
+import { soundNodeIn } from '../../config/sound-copy.ts';
 import { explainRefusals } from '../../placement/placement-ask.ts';
 import type { RunContext } from '../op-context.ts';
 import { wrongInput } from '../params.ts';
@@ -92,6 +93,9 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   if (!enabled.includes(disk_template))
     throw wrongInput(`disk template ${disk_template} is not enabled: expected one of ${enabled.join(', ')}`);
   const instance = needInstance(state, facts.uuid);
+  const sound = soundNodeIn(state, instance);
+  if (sound !== null)
+    refuse(`has a disk that has failed on its node: expected a failover to ${sound.name} first`);
   const changed = { ...instance, disk_template };
   const ignored = checkPolicy(state, instance, changed, given.ignore_ipolicy);
   const second = disk_template === mirror_template ? await secondFor(ctx, changed, wanted) : null;

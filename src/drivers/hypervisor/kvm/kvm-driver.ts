@@ -56,6 +56,7 @@ import type { QmpClient } from './qmp.ts';
 import {
   beginReplicas,
   dropReplica,
+  failedDisks,
   replicasOf,
   resumeReplica,
   standStill,
@@ -158,6 +159,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   const last_state = new Map<string, GuestInfo['state']>();
   /** Of guests that stand still because of them. */
   const full_disks = new Map<string, readonly number[]>();
+  const failed_disks = new Map<string, readonly string[]>();
   /** Guests that were told to run, or seen to, since they were last told to stand still. */
   const may_run = new Set<string>();
   const console_checked_ms = new Map<string, number>();
@@ -269,6 +271,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       const message = `${guest.name} runs already as ${uuid} in epoch ${epoch}, not as ${guest.uuid} in epoch ${guest.epoch}`;
       throw new DriverError('exists', message, 'stop that one first');
     }
+    failed_disks.delete(guest.name);
     checkSize(guest);
     await checkFiles(guest);
     for (const nic of guest.nics) networkOf(nic.mode);
@@ -471,6 +474,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       else if (after !== undefined) return; // Started anew meanwhile: not the one that was to be stopped.
       last_state.delete(name);
       full_disks.delete(name);
+      failed_disks.delete(name);
       may_run.delete(name);
       const record = await readGuestRecord(files);
       if (record !== null) await nicsDown(record.guest);
@@ -494,6 +498,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
           if (now === 'running') may_run.add(name);
           if (now === io_error) full_disks.set(name, await fullDisks(client, disks));
           else full_disks.delete(name);
+          const failed = await failedDisks(client, disks, query_timeout_ms);
+          if (failed.length > 0) failed_disks.set(name, failed);
           return guestState(now, started_paused);
         }),
       );
@@ -518,7 +524,12 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     if (state === 'running') await hotplug.giveBack(name, record).catch(warn);
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
     const full = full_disks.get(name);
-    const why = { ...(full && { full_disks: full }), ...(process.held && { held: true }) };
+    const failed = failed_disks.get(name);
+    const why = {
+      ...(full && { full_disks: full }),
+      ...(failed && { failed_disks: failed }),
+      ...(process.held && { held: true }),
+    };
     return { name, ...parseTag(process.tag), state, memory_mib, vcpus, pid: process.pid, ...why };
   }
 
@@ -689,6 +700,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
         console_checked_ms.delete(name);
         last_state.delete(name);
         full_disks.delete(name);
+        failed_disks.delete(name);
         may_run.delete(name);
       }
       return await Promise.all(processes.map(describe));

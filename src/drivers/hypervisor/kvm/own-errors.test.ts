@@ -4,12 +4,13 @@
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { createLocalProcessKeeper } from '../../process/local-process-keeper.ts';
 import { findProgram } from '../../process/program-path.ts';
+import { faultyQemu } from '../../testing/faulty-qemu.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
 import type { HypervisorDriver, MirrorJob } from '../../types.ts';
@@ -22,6 +23,7 @@ const skip = found.includes(null)
   : false;
 const uuid = '11111111-2222-3333-4444-555555555555';
 const sector_bytes = 512;
+const has_failed = { disk: uuid, state: 'in-sync', left_bytes: 0, since: 3, own_failed: true };
 
 /** Writes itself to its disk's second sector, then stands still. */
 function writingSector(): Buffer {
@@ -35,25 +37,6 @@ function writingSector(): Buffer {
   ]).copy(sector);
   sector.writeUInt16LE(0xaa55, sector_bytes - 2);
   return sector;
-}
-
-/** QEMU with something before the image that answers errors. */
-async function faultyQemu(dir: string, errors: readonly object[]): Promise<string> {
-  const path = join(dir, 'qemu');
-  const head = '{"driver":"file","node-name":"file0",';
-  const faulty = `{"driver":"blkdebug","node-name":"file0","inject-error":${JSON.stringify(errors)},"image":{"driver":"file",`;
-  const script = `#!/bin/sh
-left=$#
-while [ $left -gt 0 ]; do
-  word=$1; shift; left=$((left - 1))
-  case $word in '${head}'*) word='${faulty}'"\${word#'${head}'}}" ;; esac
-  set -- "$@" "$word"
-done
-exec qemu-system-x86_64 "$@"
-`;
-  await writeFile(path, script);
-  await chmod(path, 0o700);
-  return path;
 }
 
 /** How the copies of a guest stand that has written, after it was stopped. */
@@ -111,15 +94,25 @@ test('without an error both copies are the same', { skip }, async (t) => {
 
 test('after a flush that failed when the guest was stopped they are not', { skip }, async (t) => {
   const errors = [{ event: 'flush_to_disk', iotype: 'flush', errno: 5, once: false }];
-  assert.deepEqual(await stopped(t, errors, inImage), []);
+  assert.deepEqual(await stopped(t, errors, inImage), [has_failed]);
 });
 
 test('after a write that the guest was told has failed they are not', { skip }, async (t) => {
   const errors = [{ event: 'write_aio', iotype: 'write', errno: 5 }];
   const failed = async (driver: HypervisorDriver, name: string) =>
     (await driver.mirrors(name)).some(({ own_failed }) => own_failed === true);
-  assert.deepEqual(await stopped(t, errors, failed), []);
+  assert.deepEqual(await stopped(t, errors, failed), [has_failed]);
 });
+
+for (const [iotype, errno] of [
+  ['read', 5],
+  ['write', 30],
+] as const) {
+  test(`a ${iotype} that is answered error ${errno} is told with the list of guests`, { skip }, async (t) => {
+    const listed = async (driver: HypervisorDriver) => (await driver.list())[0]?.failed_disks?.[0] === uuid;
+    assert.deepEqual(await stopped(t, [{ event: `${iotype}_aio`, iotype, errno }], listed), [has_failed]);
+  });
+}
 
 test('nor after one that found no room, and waits', { skip }, async (t) => {
   const errors = [{ event: 'write_aio', iotype: 'write', errno: 28, once: false }];

@@ -38,6 +38,7 @@ interface DeviceStats {
   /** The device's path in QEMU, which ends in its id and, for some, one name more. */
   readonly qdev?: string;
   readonly stats: {
+    readonly failed_rd_operations: number;
     readonly failed_wr_operations: number;
     readonly failed_flush_operations: number;
     readonly failed_unmap_operations: number;
@@ -57,16 +58,26 @@ async function nodesOf(client: QmpClient): Promise<readonly BlockNode[]> {
   return all as BlockNode[];
 }
 
-/** Names of disks that have answered the guest with an error, other than to a read. */
-async function failedDisks(client: QmpClient): Promise<ReadonlySet<string>> {
-  const all = (await client.execute('query-blockstats', undefined, command_timeout_ms)) as DeviceStats[];
-  return new Set(
+/** uuids of the mirrored disks that have answered the guest with an error: no replica's ever gets that far. */
+export async function failedDisks(
+  client: QmpClient,
+  disks: readonly GuestDisk[],
+  timeout_ms: number,
+): Promise<readonly string[]> {
+  if (!disks.some(isMirrored)) return [];
+  const all = (await client.execute('query-blockstats', undefined, timeout_ms)) as DeviceStats[];
+  const names = new Set(
     all.flatMap(({ qdev = '', stats }) => {
-      const { failed_wr_operations, failed_flush_operations, failed_unmap_operations } = stats;
+      const { failed_rd_operations, failed_wr_operations, failed_flush_operations, failed_unmap_operations } =
+        stats;
       const name = /(?:^|\/)dev-(disk\d+)(?:\/|$)/.exec(qdev)?.[1];
-      const failed = failed_wr_operations + failed_flush_operations + failed_unmap_operations;
+      const failed =
+        failed_rd_operations + failed_wr_operations + failed_flush_operations + failed_unmap_operations;
       return name === undefined || failed === 0 ? [] : [name];
     }),
+  );
+  return disks.flatMap((disk, index) =>
+    isMirrored(disk) && names.has(diskName(disks, index)) ? [disk.uuid] : [],
   );
 }
 
@@ -124,7 +135,7 @@ export async function replicasOf(
   if (!disks.some(isMirrored)) return [];
   const jobs = await jobsOf(client);
   const nodes = await nodesOf(client);
-  const failed = await failedDisks(client);
+  const failed = await failedDisks(client, disks, command_timeout_ms);
   return disks.flatMap((disk, index): readonly MirrorJob[] => {
     if (!isMirrored(disk)) return [];
     const job = jobs.find(({ device }) => device === jobName(disks, index));
@@ -133,7 +144,7 @@ export async function replicasOf(
     const bitmaps = nodes.find((node) => node['node-name'] === diskName(disks, index))?.['dirty-bitmaps'];
     const left_bytes = bitmaps?.find(({ name }) => name === undefined || name === '')?.count ?? job.len;
     const since = disk.mirror?.epoch ?? 0;
-    const own = failed.has(diskName(disks, index)) ? ({ own_failed: true } as const) : {};
+    const own = failed.includes(disk.uuid) ? ({ own_failed: true } as const) : {};
     return [{ disk: disk.uuid, state: stateOf(job, left_bytes), left_bytes, since, ...own }];
   });
 }
@@ -146,8 +157,9 @@ function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
 }
 
 /**
- * Has a guest stand still, all that it wrote on stable storage, and answers how its replicas stand then; nothing where they
- * are not the same as the own copies. One that waits for its replica is not told to: all of QEMU would wait with it.
+ * Has a guest stand still, all that it wrote on stable storage, and answers how its replicas stand then; where they
+ * are not the same as the own copies, only those whose own copies have failed. One that waits for its replica is not told to:
+ * all of QEMU would wait with it.
  */
 export async function standStill(
   client: QmpClient,
@@ -155,13 +167,18 @@ export async function standStill(
 ): Promise<readonly MirrorJob[]> {
   const even = async (): Promise<readonly MirrorJob[]> => {
     const jobs = await replicasOf(client, guest.disks);
-    return jobs.every(({ state, own_failed }) => state === 'in-sync' && !own_failed) ? jobs : [];
+    const same = jobs.every(({ state, own_failed }) => state === 'in-sync' && !own_failed);
+    return same ? jobs : jobs.filter(({ own_failed }) => own_failed);
   };
-  if ((await even()).length === 0) return [];
+  const before = await even();
+  if (before.every(({ own_failed }) => own_failed)) return before;
   await client.execute('stop', undefined, stop_timeout_ms);
   // A write that found no room waits to be tried again: nobody knows how much of it is there.
   if ((await queryStatus(client, command_timeout_ms)) === io_error) return [];
-  if (!(await isFlushed(client, guest))) return [];
+  const flushed = await flush(client, guest);
+  // QEMU does not say which of them it was.
+  if (flushed === 'failed') return before.map((job) => ({ ...job, own_failed: true }));
+  if (flushed === 'unknown') return [];
   const deadline_ms = Date.now() + still_timeout_ms;
   for (;;) {
     const jobs = await even();
@@ -175,13 +192,16 @@ export async function standStill(
  * went; a node that is opened anew, as it is, is flushed before, and does. (`qemu-io` with `flush` tells only QEMU's log.)
  * Replicas need no such question: they write through, and the gate hands no error on.
  */
-async function isFlushed(client: QmpClient, guest: Pick<GuestSpec, 'hvparams' | 'disks'>): Promise<boolean> {
+async function flush(
+  client: QmpClient,
+  guest: Pick<GuestSpec, 'hvparams' | 'disks'>,
+): Promise<'done' | 'failed' | 'unknown'> {
   const options = guest.disks.flatMap((disk, index) => (isMirrored(disk) ? [diskNode(guest, index)] : []));
   try {
     await client.execute('blockdev-reopen', { options }, command_timeout_ms);
-    return true;
+    return 'done';
   } catch (error) {
-    if (error instanceof DriverError) return false;
+    if (error instanceof DriverError) return error.message.includes('Error flushing') ? 'failed' : 'unknown';
     throw error;
   }
 }

@@ -1,0 +1,22 @@
+/** A disk that fails under a real guest. */
+import { chmod, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+/** A `kvm_path`: QEMU with something before each image that answers errors. */
+export async function faultyQemu(dir: string, errors: readonly object[]): Promise<string> {
+  const path = join(dir, 'qemu');
+  const head = '{"driver":"file","node-name":"file';
+  const faulty = `"driver":"blkdebug","inject-error":${JSON.stringify(errors)},"image":{"driver":"file",`;
+  const script = `#!/bin/sh
+left=$#
+while [ $left -gt 0 ]; do
+  word=$1; shift; left=$((left - 1))
+  case $word in '${head}'*) rest=\${word#*,}; word="{\${rest%%,*},"'${faulty}'"\${rest#*,}}" ;; esac
+  set -- "$@" "$word"
+done
+exec qemu-system-x86_64 "$@"
+`;
+  await writeFile(path, script);
+  await chmod(path, 0o700);
+  return path;
+}
