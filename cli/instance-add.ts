@@ -23,7 +23,7 @@ export interface InstanceAddOptions extends SubmitOptions, OsParameterOptions {
   readonly hypervisorParameters?: string;
   readonly start: boolean;
   readonly install: boolean;
-  readonly waitForSync: boolean;
+  readonly waitForSync?: boolean;
   readonly conflictsCheck: boolean;
   readonly forceVariant?: boolean;
   readonly fileDriver?: string;
@@ -99,7 +99,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   Object.assign(op, osParametersOf(options));
   if (options.forceVariant) op.force_variant = true;
   if (options.ignoreIpolicy) op.ignore_ipolicy = true;
-  if (!options.waitForSync) op.wait_for_sync = false;
+  if (options.waitForSync !== undefined) op.wait_for_sync = options.waitForSync;
   if (!options.conflictsCheck) op.conflicts_check = false;
   set('file_driver', options.fileDriver);
   set('file_storage_dir', options.fileStorageDir);
@@ -127,7 +127,8 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('-H, --hypervisor-parameters <params>', 'kvm:key=value,… or key=value,…')
     .option('--no-start', 'do not start it')
     .option('--no-install', 'do not run the OS definition (and do not start)')
-    .option('--no-wait-for-sync', 'do not wait for mirrored disks')
+    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date')
+    .option('--no-wait-for-sync', 'do not wait for it; the default')
     .option('--no-conflicts-check', 'do not look for an address already in use')
     .option('--force-variant', 'take an OS variant that is not listed')
     .option('--ignore-ipolicy', 'beyond the limits of the instance policy')

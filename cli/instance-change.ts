@@ -31,6 +31,7 @@ interface ModifyOptions extends SubmitOptions, OsParameterOptions {
   readonly conflictsCheck?: boolean;
   readonly hotplug?: boolean;
   readonly hotplugIfPossible?: boolean;
+  readonly waitForSync?: boolean;
 }
 
 export function modifyOp(name: string, options: ModifyOptions): OpInput {
@@ -66,6 +67,7 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.conflictsCheck === false) op.conflicts_check = false;
   if (options.hotplug !== undefined) op.hotplug = options.hotplug;
   if (options.hotplugIfPossible) op.hotplug_if_possible = true;
+  if (options.waitForSync !== undefined) op.wait_for_sync = options.waitForSync;
   return op;
 }
 
@@ -172,6 +174,8 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
       collect,
     )
     .option('--net <change>', 'add:network=net1,ip=pool, 0:remove or 0:link=br1; repeat for more', collect)
+    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date')
+    .option('--no-wait-for-sync', 'do not wait for it; the default')
     .option('--hotplug', 'plug disks and NICs into the running guest, or change nothing; the default')
     .option('--no-hotplug', 'let what is added wait for the next start')
     .option('--hotplug-if-possible', 'plug them, or let what is added wait for the next start')

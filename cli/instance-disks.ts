@@ -20,17 +20,23 @@ interface RecreateOptions extends SubmitOptions {
   readonly iallocator?: string;
 }
 
+interface ActivateOptions extends SubmitOptions {
+  readonly ignoreSize?: boolean;
+  readonly waitForSync?: boolean;
+}
+
 export function registerInstanceDisks(parent: Command, wrap: Wrap): void {
   addSubmitOptions(parent.command('activate-disks'))
     .description('see whether the disks of an instance are there, and print where')
     .argument('<instance>')
     .option('--ignore-size', 'also if one is smaller than it should be')
-    .option('--wait-for-sync', 'accepted for Ganeti’s sake')
+    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date')
     .action(
-      wrap((session, name: string, options: SubmitOptions & { readonly ignoreSize?: boolean }) => {
+      wrap((session, name: string, options: ActivateOptions) => {
         const op = {
           ...{ OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS', instance_name: name },
           ...(options.ignoreSize ? { ignore_size: true } : {}),
+          ...(options.waitForSync ? { wait_for_sync: true } : {}),
         };
         return submitJobs(session, [[op]], options, { onSuccess: (job) => printDevices(session, job) });
       }),

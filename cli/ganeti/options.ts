@@ -206,7 +206,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
   instance: {
     add: create,
     failover: { ...allocator, '--cleanup': flag('cleanup') },
-    'grow-disk': { '--no-wait-for-sync': flag('wait_for_sync', false) },
     info: { '--roman': 'nothing' },
     migrate: {
       ...allocator,
@@ -214,7 +213,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       '--no-runtime-changes': flag('allow_runtime_changes', false),
     },
     modify: {
-      '--no-wait-for-sync': flag('wait_for_sync', false),
       '-m, --runtime-memory <size>': { param: 'runtime_mem', read: parseSize },
       '--new-primary <node>': text('pnode'),
       '-c, --communication <yes|no>': yesNo('instance_communication'),

@@ -416,6 +416,17 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
+    name: 'migrate with mirrored disks',
+    op: { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'web' },
+    prepare: withWeb({ template: 'mirror' }),
+    check: (w) => {
+      assert.deepEqual(runsOn(w), [node_uuid(2)]);
+      assert.deepEqual([web(w)?.owner.epoch, web(w)?.migration], [2, undefined]);
+      const { mirror } = w.state.get('disks', 'disk-web')!;
+      assert.deepEqual([mirror?.epoch, mirror?.in_sync], [2, [node_uuid(1), node_uuid(2)]]);
+    },
+  },
+  {
     name: 'migrate by post-copy',
     op: { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: 'web', target_node: 'n3' },
     prepare: (w) => {

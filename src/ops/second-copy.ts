@@ -1,4 +1,5 @@
 /** Second copies of mirrored disks that are being made: when they count. */
+import { mirror_template } from '../config/apply-mirror.ts';
 import { nodesInSync } from '../config/protected.ts';
 import { cancelWanted } from './maintenance/hold.ts';
 import type { RunContext } from './op-context.ts';
@@ -14,6 +15,8 @@ const poll_ms = 1_000;
 /** A copy that is made more slowly is not waited for. */
 const least_mib_s = 4;
 const grace_ms = 600_000;
+/** A guest that has just been started is in its node's report by then. */
+const most_idle_polls = 5;
 
 /**
  * Resolves when an instance may be started from either copy (null), or with what keeps it from that: nobody waits for a
@@ -53,4 +56,34 @@ export function awaitSecondCopy(
       await ctx.pause(poll_ms);
     }
   });
+}
+
+/**
+ * Parameter `wait_for_sync`, at the end of an op that has done its work. The op has the instance's lock, which a repair would wait
+ * for: so it gives up, with a warning, where nothing can be copied.
+ */
+export async function waitForSync(ctx: RunContext, uuid: string): Promise<void> {
+  ctx.pointOfNoReturn();
+  const mirrored = await ctx.learn(
+    'mirrored',
+    () => ctx.state.get('instances', uuid)?.disk_template === mirror_template,
+  );
+  if (!mirrored) return;
+  let idle_polls = 0;
+  const behind = await awaitSecondCopy(ctx, 'asked', uuid, () => {
+    idle_polls = canCopy(ctx, uuid) ? 0 : idle_polls + 1;
+    return idle_polls > most_idle_polls;
+  });
+  if (behind !== null) await ctx.log(`not waited for any longer: ${behind.text}`, 'warning');
+}
+
+function canCopy({ state, ports }: RunContext, uuid: string): boolean {
+  const { owner, disks = [] } = state.get('instances', uuid) ?? {};
+  const live = ports.live(owner?.node ?? '');
+  const nodes = disks.flatMap((disk) => state.get('disks', disk)?.mirror?.nodes ?? []);
+  return (
+    live?.guests.some((guest) => guest.uuid === uuid) === true &&
+    live.mirrors?.some(({ disk, problem }) => disks.includes(disk) && problem !== undefined) !== true &&
+    nodes.every((node) => ports.evidence(node) === null)
+  );
 }

@@ -232,13 +232,16 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   const redundancy = { only_online: true, loss, ignored_groups: allBut(cluster, cluster.nodes[node]!.group) };
   const safe = ask.admission !== 'off' && isRedundant(judged(placing, redundancy));
   const kept = index === -1 ? -1 : table.secondary[index]!;
+  const primary = index === -1 ? -1 : table.primary[index]!;
   if (index !== -1) {
-    const primary = table.primary[index]!;
     moveOut(placing.residents, primary, cluster.instances[index]!);
     removePrimary(table, primary, table.demands[index]!, commonLocations(table, primary, kept));
     if (kept >= 0) removeSecondary(table, kept, table.demands[index]!, primary);
   }
-  const second = ask.second === undefined ? kept : cluster.nodes.findIndex(({ uuid }) => uuid === ask.second);
+  // On the node of its second copy the two change their roles.
+  const other = kept === node ? primary : kept;
+  const second =
+    ask.second === undefined ? other : cluster.nodes.findIndex(({ uuid }) => uuid === ask.second);
   const waiting = cluster.instances.length;
   const wanted: Wanted = { index: waiting, instance, demand: table.demands[waiting]! };
   const broken = table.rules === null ? [] : ruleFailures(table.rules.rules, waiting, node, second);

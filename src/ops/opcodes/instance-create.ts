@@ -24,6 +24,7 @@ import {
 } from '../params.ts';
 import { obeyPolicy, policySubject, violationsIn } from '../policy-check.ts';
 import { newRuleProblem } from '../rule-check.ts';
+import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { expectDisks, nicFrom, type Sender, senderOf, takeDisks } from './instance-arrival.ts';
@@ -80,7 +81,7 @@ const parse = parser({
   start: optional(flag, true),
   tags: optional(listOf(text, 4_096), []),
   force_variant: { ...optional(flag, false), unused: true },
-  wait_for_sync: { ...optional(flag, true), unused: true },
+  wait_for_sync: optional(flag, false),
   ignore_ipolicy: optional(flag, false),
   conflicts_check: optional(flag, true),
   opportunistic_locking: { ...optional(flag, false), unused: true },
@@ -127,6 +128,7 @@ interface CreateParams {
   readonly snode: string | null;
   readonly group_name: string | null;
   readonly start: boolean;
+  readonly wait_for_sync: boolean;
   readonly tags: readonly string[];
   readonly ignore_ipolicy: boolean;
   readonly conflicts_check: boolean;
@@ -283,6 +285,7 @@ export const instanceCreate: Opcode<CreateParams> = {
         },
       ); // prettier-ignore
     }
+    if (given.wait_for_sync) await waitForSync(ctx, instance.uuid);
     return [plan.node_name];
   },
 };

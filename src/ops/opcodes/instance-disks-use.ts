@@ -4,6 +4,7 @@
  */
 import type { RunContext } from '../op-context.ts';
 import { flag, optional, parser } from '../params.ts';
+import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { instance_ref, instanceFacts, instanceLocks, refOf } from './lookup.ts';
@@ -12,8 +13,7 @@ import { awaitDown, refuseUnlessDown } from './need-down.ts';
 const parseActivate = parser({
   ...instance_ref,
   ignore_size: optional(flag, false),
-  // The second copy of a mirrored disk is brought up to date when the guest runs.
-  wait_for_sync: { ...optional(flag, false), unused: true },
+  wait_for_sync: optional(flag, false),
 });
 
 const parseDeactivate = parser({ ...instance_ref, force: optional(flag, false) });
@@ -21,14 +21,15 @@ const parseDeactivate = parser({ ...instance_ref, force: optional(flag, false) }
 interface ActivateParams {
   readonly instance: string;
   readonly ignore_size: boolean;
+  readonly wait_for_sync: boolean;
 }
 
 export const instanceActivateDisks: Opcode<ActivateParams> = {
   id: 'OP_INSTANCE_ACTIVATE_DISKS',
   version: 1,
   parse(input) {
-    const { instance_name, instance_uuid, ignore_size } = parseActivate(input);
-    return { instance: refOf('instance_name', instance_name, instance_uuid), ignore_size };
+    const { instance_name, instance_uuid, ...rest } = parseActivate(input);
+    return { instance: refOf('instance_name', instance_name, instance_uuid), ...rest };
   },
   summary: (given) => summary('OP_INSTANCE_ACTIVATE_DISKS', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
@@ -56,6 +57,7 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
     }
     if (problems.length > 0)
       throw new OpError('OpExecError', `instance ${facts.name}: ${problems.join('; ')}`);
+    if (given.wait_for_sync) await waitForSync(ctx, facts.uuid);
     return devices;
   },
 };

@@ -5,6 +5,7 @@
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, optional, parser, wrongInput } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
+import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import {
@@ -25,7 +26,7 @@ const parse = parser({
   /** MiB. */
   amount: integer(0, Number.MAX_SAFE_INTEGER),
   absolute: optional(flag, false),
-  wait_for_sync: { ...optional(flag, true), unused: true },
+  wait_for_sync: optional(flag, false),
   ignore_ipolicy: optional(flag, false),
 });
 
@@ -34,6 +35,7 @@ interface GrowParams {
   readonly disk: number;
   readonly amount: number;
   readonly absolute: boolean;
+  readonly wait_for_sync: boolean;
   readonly ignore_ipolicy: boolean;
 }
 
@@ -41,7 +43,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
   id: 'OP_INSTANCE_GROW_DISK',
   version: 1,
   parse(input) {
-    const { instance_name, instance_uuid, wait_for_sync: _unused, ...rest } = parse(input);
+    const { instance_name, instance_uuid, ...rest } = parse(input);
     if (!rest.absolute && rest.amount === 0)
       throw wrongInput('OP_INSTANCE_GROW_DISK: amount is 0: expected by how many MiB the disk is to grow');
     return { ...rest, instance: refOf('instance_name', instance_name, instance_uuid) };
@@ -59,6 +61,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     for (const [at, node] of nodes.entries())
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
     await ctx.log(`disk ${given.disk} of instance ${facts.name} has ${size} MiB now`);
+    if (given.wait_for_sync) await waitForSync(ctx, uuid);
     return null;
   },
 };

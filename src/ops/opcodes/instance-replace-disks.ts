@@ -17,7 +17,7 @@ import {
   needNode,
   refOf,
 } from './lookup.ts';
-import { built_in_allocator, needUsableNode, pickSecond } from './pick-node.ts';
+import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from './pick-node.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -49,6 +49,8 @@ interface Plan {
   /** null: there are no second copies. */
   readonly from: string | null;
   readonly to: { readonly uuid: string; readonly name: string };
+  /** What placement has to say of it; '' or absent: nothing. */
+  readonly warning?: string;
 }
 
 export const instanceReplaceDisks: Opcode<ReplaceParams> = {
@@ -98,6 +100,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     }
     const { facts, from, to } = plan;
     ctx.foretell({ target: to.uuid });
+    if (plan.warning) await ctx.log(plan.warning, 'warning');
     const { problems } = await ctx.step('check', to.uuid, 'node.check', {
       hypervisor: facts.hypervisor,
       disk_template: facts.disk_template,
@@ -200,5 +203,10 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
       'wrong_state',
     );
   const to = named === null ? await pickSecond(ctx, instance, taken) : needUsableNode(named);
-  return { facts, from, to: { uuid: to.uuid, name: to.name } };
+  return {
+    facts,
+    from,
+    to: { uuid: to.uuid, name: to.name },
+    warning: await secondWarning(ctx, instance, to),
+  };
 }

@@ -9,6 +9,7 @@ import { redactedParams } from '../../config/secrets.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, name, nullable, oneOf, only, optional, params, parser, wrongInput } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
+import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type NodeVerbs, type Opcode, OpError } from '../types.ts';
 import { type PlugWish, whenToPlug } from './device-plug.ts';
@@ -60,7 +61,7 @@ const parse = parser({
   os_name: nullable(name),
   osparams: nullable(params),
   osparams_private: nullable(params),
-  wait_for_sync: { ...optional(flag, true), unused: true },
+  wait_for_sync: optional(flag, false),
   offline: nullable(flag),
   conflicts_check: optional(flag, true),
   hotplug: nullable(flag),
@@ -78,6 +79,7 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly os_name: string | null;
   readonly offline: boolean | null;
   readonly ignore_ipolicy: boolean;
+  readonly wait_for_sync: boolean;
   /** Do not ask its node whether it has the OS definition. */
   readonly force: boolean;
   /** null: its disks stay as they are. */
@@ -189,6 +191,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         'warning',
       );
     if (devices !== null) await clearDevices(ctx, devices);
+    if (given.wait_for_sync) await waitForSync(ctx, uuid);
     return [
       ...(devices?.report ?? []),
       ...changedParams('be', given.beparams),

@@ -283,10 +283,29 @@ export async function pickCopy(
   const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
   const row = wantedInstance(clusterOf(state), instance, disks, 'running');
   const answer = await ports.placement.choose(
-    { type: 'admit', instance: row, node: uuid, admission: 'off' },
+    { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },
     () => ({ kind: 'move', job, op, node: uuid, instance: instance.uuid }),
   );
-  return picked(ctx, { ...answer, unsafe: null });
+  return picked(ctx, answer);
+}
+
+/** N+1 is no reason to refuse what is in the cluster already. Of one that is down nothing is asked. */
+function warningOnly({ state }: RunContext, { admin_state }: Instance): Pick<AdmitAsk, 'admission' | 'loss'> {
+  return { ...admissionOf(clusterOf(state)), admission: admin_state === 'up' ? 'warn' : 'off' };
+}
+
+/** What becomes of N+1 with the second copy of an instance on that node; '' if it is no worse. */
+export async function secondWarning(ctx: RunContext, instance: Instance, second: Node): Promise<string> {
+  const { state, ports } = ctx;
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  const where = { node: instance.owner.node, second: second.uuid };
+  const answer = await ports.placement.choose(
+    { type: 'admit', instance: row, ...where, ...warningOnly(ctx, instance) },
+    () => null,
+  );
+  if (!answer.refused.some(({ node }) => node === second.uuid)) return warningOf(ctx, answer);
+  return `instance ${instance.name} could not be taken over there: ${explainRefusals(answer.refused)}`;
 }
 
 /**
