@@ -239,6 +239,7 @@ export const mirror_mutants: readonly Mutant[] = [
         find: "if (!view.needs_second) return 'alone';",
         replace: "if (!view.needs_second) return view.in_sync ? 'alone' : 'release';",
       },
+      { file: 'src/node/mirror/loop.ts', find: 'if (deps.mayStart() !== null) return;', replace: '' },
       {
         file: 'sim/cluster/host/mirror.ts',
         find: 'if (epoch <= promised(disk).withdrawn)',

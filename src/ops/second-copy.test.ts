@@ -62,7 +62,7 @@ for (const [op, said] of [
   [{ OP_ID: 'OP_INSTANCE_FAILOVER' }, /could be lost before, and not any more/],
   [
     { OP_ID: 'OP_INSTANCE_REPLACE_DISKS', mode: 'replace_new_secondary', remote_node: 'n3' },
-    /could not be taken over there/,
+    /not any more: if node n1 were lost, web needs 2500 MiB/,
   ],
 ] as const) {
   test(`${op.OP_ID} says when it makes N+1 worse, and only then`, async () => {
@@ -71,18 +71,8 @@ for (const [op, said] of [
       [2_500, said],
     ] as const) {
       const world = withWeb();
-      // The node that web is to go to, or to fall back on, stands by for db.
-      const [node, second] = op.OP_ID === 'OP_INSTANCE_FAILOVER' ? [3, 2] : [1, 3];
-      const db = world.addInstance('db', { template: 'mirror', node: node_uuid(node) });
-      world.apply({ type: 'mirror-secondary', time: 1, uuid: db, if_epoch: 1, node: node_uuid(second) });
-      world.apply({
-        type: 'mirror-in-sync',
-        time: 1,
-        uuid: db,
-        if_epoch: 1,
-        disk: 'disk-db',
-        if_disk_epoch: 2,
-      });
+      // Node 3 runs it, node 2 stands by for it.
+      const db = world.addInstance('db', { template: 'mirror', node: node_uuid(3) });
       for (const uuid of ['inst-web', db])
         world.apply({ type: 'instance-set', time: 1, uuid, if_epoch: 1, changes: { beparams: { maxmem } } });
       assert.match(await warningsOf(world, world.submit([{ ...op, instance_name: 'web' }])[0]!), expected);
