@@ -4,6 +4,7 @@ import type { OpInput } from '../src/config/model.ts';
 import { collect } from './collect.ts';
 import { confirm } from './confirm.ts';
 import { usageError } from './exit-status.ts';
+import { disksOf } from './instance-add.ts';
 import { parseIndexed } from './key-values.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from './list.ts';
 import { addOsParameterOptions, type OsParameterOptions, osParametersOf } from './os-parameters.ts';
@@ -40,6 +41,9 @@ interface ImportOptions extends SubmitOptions, OsParameterOptions {
   readonly node?: string;
   readonly nodeGroup?: string;
   readonly diskTemplate?: string;
+  readonly disk?: readonly string[];
+  readonly osSize?: string;
+  readonly nics?: boolean;
   readonly net?: readonly string[];
   readonly backendParameters?: string;
   readonly ignoreIpolicy?: boolean;
@@ -56,6 +60,8 @@ export function importOp(name: string, options: ImportOptions): OpInput {
     snode,
     group_name: options.nodeGroup,
     disk_template: options.diskTemplate,
+    disks: options.disk === undefined && options.osSize === undefined ? undefined : disksOf(options),
+    skein_no_nics: options.nics === false ? true : undefined,
     beparams:
       options.backendParameters === undefined ? undefined : parseBackendParams(options.backendParameters),
     ...osParametersOf(options),
@@ -102,6 +108,9 @@ function addCommands(backup: Command, wrap: Wrap): void {
       'other NICs than it had, e.g. 0:network=net1,ip=pool; repeat for more',
       collect,
     )
+    .option('--no-nics', 'none of the NICs that it had')
+    .option('--disk <index:params>', 'larger or more disks than it had, e.g. 0:size=20g; name all', collect)
+    .option('-s, --os-size <size>', 'its one disk, larger than it was')
     .option('-B, --backend-parameters <params>', 'memory=256m,vcpus=1,…')
     .option('--no-conflicts-check', 'do not look for an address already in use')
     .option('--ignore-ipolicy', 'beyond the limits of the instance policy')

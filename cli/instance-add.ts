@@ -40,7 +40,10 @@ function diskParams(values: KeyValues, index: number): Record<string, unknown> {
   return { ...(typeof size === 'string' ? { size: parseSize(size, `--disk ${index}: size`) } : {}), ...rest };
 }
 
-function disksOf(options: InstanceAddOptions): readonly Record<string, unknown>[] {
+/** The parameter `disks` of --disk or -s. */
+export function disksOf(
+  options: Pick<InstanceAddOptions, 'disk' | 'osSize' | 'diskTemplate'>,
+): readonly Record<string, unknown>[] {
   const { disk = [], osSize, diskTemplate } = options;
   if (disk.length > 0 && osSize !== undefined)
     throw usageError('--disk and -s exclude each other', 'one of them');

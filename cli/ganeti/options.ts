@@ -71,7 +71,6 @@ const own_keys = refused(
   'there are no shared certificates to renew: each node has a key of its own',
   'a node gets a new key by leaving and joining again (gnt-node remove, gnt-node add)',
 );
-const as_exported = refused('its disks are as large as in the backup', 'gnt-instance grow-disk, afterwards');
 
 /** By program, command and option. */
 const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = {
@@ -87,9 +86,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
     },
     import: {
       ...create,
-      '--disk <disk>': as_exported,
-      '-s, --os-size <size>': as_exported,
-      '--no-nics': refused('it has the NICs of the backup', 'gnt-instance modify --net 0:remove, afterwards'),
       '--file-storage-dir <dir>': text('file_storage_dir'),
       '--file-driver <driver>': text('file_driver'),
       '-H, --hypervisor-parameters <params>': {

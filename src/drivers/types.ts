@@ -600,8 +600,18 @@ export interface OsRun {
   readonly beparams: Readonly<Record<string, unknown>>;
   readonly primary_node: string;
   readonly reinstall: boolean;
+  /** The definition need not list the variant. */
+  readonly force_variant?: boolean;
   readonly log_file: string;
   readonly timeout_ms: number;
+}
+
+/** A host name as a resolver has it. */
+export interface FoundName {
+  readonly full_name: string;
+  readonly address: string;
+  /** Somebody was asked there, and has answered. */
+  readonly in_use: boolean;
 }
 
 export interface OsDriver {

@@ -3,6 +3,7 @@
  * measures of itself. The real one is in real-host.ts; a simulation brings its own.
  */
 import type { LogDisk } from '../consensus/types.ts';
+import type { FoundName } from '../drivers/types.ts';
 import type { Image } from './image.ts';
 import type { Mesh, MeshCluster } from './mesh-types.ts';
 import type { PlacementService } from './placement-service.ts';
@@ -42,6 +43,8 @@ export interface Measures {
   /** What its files take, in MiB, holes not counted. */
   usedBy(directory: string): Promise<number>;
   bridgeExists(name: string): Promise<boolean>;
+  /** null: it has no address. `probe`: also whether that is in use. */
+  lookUpName(name: string, probe: boolean): Promise<FoundName | null>;
 }
 
 /** Text that only the holder of one key can read. Keys are in base64url. */

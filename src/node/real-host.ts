@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { lstat, mkdir, readdir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { lookUpName } from '../drivers/network/name-lookup.ts';
 import { countSockets, readCpuTopology } from '../drivers/process/cpu-topology.ts';
 import { readJson, removeDurable, writeDurableJson } from '../drivers/process/durable-file.ts';
 import { runCommand } from '../drivers/process/run-command.ts';
@@ -119,6 +120,7 @@ export function createRealMeasures(
       }
       return Math.ceil((blocks * 512) / (1024 * 1024));
     },
+    lookUpName,
     async bridgeExists(name) {
       // Asked of the kernel, not of /sys: a mounted /sys may show another network namespace.
       const { code, stdout } = await runCommand(['ip', '-o', 'link', 'show', 'dev', name, 'type', 'bridge'], {

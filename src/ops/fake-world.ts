@@ -440,6 +440,12 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       case 'os.rename':
         if (instance && node.guests.has(instance.name)) throw new Error(`${instance.name} uses its disks`);
         return null;
+      case 'node.look-up': {
+        // Names say what is found of them.
+        const full_name = `${args.name === 'alias' ? 'other' : args.name}.example.org`;
+        const in_use = args.probe === true && args.name === 'taken';
+        return args.name === 'unknown' ? null : { full_name, address: '192.0.2.77', in_use };
+      }
       case 'node.storage':
         return { size: 1000, used: 10, free: 900 };
       case 'test.secrets':

@@ -28,7 +28,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ],
   ['OP_BACKUP_EXPORT', { instance_name: 'web', mode: 'remote', target_node: 'n1' }, /expected x509_key_name/],
   ['OP_BACKUP_EXPORT', { instance_name: 'web', target_node: [['h', 1]] }, /expected it in mode remote only/],
-  ['OP_INSTANCE_CREATE', { ...create, mode: 'import' }, /1 disks are given: expected none in mode import/],
+  ['OP_INSTANCE_CREATE', { ...create, file_storage_dir: '../x' }, /file_storage_dir is "..\/x": expected/],
   ['OP_INSTANCE_CREATE', { ...create, src_node: 'n1' }, /src_node is given: expected it in mode import/],
   [
     'OP_INSTANCE_CREATE',
@@ -63,7 +63,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_INSTANCE_CREATE', { ...create, dry_run: 'yes' }, /dry_run is "yes": expected true or false/],
   ['OP_INSTANCE_STARTUP', {}, /instance_name is missing/],
   ['OP_INSTANCE_STARTUP', { instance_name: 7 }, /instance_name is 7: expected a non-empty string/],
-  ['OP_INSTANCE_STARTUP', { instance_name: 'web', beparams: { vcpus: 1 } }, /beparams is .*not supported/],
+  ['OP_INSTANCE_STARTUP', { instance_name: 'web', beparams: { vcpus: 0 } }, /vcpus is 0: expected/],
   [
     'OP_INSTANCE_SHUTDOWN',
     { instance_name: 'web', timeout: -1 },

@@ -34,6 +34,7 @@ export interface NodeVerbs {
     args: {
       instance: string;
       reinstall: boolean;
+      force_variant?: true;
       osparams: Record<string, string>;
       /** Further ones, sealed. */
       secrets?: Readonly<Record<string, string>>;
@@ -47,9 +48,9 @@ export interface NodeVerbs {
   'backup.write': { args: { instance: string; from: string }; result: { copied_bytes: number } };
   /** What a backup that is here says of its instance; null: there is none. */
   'backup.describe': { args: { name: string }; result: InstanceBackup | null };
-  /** Fills a disk of this node from an image, `image`, of the backup `name` that the node `from` has. */
+  /** Fills a disk of this node from an image, `image`, of the backup `name` that the node `from` has. `image_mib`: where the disk is larger. */
   'backup.restore': {
-    args: { disk: string; from: string; name: string; image: string };
+    args: { disk: string; from: string; name: string; image: string; image_mib?: number };
     result: { copied_bytes: number };
   };
   'backup.remove': { args: { name: string }; result: { was_there: boolean } };
@@ -128,6 +129,8 @@ export interface NodeVerbs {
       epoch: number;
       hvparams: Record<string, string | number | boolean | null>;
       paused: boolean;
+      /** For this start, on top of its own. */
+      beparams?: Params;
     };
     result: null;
   };
@@ -210,6 +213,11 @@ export interface NodeVerbs {
     };
     /** `os_problem`: why the OS definition cannot be installed there. Absent: it can. */
     result: { problems: string[]; os_problem?: string; free_memory_mib: number };
+  };
+  /** What a host name is there; null: nothing. `probe`: also whether its address is in use. */
+  'node.look-up': {
+    args: { name: string; probe: boolean };
+    result: import('../drivers/types.ts').FoundName | null;
   };
   /** In MiB: the file system that a directory is in, and what its files take of it, holes not counted. */
   'node.storage': { args: { directory: string }; result: { size: number; used: number; free: number } };

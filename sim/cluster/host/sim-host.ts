@@ -454,6 +454,7 @@ export class SimHost {
           ),
         usedBy: async () => 0,
         bridgeExists: async () => true,
+        lookUpName: async () => null,
       },
       openPlacement: () => direct_placement_service,
       membership: this.membership.open(sync),

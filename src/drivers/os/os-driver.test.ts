@@ -160,11 +160,14 @@ test('wrong names, variants and parameters are refused, telling what is right', 
     [{ os: 'none' }, /OS "none": no such definition/],
     [{ os: 'demo' }, /a variant must be named, expected one of demo\+small/],
     [{ os: 'demo+huge' }, /no variant "huge", expected one of demo\+small/],
+    [{ os: 'demo+../x', force_variant: true }, /no variant "..\/x"/],
     [{ osparams: { colour: 'red' } }, /OS parameter colour: unknown to demo, expected one of root-size/],
   ];
   for (const [given, message] of cases)
     await assert.rejects(rig.driver.create(rig.run(given), quiet, idle), message);
   assert.ok(!existsSync(join(rig.top, 'created')));
+  await rig.driver.create(rig.run({ os: 'demo+huge', force_variant: true }), quiet, idle);
+  assert.ok(existsSync(join(rig.top, 'created')));
 });
 
 const contained = process.getuid?.() === 0 ? false : 'needs root (a PID namespace)';

@@ -47,9 +47,11 @@ function checkRun(
     throw new DriverError('invalid', `OS "${name}" in ${definition.path} is not valid: ${definition.reason}`);
   const { variants, parameters } = definition;
   const choices = variants.map((one) => `${name}+${one}`).join(', ');
-  if (variants.length === 0 && variant !== '')
+  // It becomes part of the names of files.
+  const forced = run.force_variant === true && /^[\w.-]*$/.test(variant);
+  if (!forced && variants.length === 0 && variant !== '')
     throw new DriverError('invalid', `OS "${run.os}": ${name} has no variants`, `use ${name}`);
-  if (variants.length > 0 && !variants.includes(variant)) {
+  if (!forced && variants.length > 0 && !variants.includes(variant)) {
     const what = variant === '' ? 'a variant must be named' : `no variant "${variant}"`;
     throw new DriverError('invalid', `OS "${run.os}": ${what}, expected one of ${choices}`, `use ${choices}`);
   }

@@ -151,7 +151,7 @@ test('no path outside the configured directory', async (t) => {
     `${rig.base}/web1/../../${file}`,
     `${rig.base}-evil/web1/${file}`,
     `${rig.base}/${file}`,
-    `${rig.base}/a/b/${file}`,
+    `${rig.base}/a/b/c/${file}`,
     `base/web1/${file}`,
     `${rig.base}/web1/${file}\0`,
     '',
@@ -200,6 +200,22 @@ test('no symbolic link leads out', async (t) => {
   const driver = createFileStorageDriver({ allowedDirs: () => [link] });
   await driver.create({ ...rig.disk, logical_id: driver.plan(link, rig.disk) });
   assert.ok((await lstat(join(rig.base, 'web1', `${uuid}.file.disk0`))).isFile());
+});
+
+test('a sub-directory is made and stays; one that is a link is refused', async (t) => {
+  const rig = await setUp(t);
+  const disk = at(rig, `${rig.base}/ssd/web1/${uuid}`);
+  await rig.driver.create(disk);
+  assert.equal((await rig.driver.info(disk)).size, 8);
+  await rig.driver.remove(disk);
+  assert.deepEqual(await readdir(rig.base, { recursive: true }), ['ssd']);
+
+  await symlink(rig.top, join(rig.base, 'link'));
+  const behind = at(rig, `${rig.base}/link/web1/${uuid}`);
+  await assert.rejects(rig.driver.create(behind), code('invalid', /not a plain directory/));
+  assert.deepEqual(await readdir(rig.top), ['base']);
+  await mkdir(join(rig.top, 'web1'));
+  await assert.rejects(rig.driver.remove(behind), code('invalid', /not a plain directory/));
 });
 
 test('a missing storage directory is an error, never made', async (t) => {

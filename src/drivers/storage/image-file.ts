@@ -49,7 +49,7 @@ export function createImageFileDriver(
   template: 'file' | 'sharedfile' | 'mirror',
   options: ImageFileOptions,
 ): StorageDriver {
-  /** Where the disk is, by its text alone: BASE/INSTANCE/FILE, the file named after the disk's uuid. */
+  /** Where the disk is, by its text alone: BASE/[SUB/]INSTANCE/FILE, the file named after the disk's uuid. */
   function place(disk: DiskSpec): Place {
     const path = disk.logical_id[1];
     if (
@@ -64,10 +64,10 @@ export function createImageFileDriver(
       );
     }
     const base = options.allowedDirs().find((dir) => inside(dir, path));
-    if (base === undefined || dirname(dirname(path)) !== normalize(base).replace(/\/$/, '')) {
+    if (base === undefined || ![2, 3].includes(relative(base, path).split('/').length)) {
       throw new DriverError(
         'invalid',
-        `disk path "${path}": expected DIRECTORY/INSTANCE/FILE with DIRECTORY one of ${options.allowedDirs().join(', ') || '(none configured)'}`,
+        `disk path "${path}": expected DIRECTORY/[SUB/]INSTANCE/FILE with DIRECTORY one of ${options.allowedDirs().join(', ') || '(none configured)'}`,
       );
     }
     if (!basename(path).includes(disk.uuid)) {
@@ -92,14 +92,14 @@ export function createImageFileDriver(
       throw new DriverError('invalid', `${template} storage directory "${base}" is not a directory`);
   }
 
-  /** The instance's directory must be a real one directly in the base: a link could lead anywhere. */
+  /** The instance's directory must be a real one, as must one between it and the base: a link could lead anywhere. */
   async function checkDirectory(where: Place): Promise<boolean> {
     const stat = await lstat(where.directory).catch((error: unknown) => {
       if (codeOf(error) === 'ENOENT') return null;
       throw error;
     });
     if (stat === null) return false;
-    const expected = join(await realpath(where.base), basename(where.directory));
+    const expected = join(await realpath(where.base), relative(where.base, where.directory));
     if (!stat.isDirectory() || (await realpath(where.directory)) !== expected) {
       throw new DriverError(
         'invalid',
@@ -108,6 +108,20 @@ export function createImageFileDriver(
       );
     }
     return true;
+  }
+
+  /** From the base down, so that nothing is made behind a link. */
+  async function makeDirectory(where: Place): Promise<void> {
+    const above = dirname(where.directory);
+    if (inside(where.base, above)) {
+      await makeDirectory({ ...where, directory: above });
+      await syncDirectory(where.base);
+    }
+    await mkdir(where.directory, { mode: 0o750 }).catch((error: unknown) => {
+      if (codeOf(error) !== 'EEXIST') throw error;
+    });
+    if (!(await checkDirectory(where)))
+      throw new DriverError('failed', `"${where.directory}" vanished while a disk was created in it`);
   }
 
   /** Size in bytes; null when there is no such file. Anything but a regular file is refused. */
@@ -124,12 +138,12 @@ export function createImageFileDriver(
   }
 
   async function checkSpace(where: Place, size_bytes: number): Promise<void> {
-    const { bavail, bsize } = await statfs(where.base);
+    const { bavail, bsize } = await statfs(dirname(where.directory));
     const free = bavail * bsize;
     if (size_bytes > free) {
       throw new DriverError(
         'no-space',
-        `disk of ${size_bytes / mib} MiB: only ${Math.floor(free / mib)} MiB are free in "${where.base}"`,
+        `disk of ${size_bytes / mib} MiB: only ${Math.floor(free / mib)} MiB are free in "${dirname(where.directory)}"`,
         'free some space, choose another node, or a smaller disk',
       );
     }
@@ -138,7 +152,7 @@ export function createImageFileDriver(
   async function removeDirectoryIfEmpty(where: Place): Promise<void> {
     try {
       await rmdir(where.directory);
-      await syncDirectory(where.base);
+      await syncDirectory(dirname(where.directory));
     } catch (error) {
       // Other disks of the instance are still in it, or it has gone meanwhile.
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(codeOf(error))) throw error;
@@ -169,16 +183,12 @@ export function createImageFileDriver(
     }
     const temporary = join(where.directory, `.${basename(where.path)}.new`);
     try {
-      await mkdir(where.directory, { mode: 0o750 }).catch((error: unknown) => {
-        if (codeOf(error) !== 'EEXIST') throw error;
-      });
-      if (!(await checkDirectory(where)))
-        throw new DriverError('failed', `"${where.directory}" vanished while a disk was created in it`);
+      await makeDirectory(where);
       await rm(temporary, { force: true });
       await fill(temporary, size_bytes, () => checkSpace(where, size_bytes));
       await rename(temporary, where.path);
       await syncDirectory(where.directory);
-      await syncDirectory(where.base);
+      await syncDirectory(dirname(where.directory));
     } catch (error) {
       await rm(temporary, { force: true });
       await removeDirectoryIfEmpty(where);

@@ -72,8 +72,10 @@ export const describeBackup: Actions['backup.describe'] = async ({ drivers }, { 
   return found;
 };
 
-export const restoreBackup: Actions['backup.restore'] = async (world, { disk, from, name, image }, ctx) => {
-  const { spec, template } = specOf(world, disk);
+export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx) => {
+  const { disk, from, name, image, image_mib } = args;
+  const { spec: whole, template } = specOf(world, disk);
+  const spec = { ...whole, size: image_mib ?? whole.size };
   const more = { name, image, size_mib: spec.size };
   const copied_bytes = await copyDiskHere(storageOf(world.drivers, template), spec, {
     ...copying(world, ctx, `filling disk ${spec.index}`, spec.size * bytes_per_mib),

@@ -92,6 +92,7 @@ const actions: Actions = {
   'instance.stay': stayInstance,
   'instance.arrive': arriveInstance,
   'node.check': checkNode,
+  'node.look-up': ({ measures }, { name, probe }) => measures.lookUpName(name, probe),
   'node.storage': storageOfNode,
   'node.verify': verifyNode,
   'node.flush': async (world) => {

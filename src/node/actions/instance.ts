@@ -77,7 +77,8 @@ export const startInstance: Actions['instance.start'] = async (world, args) => {
   };
   const mirrors = await mirrorsForStart(world, instance, driver, check);
   const now = instanceOf(world, args.instance);
-  const spec = guestSpec(world.state, now, args.hvparams, paths, mirrors ?? new Map());
+  const beparams = { ...now.beparams, ...args.beparams };
+  const spec = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
   // The configuration may have moved on while the disks were looked up.
   check();
   // If it has ended since, another would run without its second copies, which the log believes in.
@@ -184,8 +185,12 @@ export const createOs: Actions['os.create'] = (world, args, ctx) =>
   runOs(world, args, ctx, 'create', (run, onLine) => world.drivers.os.create(run, onLine, ctx.signal));
 
 export const renameOs: Actions['os.rename'] = (world, { instance, old_name }, ctx) =>
-  runOs(world, { instance, reinstall: false, osparams: {} }, ctx, 'rename', (run, onLine) =>
-    world.drivers.os.rename(run, old_name, onLine, ctx.signal),
+  runOs(
+    world,
+    { instance, reinstall: false, force_variant: true, osparams: {} },
+    ctx,
+    'rename',
+    (run, onLine) => world.drivers.os.rename(run, old_name, onLine, ctx.signal),
   );
 
 /** @throws if its guest runs here. One that has powered off is only waiting to be ended, and has its disks open until then. */
@@ -228,6 +233,7 @@ async function runOs(
       beparams: { ...fillBeParams(cluster, instance) },
       primary_node: world.state.get('nodes', world.node_uuid)?.name ?? '',
       reinstall: args.reinstall,
+      force_variant: args.force_variant === true,
       log_file: join(world.log_dir, `os-${script}-${instance.os}-${instance.name}.log`),
       timeout_ms: os_create_timeout_ms,
     },

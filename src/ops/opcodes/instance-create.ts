@@ -27,8 +27,16 @@ import { newRuleProblem } from '../rule-check.ts';
 import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
+import { withoutDefaults } from './identify-defaults.ts';
 import { expectDisks, nicFrom, type Sender, senderOf, takeDisks } from './instance-arrival.ts';
-import { type BackupSource, type FoundBackup, findBackup, nicsOf, sourceOf } from './instance-import.ts';
+import {
+  type BackupSource,
+  disksOf,
+  type FoundBackup,
+  findBackup,
+  nicsOf,
+  sourceOf,
+} from './instance-import.ts';
 import { tellSystem } from './instance-rename.ts';
 import {
   type DiskRequest,
@@ -53,10 +61,12 @@ import {
   nodeLock,
   refuseBlacklisted,
 } from './lookup.ts';
+import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { checkNics } from './nic-check.ts';
-import { osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
+import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
 import { checkBeParams, checkCpuMask, checkHvParams, known_hypervisors } from './param-check.ts';
 import { built_in_allocator, pickNamed, pickNode } from './pick-node.ts';
+import { sub_directory } from './sub-directory.ts';
 import { compression, signedText } from './transfer-params.ts';
 
 const templates = ['diskless', 'file', 'sharedfile', 'mirror'] as const;
@@ -80,18 +90,19 @@ const parse = parser({
   group_name: nullable(name),
   start: optional(flag, true),
   tags: optional(listOf(text, 4_096), []),
-  force_variant: { ...optional(flag, false), unused: true },
+  force_variant: optional(flag, false),
   wait_for_sync: optional(flag, false),
   ignore_ipolicy: optional(flag, false),
   conflicts_check: optional(flag, true),
   opportunistic_locking: { ...optional(flag, false), unused: true },
   source_shutdown_timeout: optional(integer(0, 86_400), 120),
-  name_check: only(false),
-  ip_check: only(false),
+  ...name_checks,
   file_driver: only(null, 'loop'),
-  file_storage_dir: only(null),
+  file_storage_dir: nullable(sub_directory),
   iallocator: { ...nullable(built_in_allocator), unused: true },
-  identify_defaults: only(false),
+  identify_defaults: optional(flag, false),
+  // In an import no `nics` means those of the backup.
+  skein_no_nics: optional(flag, false),
   osparams_private: nullable(params),
   osparams_secret: nullable(params),
   source_handshake: nullable(signedText),
@@ -108,7 +119,7 @@ const parse = parser({
   helper_shutdown_timeout: only(null),
 }); // prettier-ignore
 
-interface CreateParams {
+interface CreateParams extends NameChecks {
   readonly name: string;
   readonly disks: readonly DiskRequest[];
   readonly nics: readonly NicRequest[];
@@ -121,6 +132,10 @@ interface CreateParams {
   readonly osparams_private: Params | null;
   readonly osparams_secret: Params | null;
   readonly os_type: string | null;
+  readonly force_variant: boolean;
+  readonly file_storage_dir: string | null;
+  readonly identify_defaults: boolean;
+  readonly skein_no_nics: boolean;
   readonly install: boolean;
   /** The OS must exist even where there is no disk to install it on. */
   readonly check_os: boolean;
@@ -182,10 +197,8 @@ export const instanceCreate: Opcode<CreateParams> = {
       throw wrongInput(
         `OP_INSTANCE_CREATE: ${src === null ? 'src_path' : 'src_node'} is given: expected it in mode import only`,
       );
-    if (imports && disks.length > 0)
-      throw wrongInput(
-        `OP_INSTANCE_CREATE: ${disks.length} disks are given: expected none in mode import, where they are those of the backup`,
-      );
+    if (rest.skein_no_nics && nics.length > 0)
+      throw wrongInput(`OP_INSTANCE_CREATE: ${nics.length} NICs are given: expected none with skein_no_nics`);
     const is_new = !imports && sender === null && !(no_install ?? false);
     const install = is_new && !diskless;
     if (install && rest.os_type === null)
@@ -233,6 +246,7 @@ export const instanceCreate: Opcode<CreateParams> = {
     const node = instance.primary_node;
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    await checkName(ctx, node, instance.name, given);
     await checkNode(ctx, plan, given);
     await checkSecond(ctx, plan);
     const { sender } = given;
@@ -267,7 +281,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     if (given.install) {
       const osparams = osParamTexts(instance.osparams);
       const sealed = sealedOsParams(given.osparams_secret);
-      const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed };
+      const forced = given.force_variant ? ({ force_variant: true } as const) : {};
+      const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed, ...forced };
       await ctx.step('install', node, 'os.create', args);
     }
     if (given.start) {
@@ -292,7 +307,7 @@ export const instanceCreate: Opcode<CreateParams> = {
 
 /** What was not asked for is as the backup has it. */
 function asItWas(ctx: RunContext, asked: CreateParams, { backup }: FoundBackup): CreateParams {
-  const { os, disk_template, hypervisor, disks } = backup;
+  const { os, disk_template, hypervisor } = backup;
   return {
     ...asked,
     disk_template: asked.disk_template ?? disk_template,
@@ -303,8 +318,8 @@ function asItWas(ctx: RunContext, asked: CreateParams, { backup }: FoundBackup):
     osparams: { ...backup.osparams, ...asked.osparams },
     osparams_private: { ...backup.osparams_private, ...asked.osparams_private },
     tags: asked.tags.length > 0 ? asked.tags : backup.tags,
-    nics: asked.nics.length > 0 ? asked.nics : nicsOf(ctx, asked.name, backup),
-    disks: disks.map(({ size, mode, name: disk_name }) => ({ size_mib: size, mode, name: disk_name })),
+    nics: asked.nics.length > 0 || asked.skein_no_nics ? asked.nics : nicsOf(ctx, asked.name, backup),
+    disks: disksOf(asked.disks, backup),
   };
 }
 
@@ -314,13 +329,14 @@ async function restore(
   { node, backup }: FoundBackup,
 ): Promise<void> {
   const { primary_node, uuid } = instance;
-  for (const [at, disk] of disks.entries()) {
-    await ctx.log(`filling disk ${at} (${disk.size} MiB) from backup ${backup.name}`);
-    const image = backup.disks[at]!.uuid;
-    const args = { disk: disk.uuid, from: node, name: backup.name, image };
+  for (const [at, { uuid: image, size }] of backup.disks.entries()) {
+    const disk = disks[at]!;
+    await ctx.log(`filling disk ${at} (${size} MiB) from backup ${backup.name}`);
+    const part = size < disk.size ? { image_mib: size } : {};
+    const args = { disk: disk.uuid, from: node, name: backup.name, image, ...part };
     await ctx.step(`restore-${at}`, primary_node, 'backup.restore', args);
   }
-  if (instance.name !== backup.name && instance.os !== '' && disks.length > 0)
+  if (instance.name !== backup.name && instance.os !== '' && backup.disks.length > 0)
     await tellSystem(ctx, uuid, primary_node, backup.name);
 }
 
@@ -379,7 +395,7 @@ async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
   const ignored = obeyPolicy(given.name, violations, given.ignore_ipolicy);
 
-  const made = { uuid, name: given.name };
+  const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
   const disks = planDisks(cluster, disk_template, made, given.disks, nodes, () => ctx.draw.uuid());
   const taken = new Set(state.list('instances').flatMap((each) => each.nics.map((nic) => nic.mac)));
@@ -400,6 +416,9 @@ async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
       ...born,
       disks: disks.map((disk) => disk.uuid),
       tags,
+      ...(given.identify_defaults
+        ? withoutDefaults(cluster, { ...own, osparams: given.osparams, nics })
+        : {}),
     },
     disks,
     node_name: node.name,
@@ -442,7 +461,7 @@ async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Prom
     {
       hypervisor: instance.hypervisor,
       disk_template: instance.disk_template,
-      os: given.check_os ? instance.os : '',
+      os: given.check_os ? neededOs(instance.os, given.force_variant) : '',
       memory_mib: given.start ? memory_mib : 0,
       hvparams: { ...plan.hvparams },
       nics: plan.nics,

@@ -20,6 +20,7 @@ import { clusterOf, findNetwork, groupOfNode, type InstanceFacts, instanceFacts 
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { makeNewDisks, type NewDisk, placed } from './new-disks.ts';
 import { checkNics } from './nic-check.ts';
+import { diskHomeOf } from './sub-directory.ts';
 
 export const disk_changes = deviceChanges(
   ' (attach and detach are not known: a disk belongs to one instance, from its making to its end)',
@@ -135,7 +136,8 @@ function changeDisks(
       const request = readDisk(fields, index);
       check(request);
       const nodes = second === null ? null : [instance.owner.node, second];
-      const [device] = planDisks(clusterOf(ctx.state), disk_template, instance, [request], nodes, () =>
+      const home = diskHomeOf(ctx.state, instance);
+      const [device] = planDisks(clusterOf(ctx.state), disk_template, home, [request], nodes, () =>
         ctx.draw.uuid(),
       );
       return { device: device!, shown: { size: request.size_mib, mode: request.mode } };

@@ -15,7 +15,7 @@ import { horizonMs } from '../../config/horizon.ts';
 import type { Evidence, Node, Owner } from '../../config/model.ts';
 import { outlivesItsHost } from '../../config/protected.ts';
 import type { RunContext } from '../op-context.ts';
-import { flag, integer, name, nullable, only, optional, parser } from '../params.ts';
+import { flag, integer, name, nullable, optional, parser } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
@@ -31,6 +31,7 @@ import {
   needNode,
   refOf,
 } from './lookup.ts';
+import { cleanUp } from './migration-cleanup.ts';
 import { built_in_allocator, pickCopy, pickTarget } from './pick-node.ts';
 
 const parse = parser({
@@ -40,7 +41,7 @@ const parse = parser({
   target_node: nullable(name),
   target_node_uuid: nullable(name),
   ignore_ipolicy: optional(flag, false),
-  cleanup: only(false),
+  cleanup: optional(flag, false),
   iallocator: { ...nullable(built_in_allocator), unused: true },
   skein_repair: optional(flag, false),
   // Ours: by default it does what its name says.
@@ -54,6 +55,7 @@ export interface FailoverParams {
   readonly ignore_ipolicy: boolean;
   /** The word for a second copy that is doubted since a recovery; one that is known to be behind is never taken. */
   readonly ignore_consistency: boolean;
+  readonly cleanup?: boolean;
   /** Submitted by the repair decider, not by a person. */
   readonly skein_repair: boolean;
   /** false: refused for an instance that is to run, which would be stopped and started elsewhere. */
@@ -88,6 +90,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
   summary: (given) => summary('OP_INSTANCE_FAILOVER', given.instance),
   locks: (given, state) => moveLocks(state, given.instance, given.target),
   async run(ctx: RunContext, given) {
+    if (given.cleanup) return cleanUp(ctx, given.instance);
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));
     const { facts, target } = plan;
     ctx.foretell({ target: target.uuid });

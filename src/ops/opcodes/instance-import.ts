@@ -2,7 +2,7 @@
 import type { RunContext } from '../op-context.ts';
 import { wrongInput } from '../params.ts';
 import { type InstanceBackup, OpError } from '../types.ts';
-import type { NicRequest } from './instance-spec.ts';
+import type { DiskRequest, NicRequest } from './instance-spec.ts';
 import { findNetwork, needNode } from './lookup.ts';
 
 export interface BackupSource {
@@ -44,6 +44,19 @@ export async function findBackup(ctx: RunContext, { node, name }: BackupSource):
     `node ${needNode(ctx.state, uuid).name} has no backup ${name}`,
     'unknown_entity',
   );
+}
+
+/** Disks as they were, or those asked for: they may be larger, and more. */
+export function disksOf(asked: readonly DiskRequest[], { disks }: InstanceBackup): readonly DiskRequest[] {
+  if (asked.length === 0) return disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
+  if (asked.length < disks.length)
+    throw wrongInput(`${asked.length} disks are given: expected at least the ${disks.length} of the backup`);
+  for (const [at, { size }] of disks.entries()) {
+    const { size_mib } = asked[at]!;
+    if (size_mib < size)
+      throw wrongInput(`disk ${at} is to have ${size_mib} MiB: expected at least the ${size} of the backup`);
+  }
+  return asked;
 }
 
 /**

@@ -35,6 +35,7 @@ import {
   needInstance,
   refOf,
 } from './lookup.ts';
+import { cleanUp } from './migration-cleanup.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from './pick-node.ts';
 
 const parse = parser({
@@ -381,28 +382,5 @@ async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner):
     ...{ instance: uuid, name: instance_name, hypervisor },
   });
   await startGuest(ctx, facts, target.uuid, epoch, { hvparams: {}, paused: false, undo: false });
-  return null;
-}
-
-/** What a job left behind that could not take all of it back. */
-async function cleanUp(ctx: RunContext, ref: string): Promise<null> {
-  const { facts, job } = await ctx.learn('plan', () => {
-    const instance = needInstance(ctx.state, ref);
-    return { facts: instanceFacts(ctx.state, ref), job: instance.migration?.job ?? null };
-  });
-  const { uuid, owner } = facts;
-  if (job === null) {
-    await ctx.log(
-      `no migration of instance ${facts.name} is recorded: it belongs to node ${facts.node_name}`,
-    );
-    return null;
-  }
-  await ctx.commit('end', [{ type: 'migration-end', time: ctx.wall(), uuid, job }]);
-  ctx.pointOfNoReturn();
-  const stays = { instance: uuid, epoch: owner.epoch, disks: [] };
-  await ctx.step('stay', owner.node, 'instance.stay', stays);
-  await ctx.log(
-    `the migration of instance ${facts.name} by job ${job} is over: it stays on node ${facts.node_name}`,
-  );
   return null;
 }

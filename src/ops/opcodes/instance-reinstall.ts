@@ -16,11 +16,11 @@ import {
   refuseBlacklisted,
 } from './lookup.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
-import { checkOs, osParamTexts, sealedOsParams } from './os-check.ts';
+import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
 
 const parse = parser({
   ...instance_ref,
-  force_variant: { ...optional(flag, false), unused: true },
+  force_variant: optional(flag, false),
   os_type: nullable(name),
   osparams: nullable(params),
   osparams_private: nullable(params),
@@ -31,6 +31,7 @@ interface ReinstallParams {
   readonly instance: string;
   /** null: the one that it has. */
   readonly os_type: string | null;
+  readonly force_variant: boolean;
   readonly osparams: Readonly<Record<string, string>>;
   readonly sealed: ReturnType<typeof sealedOsParams>;
 }
@@ -39,10 +40,10 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
   id: 'OP_INSTANCE_REINSTALL',
   version: 1,
   parse(input) {
-    const { instance_name, instance_uuid, os_type, osparams, ...hidden } = parse(input);
+    const { instance_name, instance_uuid, os_type, force_variant, osparams, ...hidden } = parse(input);
     const instance = refOf('instance_name', instance_name, instance_uuid);
     const sealed = sealedOsParams(hidden.osparams_private, hidden.osparams_secret);
-    return { instance, os_type, osparams: osParamTexts(osparams ?? {}), sealed };
+    return { instance, os_type, force_variant, osparams: osParamTexts(osparams ?? {}), sealed };
   },
   summary: (given) => summary('OP_INSTANCE_REINSTALL', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
@@ -64,7 +65,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       return { ...found, os: wanted, changes_os: wanted !== had };
     });
     await awaitDown(ctx, facts);
-    await checkOs(ctx, facts, os);
+    await checkOs(ctx, facts, neededOs(os, given.force_variant));
     const { uuid, owner } = facts;
     // It stays: from here on its disks hold this one, or a part of it.
     if (changes_os)
@@ -73,7 +74,8 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       ]);
     await ctx.log(`installing ${os} on the disks of instance ${facts.name}`);
     const { osparams, sealed } = given;
-    const args = { instance: uuid, reinstall: true, osparams, ...sealed };
+    const forced = given.force_variant ? ({ force_variant: true } as const) : {};
+    const args = { instance: uuid, reinstall: true, osparams, ...sealed, ...forced };
     await ctx.step('install', owner.node, 'os.create', args);
     return null;
   },

@@ -4,20 +4,20 @@
  */
 import { checkHostName } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
-import { name, only, parser, wrongInput } from '../params.ts';
+import { name, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { findInstance, instance_ref, instanceFacts, instanceLocks, refOf } from './lookup.ts';
+import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 
 const parse = parser({
   ...instance_ref,
   new_name: name,
-  name_check: only(false),
-  ip_check: only(false),
+  ...name_checks,
 });
 
-interface RenameParams {
+interface RenameParams extends NameChecks {
   readonly instance: string;
   readonly new_name: string;
 }
@@ -26,17 +26,17 @@ export const instanceRename: Opcode<RenameParams> = {
   id: 'OP_INSTANCE_RENAME',
   version: 1,
   parse(input) {
-    const { instance_name, instance_uuid, new_name } = parse(input);
+    const { instance_name, instance_uuid, new_name, ...checks } = parse(input);
     const wrong = checkHostName(new_name);
     if (wrong !== null) throw wrongInput(`OP_INSTANCE_RENAME: new_name: ${wrong}`);
-    return { instance: refOf('instance_name', instance_name, instance_uuid), new_name };
+    return { instance: refOf('instance_name', instance_name, instance_uuid), new_name, ...checks };
   },
   summary: (given) => summary('OP_INSTANCE_RENAME', given.instance),
   locks: (given, state) => [
     ...instanceLocks(state, given.instance),
     { name: `instance/${given.new_name}`, exclusive: true },
   ],
-  async run(ctx: RunContext, { instance, new_name }) {
+  async run(ctx: RunContext, { instance, new_name, ...checks }) {
     const { has_os, ...facts } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, instance);
       refuseUnlessDown(found);
@@ -45,6 +45,7 @@ export const instanceRename: Opcode<RenameParams> = {
       const { os } = ctx.state.get('instances', found.uuid)!;
       return { ...found, has_os: os !== '' && found.disks.length > 0 };
     });
+    await checkName(ctx, facts.owner.node, new_name, checks);
     await awaitDown(ctx, facts);
     const { uuid, name: old_name, hypervisor, owner } = facts;
     await ctx.commit('rename', [

@@ -7,6 +7,7 @@ import type { RunContext } from '../op-context.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
+import { policyOfMove } from './instance-failover.ts';
 import {
   cluster_shared,
   type InstanceFacts,
@@ -27,7 +28,7 @@ const parse = parser({
   iallocator: nullable(built_in_allocator),
   // All of an instance's disks have their second copies on one node.
   disks: optional(listOf(integer(0, 15), 16), []),
-  ignore_ipolicy: { ...optional(flag, false), unused: true },
+  ignore_ipolicy: optional(flag, false),
   early_release: { ...optional(flag, false), unused: true },
   skein_repair: optional(flag, false),
 });
@@ -40,6 +41,7 @@ interface ReplaceParams {
   readonly mode: 'replace_new_secondary' | 'replace_on_secondary' | 'replace_auto';
   /** null with `replace_new_secondary`: one is chosen. */
   readonly node: string | null;
+  readonly ignore_ipolicy: boolean;
   /** Submitted because the host of the second copy is lost: not done any more if that is back. */
   readonly skein_repair: boolean;
 }
@@ -51,6 +53,8 @@ interface Plan {
   readonly to: { readonly uuid: string; readonly name: string };
   /** What placement has to say of it; '' or absent: nothing. */
   readonly warning?: string;
+  /** What it breaks of the policy of another group, and is not to be stopped by. */
+  readonly ignored?: string | null;
 }
 
 export const instanceReplaceDisks: Opcode<ReplaceParams> = {
@@ -65,6 +69,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
       remote_node_uuid,
       iallocator,
       disks,
+      ignore_ipolicy,
       skein_repair,
     } = parse(input);
     const node = remote_node_uuid ?? remote_node;
@@ -78,7 +83,13 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
       throw wrongInput(
         'OP_INSTANCE_REPLACE_DISKS: disks are named: expected none, all of them go to the new node',
       );
-    return { instance: refOf('instance_name', instance_name, instance_uuid), mode, node, skein_repair };
+    return {
+      instance: refOf('instance_name', instance_name, instance_uuid),
+      mode,
+      node,
+      ignore_ipolicy,
+      skein_repair,
+    };
   },
   summary: (given) => summary('OP_INSTANCE_REPLACE_DISKS', given.instance),
   locks: (given, state) =>
@@ -101,6 +112,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     const { facts, from, to } = plan;
     ctx.foretell({ target: to.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     const { problems } = await ctx.step('check', to.uuid, 'node.check', {
       hypervisor: facts.hypervisor,
       disk_template: facts.disk_template,
@@ -203,10 +215,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
       'wrong_state',
     );
   const to = named === null ? await pickSecond(ctx, instance, taken) : needUsableNode(named);
-  return {
-    facts,
-    from,
-    to: { uuid: to.uuid, name: to.name },
-    warning: await secondWarning(ctx, instance, to),
-  };
+  const ignored = policyOfMove(ctx, facts, to, given.ignore_ipolicy || given.skein_repair);
+  const warning = await secondWarning(ctx, instance, to);
+  return { facts, from, to: { uuid: to.uuid, name: to.name }, ignored, warning };
 }

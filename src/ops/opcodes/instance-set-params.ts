@@ -33,13 +33,14 @@ import {
   refOf,
   refuseBlacklisted,
 } from './lookup.ts';
+import { neededOs } from './os-check.ts';
 import { changedParams, checkBeParams, checkCpuMask, checkHvParams, mergeParams } from './param-check.ts';
 import { admitGrowth, built_in_allocator } from './pick-node.ts';
 
 const parse = parser({
   ...instance_ref,
   force: optional(flag, false),
-  force_variant: { ...optional(flag, false), unused: true },
+  force_variant: optional(flag, false),
   ignore_ipolicy: optional(flag, false),
   nics: nic_changes,
   disks: disk_changes,
@@ -82,6 +83,7 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly wait_for_sync: boolean;
   /** Do not ask its node whether it has the OS definition. */
   readonly force: boolean;
+  readonly force_variant: boolean;
   /** null: its disks stay as they are. */
   readonly conversion: Conversion | null;
 }
@@ -161,7 +163,7 @@ export const instanceSetParams: Opcode<SetParams> = {
             Object.keys(hvparams).length === 0
               ? {}
               : { ...fillHvParams(clusterOf(ctx.state), { ...instance, ...changes }) },
-          os: given.force ? '' : (given.os_name ?? ''),
+          os: given.force ? '' : neededOs(given.os_name ?? '', given.force_variant),
           nics: devices?.links ?? [],
         },
         up: instance.admin_state === 'up',

@@ -11,6 +11,7 @@ import { checkIp, checkMac } from '../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../params.ts';
 import { clusterOf, needNetwork } from './lookup.ts';
 import { checkNicParams, sizeMib } from './param-check.ts';
+import type { DiskHome } from './sub-directory.ts';
 
 export interface DiskRequest {
   readonly size_mib: number;
@@ -120,7 +121,7 @@ function readAddresses(what: string, value: unknown, in_network: boolean): reado
 export function planDisks(
   cluster: Cluster,
   template: string,
-  instance: { uuid: string; name: string },
+  instance: DiskHome,
   requests: readonly DiskRequest[],
   nodes: readonly string[] | null,
   uuid: () => string,
@@ -133,6 +134,7 @@ export function planDisks(
       `the cluster has no ${field}; set it: skein cluster modify --${field.replaceAll('_', '-')} DIR`,
     );
   }
+  const home = instance.sub_directory ? `${dir}/${instance.sub_directory}` : dir;
   return requests.map((request, index) => {
     const id = uuid();
     const mirror = nodes && { nodes, epoch: 1, in_sync: [nodes[0]!], since: 1 };
@@ -143,7 +145,7 @@ export function planDisks(
       dev_type: template,
       size: request.size_mib,
       mode: request.mode,
-      logical_id: ['loop', `${dir}/${instance.name}/${id}`],
+      logical_id: ['loop', `${home}/${instance.name}/${id}`],
       iv_name: `disk/${index}`,
       instance: instance.uuid,
     };

@@ -1,11 +1,14 @@
 /** Starts an instance on the node that owns it. Running already: fine. */
 
+import type { Params } from '../../config/model.ts';
+import { fillBeParams } from '../../config/params.ts';
 import type { RunContext } from '../op-context.ts';
-import { flag, integer, only, optional, params, parser } from '../params.ts';
+import { flag, integer, optional, params, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { commitAdminState, ownForStart, startGuest } from './instance-steps.ts';
 import {
+  clusterOf,
   guardWouldChange,
   instance_ref,
   instanceFacts,
@@ -15,6 +18,7 @@ import {
   needNode,
   refOf,
 } from './lookup.ts';
+import { checkBeParams, checkCpuMask } from './param-check.ts';
 import { admitStart } from './pick-node.ts';
 
 const parse = parser({
@@ -22,7 +26,7 @@ const parse = parser({
   force: { ...optional(flag, false), unused: true },
   ignore_offline_nodes: optional(flag, false),
   hvparams: optional(params, {}),
-  beparams: only({}),
+  beparams: optional(params, {}),
   no_remember: optional(flag, false),
   /** Says that the repair decider submitted it; the engine keeps slots for those. */
   skein_repair: { ...optional(flag, false), unused: true },
@@ -34,6 +38,7 @@ interface StartupParams {
   readonly instance: string;
   readonly ignore_offline_nodes: boolean;
   readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
+  readonly beparams: Params;
   readonly no_remember: boolean;
   readonly paused: boolean;
 }
@@ -47,6 +52,7 @@ export const instanceStartup: Opcode<StartupParams> = {
       instance: refOf('instance_name', instance_name, instance_uuid),
       paused: startup_paused,
       ...rest,
+      beparams: checkBeParams(rest.beparams),
     };
   },
   summary: (given) => summary('OP_INSTANCE_STARTUP', given.instance),
@@ -76,6 +82,7 @@ export const instanceStartup: Opcode<StartupParams> = {
           'wrong_state',
         );
       }
+      checkForOnce(ctx, found.uuid, given);
       // What is up has its room.
       if (found.admin_state === 'down' && !found.node_offline)
         await admitStart(ctx, needInstance(ctx.state, found.uuid));
@@ -91,9 +98,30 @@ export const instanceStartup: Opcode<StartupParams> = {
     const epoch = await ownForStart(ctx, facts, facts.guard_changes);
     await startGuest(ctx, facts, facts.owner.node, epoch, {
       hvparams: given.hvparams,
+      beparams: given.beparams,
       paused: given.paused,
       undo: true,
     });
     return null;
   },
 };
+
+/** Room is kept, here and for a failover, for what the configuration says: one start may take less, never more. */
+function checkForOnce({ state }: RunContext, uuid: string, { beparams, hvparams }: StartupParams): void {
+  if (Object.keys(beparams).length === 0) return;
+  const cluster = clusterOf(state);
+  const instance = needInstance(state, uuid);
+  const own = fillBeParams(cluster, instance);
+  for (const key of ['maxmem', 'vcpus'] as const) {
+    const { [key]: value = own[key] } = beparams;
+    if (typeof value !== 'number' || value > own[key])
+      throw wrongInput(
+        `backend parameter ${key} is ${value}: expected at most the ${own[key]} of instance ${instance.name}; for more: skein instance modify -B`,
+      );
+  }
+  checkCpuMask(cluster, {
+    ...instance,
+    hvparams: { ...instance.hvparams, ...hvparams },
+    beparams: { ...instance.beparams, ...beparams },
+  });
+}

@@ -76,10 +76,12 @@ export async function startGuest(
   facts: InstanceFacts,
   node: string,
   epoch: number,
-  options: { hvparams: Params; paused: boolean; undo: boolean },
+  options: { hvparams: Params; beparams?: Params; paused: boolean; undo: boolean },
 ): Promise<void> {
   const { uuid, name, hypervisor } = facts;
-  const args = { instance: uuid, epoch, hvparams: { ...options.hvparams }, paused: options.paused };
+  const { beparams = {}, paused } = options;
+  const once = Object.keys(beparams).length === 0 ? {} : { beparams };
+  const args = { instance: uuid, epoch, hvparams: { ...options.hvparams }, paused, ...once };
   const cleanup = { verb: 'instance.cleanup', args: { instance: uuid, name, hypervisor } } as const;
   await ctx.step('start', node, 'instance.start', args, options.undo ? { undo: cleanup } : {});
 }

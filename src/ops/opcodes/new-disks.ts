@@ -10,6 +10,7 @@ import type { RunContext } from '../op-context.ts';
 import { OpError, type PlacedDisk } from '../types.ts';
 import { planDisks } from './instance-spec.ts';
 import { clusterOf, type InstanceFacts, needNode } from './lookup.ts';
+import { diskHomeOf } from './sub-directory.ts';
 
 export type NewDisk = Extract<Command, { type: 'instance-disks' }>['disks'][number];
 
@@ -30,7 +31,8 @@ export function planNewDisks(
     );
   const requests = disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
   const nodes = second === null ? null : [node, second];
-  return planDisks(clusterOf(ctx.state), template, instance, requests, nodes, () => ctx.draw.uuid());
+  const home = diskHomeOf(ctx.state, instance);
+  return planDisks(clusterOf(ctx.state), template, home, requests, nodes, () => ctx.draw.uuid());
 }
 
 /** As the hosts are told of them. */

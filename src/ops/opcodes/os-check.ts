@@ -19,6 +19,11 @@ export function sealedOsParams(...sets: readonly (Params | null)[]): {
   return Object.keys(secrets).length === 0 ? {} : { secrets };
 }
 
+/** What a node must have of `NAME+VARIANT`. */
+export function neededOs(os: string, force_variant: boolean): string {
+  return force_variant ? os.replace(/\+[\w.-]+$/, '') : os;
+}
+
 /** As Ganeti does it: the node tries, and fails. */
 export function osRefused(node_name: string, problem: string): OpError {
   return new OpError('OpExecError', `node ${node_name}: ${problem}`);

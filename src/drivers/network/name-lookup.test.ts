@@ -1,0 +1,14 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { lookUpName } from './name-lookup.ts';
+
+test('an address that refuses a connection is in use, if that is asked', async () => {
+  assert.match((await lookUpName('localhost', false))!.address, /^(127\.0\.0\.1|::1)$/);
+  assert.equal((await lookUpName('127.0.0.1', false))!.in_use, false);
+  assert.equal((await lookUpName('127.0.0.1', true))!.in_use, true);
+});
+
+test('what is no name has no address', async () => {
+  // No server is asked for one with an empty label.
+  assert.equal(await lookUpName('no..such', true), null);
+});

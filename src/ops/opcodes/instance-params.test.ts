@@ -1,0 +1,112 @@
+/** Parameters of Ganeti's for making, renaming and starting instances: each has its effect, or says why not. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { default_beparams } from '../../config/defaults.ts';
+import { createFakeWorld, node_uuid } from '../fake-world.ts';
+import { lead, runOp } from '../test-harness.ts';
+
+type Dict = Readonly<Record<string, unknown>>;
+
+function setUp() {
+  const world = createFakeWorld();
+  lead(world, 1);
+  const run = async (op: string, instance_name: string, more: Dict = {}) =>
+    String(await runOp(world, { OP_ID: `OP_${op}`, instance_name, ...more }));
+  const usual = { mode: 'create', disk_template: 'file', disks: [{ size: 128 }], nics: [{}], start: false };
+  return {
+    world,
+    run,
+    create: (name: string, more: Dict = {}) =>
+      run('INSTANCE_CREATE', name, { ...usual, os_type: 'noop', pnode: 'n1', ...more }),
+    instance: (name: string) => world.state.list('instances').find((each) => each.name === name)!,
+    asked: (verb: string) => world.calls.filter((call) => call.verb === verb).map(({ args }) => args as Dict),
+  };
+}
+
+test('names are looked up, and their addresses tried, where that is asked for', async () => {
+  const { world, run, create } = setUp();
+  assert.match(await create('unknown', { name_check: true, dry_run: true }), /unknown has no address/);
+  assert.match(await create('alias', { name_check: true }), /stands for other.example.org/);
+  assert.match(await create('taken', { ip_check: true }), /192.0.2.77 of taken is in use/);
+  assert.equal(world.state.count('instances'), 0);
+  assert.equal(await create('unknown'), 'n1');
+  assert.equal(await create('web', { name_check: true, ip_check: true }), 'n1');
+  assert.match(await run('INSTANCE_RENAME', 'web', { new_name: 'taken', ip_check: true }), /in use/);
+  assert.equal(await run('INSTANCE_RENAME', 'web', { new_name: 'taken', name_check: true }), 'taken');
+});
+
+test('disks are in the sub-directory, later ones too', async () => {
+  const { world, run, create } = setUp();
+  await create('web', { file_storage_dir: 'ssd' });
+  await run('INSTANCE_SET_PARAMS', 'web', { disks: [['add', -1, { size: 128 }]] });
+  await run('INSTANCE_SET_PARAMS', 'web', { disk_template: 'sharedfile' });
+  const base = world.state.list('cluster')[0]!.shared_file_storage_dir;
+  const places = world.state
+    .list('disks')
+    .map(({ logical_id, uuid }) => String(logical_id[1]).replace(uuid, ''));
+  assert.deepEqual(places, [`${base}/ssd/web/`, `${base}/ssd/web/`]);
+});
+
+test('a forced variant is not asked for, unless it is no name', async () => {
+  const { run, create, asked } = setUp();
+  await create('web', { os_type: 'noop+a', force_variant: true });
+  await run('INSTANCE_REINSTALL', 'web', { force_variant: true });
+  await run('INSTANCE_REINSTALL', 'web');
+  for (const os_name of ['noop+b', 'noop+../b'])
+    await run('INSTANCE_SET_PARAMS', 'web', { os_name, force_variant: true });
+  assert.deepEqual(
+    asked('node.check').map(({ os }) => os),
+    ['noop', 'noop', 'noop+a', 'noop', 'noop+../b'],
+  );
+  assert.deepEqual(
+    asked('os.create').map(({ force_variant }) => force_variant),
+    [true, true, undefined],
+  );
+});
+
+test('an import takes larger and more disks, no NICs, and the defaults of the cluster', async () => {
+  const { run, create, instance, asked } = setUp();
+  await create('web', { beparams: { vcpus: default_beparams.vcpus, maxmem: 300 } });
+  await run('BACKUP_EXPORT', 'web', { target_node: 'n2' });
+  const from = { mode: 'import', src_node: 'n2', src_path: 'web', nics: [] };
+  assert.match(await create('copy', { ...from, disks: [{ size: 64 }] }), /at least the 128 of the backup/);
+  await create('copy', {
+    ...from,
+    disks: [{ size: 256 }, { size: 64 }],
+    skein_no_nics: true,
+    identify_defaults: true,
+  });
+  const { disks, nics, beparams } = instance('copy');
+  assert.deepEqual([disks.length, nics, beparams], [2, [], { maxmem: 300 }]);
+  assert.deepEqual(
+    asked('backup.restore').map(({ image_mib }) => image_mib),
+    [128],
+  );
+});
+
+test('one start may take less than the instance has, never more', async () => {
+  const { run, create, instance, asked } = setUp();
+  await create('web', { beparams: { maxmem: 300 } });
+  assert.match(await run('INSTANCE_STARTUP', 'web', { beparams: { memory: 301 } }), /at most the 300/);
+  assert.equal(instance('web').admin_state, 'down');
+  await run('INSTANCE_STARTUP', 'web', { beparams: { memory: 200 } });
+  assert.deepEqual(asked('instance.start')[0]!.beparams, { maxmem: 200, minmem: 200 });
+  assert.deepEqual(instance('web').beparams, { maxmem: 300 });
+});
+
+test('the cleanup of a failover moves nothing', async () => {
+  const { world, run, instance } = setUp();
+  world.addInstance('web');
+  assert.equal(await run('INSTANCE_FAILOVER', 'web', { cleanup: true }), 'null');
+  assert.equal(instance('web').owner.node, node_uuid(1));
+});
+
+test('a second copy goes to another group by its policy, unless that is to be ignored', async () => {
+  const { world, run } = setUp();
+  world.addInstance('web', { template: 'mirror' });
+  await runOp(world, { OP_ID: 'OP_GROUP_ADD', group_name: 'other', ipolicy: { 'disk-templates': ['file'] } });
+  await runOp(world, { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'other', nodes: ['n3'] });
+  const to = { mode: 'replace_new_secondary', remote_node: 'n3' };
+  assert.match(await run('INSTANCE_REPLACE_DISKS', 'web', to), /mirror is not allowed in group other/);
+  assert.equal(await run('INSTANCE_REPLACE_DISKS', 'web', { ...to, ignore_ipolicy: true }), 'null');
+});
