@@ -145,6 +145,14 @@ export function addClusterCommands(cluster: Command, wrap: Wrap): void {
     .description('all tags that match a regular expression, with what they are on')
     .argument('<pattern>')
     .action(wrap((session, pattern: string) => searchTags(session, pattern)));
+  addSubmitOptions(cluster.command('repair-disk-sizes'))
+    .description('record the sizes of disks whose files were made larger by hand')
+    .argument('[instances...]')
+    .action(
+      wrap((session, instances: string[], options: SubmitOptions) =>
+        submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_REPAIR_DISK_SIZES', instances }]], options),
+      ),
+    );
   addSubmitOptions(cluster.command('verify-disks'))
     .description('which disks are not where they should be')
     .option('-g, --node-group <group>', 'only of its nodes')

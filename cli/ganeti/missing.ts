@@ -6,12 +6,7 @@ type Reasons = Readonly<Record<string, readonly [why: string, next: string]>>;
 const allocator = ['the allocator is a program of its own here', 'hail FILE'] as const;
 
 export const missing: Readonly<Record<GanetiNoun, Reasons>> = {
-  cluster: {
-    'repair-disk-sizes': [
-      'a disk is as large as its file: no other size is recorded',
-      'gnt-cluster verify-disks',
-    ],
-  },
+  cluster: {},
   node: {
     'list-drbd': ['there is no DRBD: disks of template mirror have no minors', 'gnt-instance info NAME'],
   },

@@ -194,10 +194,7 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
   group: {
     add: states,
     modify: states,
-    evacuate: {
-      ...allocator,
-      '--force-failover': refused('what can be migrated is', 'gnt-instance failover for each'),
-    },
+    evacuate: allocator,
   },
   instance: {
     add: create,

@@ -200,16 +200,11 @@ test('gnt-cluster init: addresses are looked up unless given, and never loopback
   assert.deepEqual([params.primary_ip, params.master_ip], ['192.0.2.1', '192.0.2.9']);
 });
 
-test('gnt-group evacuate: each instance of the group into another', async () => {
-  serveRows(agent, {
-    group: [{ name: 'old', uuid: 'g' }],
-    instance: [
-      { name: 'web1', 'pnode.group': 'old' },
-      { name: 'web2', 'pnode.group': 'new' },
-    ],
-  });
-  assert.equal((await run('gnt-group evacuate --to new old')).status, 0);
+test('gnt-group evacuate and gnt-cluster repair-disk-sizes are one job each', async () => {
+  assert.equal((await run('gnt-group evacuate --to new --force-failover old')).status, 0);
+  assert.equal((await run('gnt-cluster repair-disk-sizes web1')).status, 0);
   assert.deepEqual(submitted(), [
-    { OP_ID: 'OP_INSTANCE_CHANGE_GROUP', instance_name: 'web1', target_groups: ['new'] },
+    { OP_ID: 'OP_GROUP_EVACUATE', group_name: 'old', target_groups: ['new'], force_failover: true },
+    { OP_ID: 'OP_CLUSTER_REPAIR_DISK_SIZES', instances: ['web1'] },
   ]);
 });

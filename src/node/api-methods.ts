@@ -15,6 +15,7 @@ import { checkId } from '../config/validate.ts';
 import { diskTroubles } from '../ops/disk-troubles.ts';
 import { findNamed } from '../ops/full-names.ts';
 import { maintenance_id } from '../ops/opcodes/maintenance-run.ts';
+import { no_jobs } from '../ops/opcodes/no-jobs.ts';
 import { type ApiContext, ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods, JobEvent, RaftStatus } from './api-types.ts';
 import { awaitLink } from './await-link.ts';
@@ -126,6 +127,8 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
     const { request_id, jobs } = parse(submit_schema, 'submit', params);
     const known = new Set(member.opcodeNames);
     for (const op of jobs.flatMap((job) => job.ops)) {
+      const why_not = no_jobs.get(op.OP_ID);
+      if (why_not) throw new ApiFailure('invalid', `${op.OP_ID} is not used here: ${why_not}`);
       if (!known.has(op.OP_ID))
         throw new ApiFailure('invalid', `opcode ${op.OP_ID} is not known; known: ${[...known].join(', ')}`);
     }

@@ -41,14 +41,14 @@ export async function submitChildren(
 }
 
 /**
- * Submits one job of one op, once, and resolves with what became of it when it has ended.
+ * Submits one job, once, and resolves with what became of it when it has ended.
  * @param name unique within the op
  * @param isEnough from when this is true the job is canceled, and its end awaited
  */
 export async function runChild(
   ctx: RunContext,
   name: string,
-  op: OpInput,
+  op: OpInput | readonly OpInput[],
   why: string,
   isEnough?: () => boolean,
 ): Promise<ChildEnd> {

@@ -40,6 +40,8 @@ export interface FakeNode {
   disks_failed?: boolean;
   /** Part of the memory of guests that went on here never comes. */
   torn?: boolean;
+  /** How large the files of its disks are. Absent: as recorded. */
+  files_mib?: number;
   /** Why no guest goes on here before all of its memory is there. */
   no_postcopy?: string;
   /** name -> epoch */
@@ -192,7 +194,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       case 'disk.info': {
         const disk = state.get('disks', String(args.disk))!;
         const path = String(disk.logical_id[1]);
-        return { exists: node.disks.has(disk.uuid), path, size_mib: disk.size };
+        return { exists: node.disks.has(disk.uuid), path, size_mib: node.files_mib ?? disk.size };
       }
       case 'disk.copy': {
         const uuid_of_disk = String(args.disk);

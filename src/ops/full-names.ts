@@ -7,6 +7,8 @@ import type { OpInput } from '../config/model.ts';
 
 const node_params = ['node_name', 'target_node', 'remote_node', 'src_node', 'pnode', 'snode'];
 const node_lists = ['node_names', 'nodes', 'on_nodes'];
+/** Opcodes whose `instances` are names. */
+const instance_lists = ['OP_INSTANCE_QUERY_DATA', 'OP_CLUSTER_REPAIR_DISK_SIZES'];
 
 interface Named {
   readonly name: string;
@@ -65,7 +67,7 @@ export function fullNames(state: StateView, ops: readonly OpInput[]): (op: OpInp
     }
     if ('instance_name' in op && OP_ID !== 'OP_INSTANCE_CREATE')
       full.instance_name = instanceOf(instance_name, op.new_name);
-    if (OP_ID === 'OP_INSTANCE_QUERY_DATA' && Array.isArray(op['instances']))
+    if (instance_lists.includes(OP_ID) && Array.isArray(op['instances']))
       full.instances = op['instances'].map((word) => instanceOf(word));
     if (OP_ID.startsWith('OP_TAGS_') && kind === 'instance') full.name = instanceOf(name);
     if (OP_ID.startsWith('OP_TAGS_') && kind === 'node') full.name = nodeOf(name);

@@ -297,6 +297,41 @@ const scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual(runsOn(w), [node_uuid(3)]),
   },
   {
+    name: 'evacuation of a group',
+    op: { OP_ID: 'OP_GROUP_EVACUATE', group_name: 'default' },
+    prepare: (w) => {
+      w.addInstance('web');
+      otherGroup(w);
+    },
+    check: (w) =>
+      assert.deepEqual([runsOn(w), w.job(1).ops[0]!.result], [[node_uuid(3)], { jobs: [[true, 2]] }]),
+  },
+  {
+    name: 'repair of disk sizes',
+    op: { OP_ID: 'OP_CLUSTER_REPAIR_DISK_SIZES' },
+    prepare: (w) => {
+      w.addInstance('web');
+      w.addInstance('both', { template: 'mirror' });
+      w.addInstance('small', { node: node_uuid(3) });
+      w.nodes.get(node_uuid(1))!.files_mib = 199.5;
+      w.nodes.get(node_uuid(3))!.files_mib = 100;
+    },
+    check: (w) => {
+      assert.deepEqual(w.job(1).ops[0]!.result, [['web', 0, 'size', 200]]);
+      assert.deepEqual(
+        w.state.list('disks').map(({ size }) => size),
+        [128, 128, 200],
+      );
+    },
+  },
+  {
+    name: 'search of tags',
+    op: { OP_ID: 'OP_TAGS_SEARCH', pattern: '^a' },
+    prepare: (w) =>
+      w.apply({ type: 'tags', time: 1, kind: 'node', uuid: node_uuid(2), add: ['ab', 'ba'], remove: [] }),
+    check: (w) => assert.deepEqual(w.job(1).ops[0]!.result, [['/nodes/n2', 'ab']]),
+  },
+  {
     name: 'move with its disks',
     op: { OP_ID: 'OP_INSTANCE_MOVE', instance_name: 'web', target_node: 'n3' },
     prepare: withWeb({ template: 'file' }),

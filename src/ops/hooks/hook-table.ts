@@ -116,6 +116,10 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
     ...{ ...of_group, hook: 'group-modify' },
     env: given({ NEW_ALLOC_POLICY: 'alloc_policy' }),
   },
+  OP_GROUP_EVACUATE: {
+    ...{ ...of_group, hook: 'group-evacuate', pre: 'leader-and-nodes', post: 'leader-and-nodes' },
+    env: given({ TARGET_GROUPS: 'target_groups' }, { target_groups: [] }),
+  },
   OP_GROUP_REMOVE: { ...of_group, hook: 'group-remove' },
   OP_GROUP_RENAME: {
     ...{ ...of_group, hook: 'group-rename', pre: 'leader-and-nodes', post: 'leader-and-nodes' },

@@ -4,6 +4,7 @@
  */
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../config/model.ts';
+import type { HowItMoves } from '../../placement/cluster.ts';
 import { explainRefusals } from '../../placement/placement-ask.ts';
 import { submitChildren } from '../child-jobs.ts';
 import { howItMoves, moveOp } from '../move-op.ts';
@@ -35,6 +36,8 @@ interface ChangeGroupParams {
   readonly instance: string;
   /** null, or none: any but its own. */
   readonly target_groups: readonly string[] | null;
+  /** Stopped and started, though it could be migrated. */
+  readonly force_failover?: boolean;
 }
 
 export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
@@ -47,7 +50,7 @@ export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
   summary: (given) => summary('OP_INSTANCE_CHANGE_GROUP', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+    const plan = await ctx.learn('plan', () => planChangeOfGroup(ctx, given));
     await ctx.log(`instance ${plan.instance} goes to node ${plan.node} of group ${plan.group}`);
     // What was submitted is not taken back.
     ctx.pointOfNoReturn();
@@ -64,7 +67,8 @@ interface Plan {
   readonly op: OpInput | readonly OpInput[];
 }
 
-async function makePlan(ctx: RunContext, given: ChangeGroupParams): Promise<Plan> {
+/** Where it goes, and by what job; for use inside `learn`. */
+export async function planChangeOfGroup(ctx: RunContext, given: ChangeGroupParams): Promise<Plan> {
   const { state } = ctx;
   const instance = needInstance(state, given.instance);
   const from = needNode(state, instance.owner.node);
@@ -76,17 +80,19 @@ async function makePlan(ctx: RunContext, given: ChangeGroupParams): Promise<Plan
       `instance ${instance.name} is ${instance.admin_state} and has disk template mirror, whose copies are made while it runs: start it first: skein instance startup ${instance.name}`,
       'wrong_state',
     );
-  const groups = targets(ctx, own, given.target_groups);
+  const groups = targetGroups(ctx, own, given.target_groups);
   const [target, second] = await chooseNodes(ctx, instance, groups, mirrored ? 2 : 1);
+  const how = given.force_failover ? 'restarts' : howItMoves(clusterOf(state), instance);
   return {
     instance: instance.name,
     node: target.name,
     group: needGroup(state, target.group).name,
-    op: second === undefined ? opFor(ctx, instance, target) : opsFor(ctx, instance, target, second),
+    op: second === undefined ? opFor(how, instance, target) : opsFor(how, instance, target, second),
   };
 }
 
-function targets(
+/** @throws OpError unless there are some, and `own` is none of them */
+export function targetGroups(
   { state }: RunContext,
   own: NodeGroup,
   wanted: readonly string[] | null,
@@ -141,8 +147,7 @@ async function chooseNodes(
 }
 
 /** One that is down, with disks that are its node's own, is moved with them; everything else as by an evacuation. */
-function opFor({ state }: RunContext, instance: Instance, target: Node): OpInput {
-  const how = howItMoves(clusterOf(state), instance);
+function opFor(how: HowItMoves, instance: Instance, target: Node): OpInput {
   if (how === 'migrates' || instance.disk_template !== 'file') return moveOp(instance, target, how, true);
   const { name: instance_name, uuid: instance_uuid } = instance;
   return {
@@ -152,7 +157,7 @@ function opFor({ state }: RunContext, instance: Instance, target: Node): OpInput
 }
 
 /** Its second copy goes to `target`, then the guest does, and then what is left behind is made anew on `second`. */
-function opsFor({ state }: RunContext, instance: Instance, target: Node, second: Node): readonly OpInput[] {
+function opsFor(how: HowItMoves, instance: Instance, target: Node, second: Node): readonly OpInput[] {
   const { name: instance_name, uuid: instance_uuid } = instance;
   const named = { instance_name, instance_uuid };
   const copyTo = (node: Node): OpInput => ({
@@ -162,7 +167,7 @@ function opsFor({ state }: RunContext, instance: Instance, target: Node, second:
   return [
     copyTo(target),
     { OP_ID: 'OP_INSTANCE_AWAIT_SYNC', ...named },
-    moveOp(instance, target, howItMoves(clusterOf(state), instance), true),
+    moveOp(instance, target, how, true),
     copyTo(second),
   ];
 }

@@ -84,6 +84,19 @@ test('mirrored disks go to another group one copy after the other, while the gue
   assert.ok(disk().nodes.includes(world.state.get('instances', 'inst-web')!.owner.node));
 });
 
+test('out of a group goes what can, by failover if that is asked for; the job fails for the rest', async () => {
+  const world = led(['both', { template: 'mirror' }], ['web', {}]);
+  const evacuate = async () =>
+    String(await runOp(world, { OP_ID: 'OP_GROUP_EVACUATE', group_name: 'default', force_failover: true }));
+  assert.match(await evacuate(), /there is no node group but default/);
+  await runOp(world, { OP_ID: 'OP_GROUP_ADD', group_name: 'other' });
+  await runOp(world, { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'other', nodes: ['n3'] });
+  assert.match(await evacuate(), /1 of 2 instances have not left group default/);
+  assert.match(JSON.stringify(world.job(4).ops[0]!.log), /instance both: no node will do/);
+  assert.equal(world.job(5).ops[0]!.input.OP_ID, 'OP_INSTANCE_FAILOVER');
+  assert.equal(world.state.get('instances', 'inst-web')!.owner.node, node_uuid(3));
+});
+
 test('a disk that is there is never made anew', async () => {
   const world = led(['web', { template: 'file', up: false }], ['both', { template: 'mirror', up: false }]);
   const recreate = (more: Record<string, unknown> = {}) =>

@@ -11,12 +11,14 @@ import { clusterActivateMasterIp, clusterDeactivateMasterIp } from './cluster-ma
 import { clusterRedistConf } from './cluster-redist-conf.ts';
 import { clusterRename } from './cluster-rename.ts';
 import { clusterRenewCrypto } from './cluster-renew-crypto.ts';
+import { clusterRepairDiskSizes } from './cluster-repair-disk-sizes.ts';
 import { clusterSetParams } from './cluster-set-params.ts';
 import { clusterUpgrade } from './cluster-upgrade.ts';
 import { clusterVerify, clusterVerifyConfig, clusterVerifyGroup } from './cluster-verify.ts';
 import { fenceTest } from './fence-test.ts';
 import { groupAdd } from './group-add.ts';
 import { groupAssignNodes } from './group-assign-nodes.ts';
+import { groupEvacuate } from './group-evacuate.ts';
 import { groupRemove } from './group-remove.ts';
 import { groupRename } from './group-rename.ts';
 import { groupSetParams } from './group-set-params.ts';
@@ -62,6 +64,7 @@ import { nodeModifyStorage, nodeQueryVolumes, nodeRepairStorage } from './node-v
 import { oobCommand } from './oob-command.ts';
 import { restrictedCommand } from './restricted-command.ts';
 import { tagsDel, tagsGet, tagsSet } from './tags.ts';
+import { tagsSearch } from './tags-search.ts';
 import { testDelay } from './test-delay.ts';
 import { testJqueue } from './test-jqueue.ts';
 import { testOsParams } from './test-os-params.ts';
@@ -84,6 +87,7 @@ const all: readonly Opcode<unknown>[] = [
   erased(clusterRedistConf),
   erased(clusterRename),
   erased(clusterRenewCrypto),
+  erased(clusterRepairDiskSizes),
   erased(clusterSetParams),
   erased(clusterVerify),
   erased(clusterVerifyConfig),
@@ -93,6 +97,7 @@ const all: readonly Opcode<unknown>[] = [
   erased(fenceTest),
   erased(groupAdd),
   erased(groupAssignNodes),
+  erased(groupEvacuate),
   erased(groupRemove),
   erased(groupRename),
   erased(groupSetParams),
@@ -144,6 +149,7 @@ const all: readonly Opcode<unknown>[] = [
   erased(restrictedCommand),
   erased(tagsDel),
   erased(tagsGet),
+  erased(tagsSearch),
   erased(tagsSet),
   erased(testDelay),
   erased(testJqueue),
