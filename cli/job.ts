@@ -89,6 +89,7 @@ export const register: Register = (program, wrap) => {
     .option('--running', 'only those that run')
     .option('--error', 'only those that failed')
     .option('--finished', 'only those that have ended')
+    .option('--archived', 'also those in this node’s archive')
     .action(
       wrap((session, args: string[], options: JobListOptions) =>
         printList(session, 'job', args, options, statusFilter(options)),
@@ -148,7 +149,7 @@ export const register: Register = (program, wrap) => {
     );
   job
     .command('archive')
-    .description('drop jobs that have ended from the queue')
+    .description('move jobs that have ended to the archive, which keeps them for 21 days')
     .argument('<jobs...>')
     .action(
       wrap(async (session, ids: string[]) => {
@@ -160,7 +161,7 @@ export const register: Register = (program, wrap) => {
     );
   job
     .command('autoarchive')
-    .description('drop jobs that ended so long ago; after 6 hours they go by themselves')
+    .description('archive jobs that ended so long ago; after 6 hours they go by themselves')
     .argument('<age>', '30m, 6h, 2d, or all')
     .action(
       wrap(async (session, age: string) => {

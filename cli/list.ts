@@ -18,6 +18,8 @@ export interface ListOptions {
   readonly verbose?: boolean;
   readonly filter?: boolean;
   readonly stale?: boolean;
+  /** Of jobs. */
+  readonly archived?: boolean;
 }
 
 /** Adds the options of a list command. */
@@ -99,6 +101,7 @@ export async function printList(
     filter: written ?? only,
     names: written === null ? args : [],
     stale: options.stale === true,
+    ...(options.archived ? { archived: true } : {}),
   });
   if (session.globals.json) {
     session.printJson(

@@ -63,6 +63,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/drivers\//,
   /^src\/node\/(real-env|real-disk|real-host|image|identity|sealing|release-check|agent|agent-options|main|ssconf-files)\.ts$/,
   /^src\/node\/(api-server|api-client|who-server|console|socket-stream|keeper-client|placement-worker|placement-thread)\.ts$/,
+  /^src\/node\/job-archive\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
   /^src\/node\/rapi\/(answer|certificates|make-certificate|server|users-file)\.ts$/,
   /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-link|replica-server|sockets|tls-identity)\.ts$/,

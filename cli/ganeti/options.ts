@@ -235,7 +235,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       '--yes-do-it': 'nothing',
       '--ya-rly': 'nothing',
     },
-    list: { '--archived': refused('archived jobs are gone', 'gnt-job list --finished') },
   },
   node: {
     add: {

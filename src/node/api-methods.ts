@@ -150,6 +150,13 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
   on('job.watch', async (params, ctx) => {
     const { job: id } = parse(job_schema, 'job.watch', params);
     await readState(member, false);
+    if (member.archive && state.get('jobs', jobKey(id)) === undefined) {
+      const [job] = await member.archive.read([id], () => true);
+      if (job) {
+        ctx.event({ type: 'job', job } satisfies JobEvent);
+        return job;
+      }
+    }
     return watchJob(member, id, (event) => ctx.event(event), ctx.signal);
   });
 

@@ -114,6 +114,8 @@ export interface ApiMethods {
       names?: readonly string[];
       stale?: boolean;
       ganeti?: boolean;
+      /** Of jobs: those in this node's archive, too. */
+      archived?: boolean;
     };
     result: QueryAnswer & { stale_ms: number | null; index: number };
   };

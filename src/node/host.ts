@@ -5,6 +5,7 @@
 import type { LogDisk } from '../consensus/types.ts';
 import type { FoundName } from '../drivers/types.ts';
 import type { Image } from './image.ts';
+import type { JobArchive } from './job-archive.ts';
 import type { Mesh, MeshCluster } from './mesh-types.ts';
 import type { PlacementService } from './placement-service.ts';
 
@@ -67,7 +68,9 @@ export interface Host {
   openLogDisk(): Promise<LogDisk>;
   openImage(): Promise<Image>;
   openJournalRecords(): Promise<Records>;
-  /** Log, state and journal of an earlier membership: gone, durably, before another begins. */
+  /** Absent: it keeps none, as in simulations. */
+  openJobArchive?(): JobArchive;
+  /** Log, state, journal and archive of an earlier membership: gone, durably, before another begins. */
   wipe(): Promise<void>;
   /** The log alone, before this host goes on under a new member number. */
   wipeLog(): Promise<void>;

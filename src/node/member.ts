@@ -21,6 +21,7 @@ import { verifyReport } from './actions/node.ts';
 import type { ActionWorld } from './actions/types.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { RaftStatus, RecoverLook } from './api-types.ts';
+import { feedArchive } from './archived-jobs.ts';
 import { serveBackupReads } from './backup-read.ts';
 import { createClusterKey } from './cluster-key.ts';
 import { serveCommands } from './command-server.ts';
@@ -41,6 +42,7 @@ import type { LeaseRenewal } from './ha-types.ts';
 import { createHealthWatch } from './health-watch.ts';
 import { createHookRecord } from './hook-record.ts';
 import type { Host } from './host.ts';
+import type { JobArchive } from './job-archive.ts';
 import { admitJoiner, joinIsOpen } from './join-server.ts';
 import { openJournal } from './journal.ts';
 import type { KeeperClient } from './keeper-client.ts';
@@ -83,6 +85,8 @@ export interface Member {
   readonly node_uuid: string;
   readonly file: MemberFile;
   readonly placement: PlacementService;
+  /** null: this host keeps none. */
+  readonly archive: Pick<JobArchive, 'read'> | null;
   readonly opcodeNames: readonly string[];
   /** Tests only; null in a real agent. */
   readonly crash: CrashPoint | null;
@@ -195,6 +199,10 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     ownNumber: (member) => own_number.take(member),
   });
   const { peers } = who;
+
+  // Before the log is replayed: what the last agent had not written yet may leave the state once more.
+  const archive = host.openJobArchive?.() ?? null;
+  if (archive) machine.onChanges(feedArchive(state, archive));
 
   const replica = await openReplica(
     { id: file.member, timing: options.timing, limits: options.raft_limits ?? {} },
@@ -689,6 +697,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     },
     node_uuid: file.node_uuid,
     placement,
+    archive,
     opcodeNames: [...opcodes.keys()],
     crash: deps.crash,
     liveNodes: () => (duties ? duties.live() : live_from_leader),
@@ -752,6 +761,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       await replica.close();
       await mesh.close();
       await machine.close();
+      if (archive) await archive.close();
     },
   };
 }

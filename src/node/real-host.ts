@@ -10,6 +10,7 @@ import type { AgentOptions } from './agent-options.ts';
 import type { Host, Measures, Records, Space } from './host.ts';
 import type { Identity } from './identity.ts';
 import { openImage } from './image.ts';
+import { openJobArchive } from './job-archive.ts';
 import { createMesh } from './mesh/libp2p-mesh.ts';
 import { meshGeneration } from './mesh-generation.ts';
 import { createPlacementWorker } from './placement-worker.ts';
@@ -17,7 +18,7 @@ import { openRealDisk } from './real-disk.ts';
 import type { Env } from './real-env.ts';
 import { createSealer } from './sealing.ts';
 
-const stores = ['log', 'state', 'journal'] as const;
+const stores = ['log', 'state', 'journal', 'archive'] as const;
 
 export function createRealHost(options: AgentOptions, identity: Identity, env: Env): Host {
   const at = (name: (typeof stores)[number]) => join(options.data_dir, name);
@@ -33,6 +34,7 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
       await mkdir(at('journal'), { recursive: true, mode: 0o700 });
       return recordsIn(at('journal'));
     },
+    openJobArchive: () => openJobArchive(at('archive'), env),
     async wipe() {
       for (const name of stores) await removeDurable(at(name));
     },

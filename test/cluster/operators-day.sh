@@ -60,8 +60,12 @@ status 1 gnt-instance stop db1
 gnt-cluster queue undrain
 gnt-debug test-jobqueue
 gnt-debug test-osparams --os-parameters-secret pin=4711 2>&1 | grep -q 'pin (4 characters)'
+jobs=$(gnt-job list --no-headers -o id,status,summary)
 gnt-job autoarchive all
 is 'jobs left' "$(gnt-job list --no-headers | wc -l)" 0
+is 'the archive' "$(gnt-job list --archived --no-headers -o id,status,summary)" "$jobs"
+gnt-job info 1 | grep -q 'Status: success'
+gnt-job watch 1
 
 # What scripts rely on when something is wrong.
 status 1 gnt-instance info nosuch

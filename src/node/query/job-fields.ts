@@ -28,7 +28,10 @@ function priority({ ops }: Job): number {
   return open.length === 0 ? 0 : Math.min(...open.map((op) => op.priority));
 }
 
-export const job_fields: readonly Field<Job>[] = [
+/** A job of the state, or of this host's archive. */
+export type JobRow = Job & { readonly archived?: true };
+
+export const job_fields: readonly Field<JobRow>[] = [
   field('id', 'ID', 'number', 'Job ID', ({ id }) => id),
   field('status', 'Status', 'text', 'Job status', ({ status }) => status),
   field(
@@ -39,8 +42,7 @@ export const job_fields: readonly Field<Job>[] = [
     ofOps(({ input }) => opSummary(input)),
   ),
   field('priority', 'Priority', 'number', 'Current job priority (19 to -20)', priority),
-  // Archived jobs are gone.
-  field('archived', 'Archived', 'bool', 'Whether job is archived', () => false),
+  field('archived', 'Archived', 'bool', 'Whether job is archived', ({ archived }) => archived === true),
   field(
     'ops',
     'OpCodes',

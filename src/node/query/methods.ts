@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { cluster_key } from '../../config/keys.ts';
 import { ApiFailure, type ApiHandler } from '../api-server.ts';
 import type { ApiMethods } from '../api-types.ts';
+import { withArchived } from '../archived-jobs.ts';
 import type { Member } from '../member.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
 import { readState } from '../read-state.ts';
@@ -35,6 +36,7 @@ const cells_schema = z.object({
   names: names.optional(),
   stale,
   ganeti,
+  archived: z.boolean().optional(),
 });
 const fields_schema = z.object({ what: kind, fields: fields.optional() });
 
@@ -46,6 +48,7 @@ interface Question {
   readonly names: readonly string[];
   readonly stale: boolean;
   readonly ganeti: boolean;
+  readonly archived?: boolean | undefined;
 }
 
 /** The query's own errors, as clients are told of them. */
@@ -77,11 +80,16 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     names,
     stale,
     ganeti,
+    archived = false,
   }: Question): Promise<QueryAnswer & { readonly stale_ms: number | null; readonly index: number }> {
     try {
       const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
       const query = prepareQuery(what, fields ?? resources[what].whole, wanted, names);
       const { stale_ms } = await readState(member, stale, query.live);
+      const jobs =
+        what === 'job' && member.archive
+          ? await withArchived(state, member.archive, { names, filter: wanted, all: archived })
+          : null;
       const { leader, configuration } = member.replica.status();
       const world = {
         state,
@@ -92,6 +100,7 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         voters: configuration.voters,
         wall_s: env.wall_s(),
         ganeti,
+        jobs,
       };
       return { ...query.run(world), stale_ms, index: state.index };
     } catch (error) {
@@ -104,8 +113,11 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     return { rows: plainRows(found), stale_ms: found.stale_ms, index: found.index };
   });
 
-  on('query2', cells_schema, ({ what, fields, filter = null, names = [], stale = false, ganeti = false }) =>
-    answer({ what, fields, filter, names, stale, ganeti }),
+  on(
+    'query2',
+    cells_schema,
+    ({ what, fields, filter = null, names = [], stale = false, ganeti = false, archived }) =>
+      answer({ what, fields, filter, names, stale, ganeti, archived }),
   );
 
   on('cluster.info', z.object({}), async () => {

@@ -56,7 +56,7 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
   job: createResource({
     what: 'job',
     fields: job_fields,
-    rows: ({ state }) => state.list('jobs'),
+    rows: ({ state, jobs }) => jobs ?? state.list('jobs'),
     names: ({ id }) => [String(id)],
     one: ({ state }, name) => (/^\d{1,15}$/.test(name) ? state.get('jobs', jobKey(Number(name))) : undefined),
     ordered: true,

@@ -2,6 +2,7 @@
  * What queries are made of: Ganeti's resources, field kinds, result statuses and filters (its wire form).
  */
 import type { StateView } from '../../config/api.ts';
+import type { Job } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
 
 export const query_kinds = [
@@ -72,6 +73,8 @@ export interface QueryWorld {
   readonly wall_s: number;
   /** The leader was not asked: `live` may be of any age. */
   readonly stale?: boolean;
+  /** In the place of the state's, where archived ones are asked for. */
+  readonly jobs?: readonly Job[] | null;
   /** For a client of Ganeti's: mirrored disks are `drbd` in what it is told, and in its filters. */
   readonly ganeti?: boolean;
 }
