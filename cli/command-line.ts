@@ -222,7 +222,8 @@ export async function runCommandLine(argv: readonly string[], terminal: Terminal
   const wrap: Wrap =
     <A extends readonly unknown[]>(action: Action<A>) =>
     async (...args: unknown[]) => {
-      const session = new Session(terminal, program.opts<GlobalOptions>());
+      const called = commandPath(commandOf(program, typed)).split(' ');
+      const session = new Session(terminal, program.opts<GlobalOptions>(), called);
       try {
         const result = await action(session, ...(args as unknown as A));
         status = typeof result === 'number' ? result : exit_status.ok;

@@ -25,10 +25,13 @@ const patience = 'skein: no answer yet, waiting (who leads, and who is missing: 
 export class Session {
   readonly terminal: Terminal;
   readonly globals: GlobalOptions;
+  /** The program, and the words of its command: `gnt-node`, `add`. */
+  readonly called: readonly string[];
   private client: Promise<ApiClient> | null = null;
   private ended = false;
 
-  constructor(terminal: Terminal, globals: GlobalOptions) {
+  constructor(terminal: Terminal, globals: GlobalOptions, called: readonly string[] = ['skein']) {
+    this.called = called;
     this.terminal = terminal;
     this.globals = globals;
   }

@@ -246,7 +246,10 @@ test('--submit, --print-jobid, --priority, --reason; --dry-run says so in every 
   assert.ok(!agent.requests.some(({ method }) => method === 'job.watch'));
   const [job] = (agent.requests[0]?.params.jobs ?? []) as [{ priority: number; reason: unknown }];
   assert.equal(job.priority, 10);
-  assert.deepEqual(job.reason, [['gnt:user', 'because', 1_700_000_000_000_000_000]]);
+  assert.deepEqual(job.reason, [
+    ['gnt:user', 'because', 1_700_000_000_000_000_000],
+    ['gnt:client:skein', 'instance startup', 1_700_000_000_000_000_000],
+  ]);
   assert.equal((await run('instance', 'start', 'web1', '--print-jobid')).out, '40\n');
   agent.requests.length = 0;
   const dry = await run('instance', 'start', 'web1', '--dry-run');

@@ -63,8 +63,10 @@ export async function submitJobs(
 ): Promise<ExitStatus> {
   const priority = options.priority === undefined ? null : parsePriority(options.priority);
   const { terminal } = session;
-  const reason: readonly [string, string, number][] =
-    options.reason === undefined ? [] : [['gnt:user', options.reason, terminal.now_ms() * 1_000_000]];
+  const [program, ...command] = session.called;
+  const time_ns = terminal.now_ms() * 1_000_000;
+  const reason: [string, string, number][] = [[`gnt:client:${program}`, command.join(' '), time_ns]];
+  if (options.reason !== undefined) reason.unshift(['gnt:user', options.reason, time_ns]);
   const answer = await session.callAgain('submit', {
     // Not by node:crypto, which takes 8 ms to load: a tenth of a command.
     request_id: process
@@ -74,7 +76,7 @@ export async function submitJobs(
     jobs: jobs.map((ops) => ({
       ops: ops.map((op) => ({ ...op, ...options.params, ...(options.dryRun ? { dry_run: true } : {}) })),
       ...(priority === null ? {} : { priority }),
-      ...(reason.length === 0 ? {} : { reason }),
+      reason,
     })),
   });
   if (options.submit || options.printJobid) {

@@ -7,6 +7,7 @@ import { Refused } from './refused.ts';
 const op = (input: JobOp['input']): JobOp => ({ input, status: 'queued' }) as unknown as JobOp;
 const job = {
   id: 12,
+  received_timestamp: 0,
   ops: [
     op({ OP_ID: 'OP_TEST_DELAY', duration: 1 }),
     op({ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web1', tags: ['a'], start: false }),
@@ -35,6 +36,10 @@ const table: readonly [predicates: readonly (readonly [string, unknown])[], hold
   [[['reason', ['=~', 'reason', 'night$']]], true],
   [[['reason', ['!', ['==', 'source', 'cron']]]], true],
   [[['reason', ['&', ['==', 'source', 'cron'], ['!=', 'reason', '']]]], false],
+  [
+    [['reason', ['&', ['==', 'source', 'gnt:opcode:instance_create'], ['==', 'reason', 'job=12;index=1']]]],
+    true,
+  ],
   [[['reason', ['>=', 'timestamp', 7]]], false],
   [
     [

@@ -6,11 +6,12 @@
  */
 import { RE2JS } from 're2js';
 import type { Job, JobFilter } from './model.ts';
+import { opcodeReasons } from './reason-trail.ts';
 import { refuse, shown } from './refused.ts';
 
 type Fields = { readonly [name: string]: unknown };
 type Test = (fields: Fields) => boolean;
-type Subject = Pick<Job, 'id' | 'ops' | 'reason'>;
+type Subject = Pick<Job, 'id' | 'ops' | 'reason' | 'received_timestamp'>;
 
 const most_levels = 20;
 const most_parts = 1_000;
@@ -20,7 +21,12 @@ const most_pattern_chars = 1_000;
 const subjects: { readonly [kind: string]: (job: Subject) => readonly Fields[] } = {
   jobid: ({ id }) => [{ id }],
   opcode: ({ ops }) => ops.map(({ input }) => input),
-  reason: ({ reason }) => reason.map(([source, text, timestamp]) => ({ source, reason: text, timestamp })),
+  reason: (job) =>
+    [...job.reason, ...opcodeReasons(job)].map(([source, text, timestamp]) => ({
+      source,
+      reason: text,
+      timestamp,
+    })),
 };
 
 const orders: { readonly [operator: string]: (order: number) => boolean } = {

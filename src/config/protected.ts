@@ -21,7 +21,7 @@ const suspend_tag = `${tag_prefix}suspend`;
 const reachable_templates: ReadonlySet<string> = new Set(['sharedfile', 'diskless']);
 
 /** What one object's tags say; null when they say nothing. A suspension beats an enabling tag beside it. */
-function policyOfTags(tags: readonly string[], time: number): AutorepairPolicy | null {
+export function policyOfTags(tags: readonly string[], time: number): AutorepairPolicy | null {
   let enabled: AutorepairPolicy | null = null;
   for (const tag of tags) {
     if (!tag.startsWith(tag_prefix)) continue;

@@ -670,11 +670,12 @@ export interface HookDriver {
   list(): Promise<readonly string[]>;
   /**
    * Runs all scripts for an operation, also after one that fails. Ends in bounded time.
+   * @param phase null: they are in the directory `hook` itself, and told nothing
    * @param env without the prefix `GANETI_`
    */
   run(
     hook: string,
-    phase: 'pre' | 'post',
+    phase: 'pre' | 'post' | null,
     env: Readonly<Record<string, string>>,
     signal: AbortSignal,
   ): Promise<readonly HookReport[]>;

@@ -68,6 +68,7 @@ import { beginAnew, watchOwnNumber } from './renewal.ts';
 import { openStores } from './storage-fault.ts';
 import { tellRemoved } from './tell-removed.ts';
 import { createWatchdogRecord } from './watchdog-record.ts';
+import { createWatcherHooks } from './watcher-hooks.ts';
 import { releaseUrl } from './who-server.ts';
 
 export interface Member {
@@ -294,6 +295,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     isCurrent: () => lease.mayStart() === null,
     propose: (command) => world.propose(command),
   });
+  const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);
   const disarm = createDisarm({
     ...{ env, state, keeper, node_uuid: file.node_uuid },
     isCurrent: () => lease.mayStart() === null,
@@ -396,6 +398,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     watchdog.wake();
     secrets.wake();
     lookForHooks();
+    runWatcherHooks();
     releases.wake();
     disarm.wake();
     if (lease.stage() === 'kill' && disarm.isArmed()) steps.leaseLost();

@@ -64,8 +64,9 @@ jobs=$(gnt-job list --no-headers -o id,status,summary)
 gnt-job autoarchive all
 is 'jobs left' "$(gnt-job list --no-headers | wc -l)" 0
 is 'the archive' "$(gnt-job list --archived --no-headers -o id,status,summary)" "$jobs"
-gnt-job info 1 | grep -q 'Status: success'
+gnt-job info 1 | grep 'Status: success' >/dev/null
 gnt-job watch 1
+gnt-job list --archived -o ops | grep 'gnt:client:gnt-debug.*gnt:opcode:test_delay' >/dev/null
 
 # What scripts rely on when something is wrong.
 status 1 gnt-instance info nosuch

@@ -59,3 +59,9 @@ test('one that hangs is ended, and what it says is cut', async () => {
   const [, talks] = await driver.run('disk-grow', 'post', {}, never);
   assert.ok(talks!.problem.length <= 1_000, `${talks!.problem.length} characters`);
 });
+
+test('those without a phase are in a directory of their name, and told nothing', async () => {
+  script('watcher/look', `env >${out}`);
+  assert.deepEqual(await driver.run('watcher', null, {}, never), [{ script: 'look', problem: '' }]);
+  assert.doesNotMatch(readFileSync(out, 'utf8'), /GANETI_/);
+});

@@ -67,9 +67,9 @@ export function createHookDriver(options: HookDriverOptions): HookDriver {
     },
 
     async run(hook, phase, given, signal) {
-      const directory = join(options.dir, `${hook}-${phase}.d`);
+      const directory = join(options.dir, phase === null ? hook : `${hook}-${phase}.d`);
       const env: Record<string, string> = { PATH: default_path, LC_ALL: 'C' };
-      const general = { HOOKS_VERSION: '2', HOOKS_PHASE: phase, DATA_DIR: options.data_dir };
+      const general = phase && { HOOKS_VERSION: '2', HOOKS_PHASE: phase, DATA_DIR: options.data_dir };
       for (const [name, value] of Object.entries({ ...given, ...general })) env[`GANETI_${name}`] = value;
       const until_ms = performance.now() + run_timeout_ms;
       const reports: HookReport[] = [];

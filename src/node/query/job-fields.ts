@@ -1,5 +1,6 @@
 /** Fields of jobs, and of the locks that they hold. */
 import type { Job, JobOp } from '../../config/model.ts';
+import { opcodeReasons } from '../../config/reason-trail.ts';
 import { withoutSecrets } from '../../config/secrets.ts';
 import { opSummary } from '../events.ts';
 import { type Field, field } from './field.ts';
@@ -28,6 +29,16 @@ function priority({ ops }: Job): number {
   return open.length === 0 ? 0 : Math.min(...open.map((op) => op.priority));
 }
 
+/** Each with its trail of reasons, as Ganeti has them. */
+function inputs(job: Job): unknown {
+  const queued = opcodeReasons(job);
+  return job.ops.map(({ input }, at) => {
+    // What the first one came with is the job's.
+    const before = at > 0 && Array.isArray(input.reason) ? input.reason : job.reason;
+    return { ...withoutSecrets(input), reason: [...before, queued[at]] };
+  });
+}
+
 /** A job of the state, or of this host's archive. */
 export type JobRow = Job & { readonly archived?: true };
 
@@ -43,13 +54,7 @@ export const job_fields: readonly Field<JobRow>[] = [
   ),
   field('priority', 'Priority', 'number', 'Current job priority (19 to -20)', priority),
   field('archived', 'Archived', 'bool', 'Whether job is archived', ({ archived }) => archived === true),
-  field(
-    'ops',
-    'OpCodes',
-    'other',
-    'List of all opcodes',
-    ofOps(({ input }) => withoutSecrets(input)),
-  ),
+  field('ops', 'OpCodes', 'other', 'List of all opcodes', inputs),
   field(
     'opresult',
     'OpCode_result',
