@@ -8,7 +8,7 @@ import type { Env } from './real-env.ts';
 const pause_ms = 5 * 60_000;
 const never = new AbortController().signal;
 
-/** Returns what is to be called whenever the lease was renewed: it runs them now and then. */
+/** Returns what is to be called at every turn of the lease: it runs them now and then. */
 export function createWatcherHooks(
   env: Pick<Env, 'log' | 'now_ms' | 'wall_s'>,
   state: Pick<StateView, 'get'>,

@@ -75,21 +75,7 @@ describe('what instances are made into', { timeout: 600_000 }, () => {
     assert.equal(disksOf('shop'), 1);
     assert.deepEqual((await rowOf(lab, leader, 'instance', 'shop'))['disk.sizes'], [64]);
 
-    await run(
-      'backup',
-      'import',
-      '--src-node',
-      home,
-      '--src-dir',
-      'shop',
-      '-n',
-      other,
-      '--disk',
-      '0:size=80m',
-      '--disk',
-      '1:size=80m',
-      'copy',
-    );
+    await run('backup', 'import', '--src-node', home, '--src-dir', 'shop', '-n', other, 'copy');
     await run('instance', 'startup', 'copy');
     const [restored = 0] = await countOnConsole(lab, leader, 'copy', 1);
     assert.ok(restored > renamed, `the copy goes on from ${renamed}, not at ${restored}`);

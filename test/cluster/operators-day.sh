@@ -68,6 +68,24 @@ gnt-job info 1 | grep 'Status: success' >/dev/null
 gnt-job watch 1
 gnt-job list --archived -o ops | grep 'gnt:client:gnt-debug.*gnt:opcode:test_delay' >/dev/null
 
+# A disk that was made larger by hand, and a still larger copy of it, which is tried with little memory.
+gnt-instance add -t sharedfile -s 8m --file-storage-dir ssd -B memory=64m -o noop+odd --force-variant --no-start old
+disk() { gnt-instance list --no-headers -o disk.paths "$1" | grep -o '/.*/ssd/[a-z0-9/-]*'; }
+echo precious >>"$(disk old)"
+gnt-cluster repair-disk-sizes old
+gnt-backup export --noshutdown -n "$HERE" old
+gnt-backup import --src-node "$HERE" --src-dir old -s 12m --no-nics --file-storage-dir ssd new
+is 'the copy' "$(tr -d '\0' <"$(disk new)") $(wc -c <"$(disk new)")" 'precious 12582912'
+gnt-instance rename --name-check --ip-check old 127.0.0.1 2>&1 | grep 'is in use' >/dev/null
+gnt-instance start -B memory=32m new
+for _ in $(seq 100); do
+  memory=$(gnt-instance list --no-headers --separator=: -o oper_ram,be/maxmem new)
+  [ "$memory" != 32:64 ] || break
+  sleep 0.2
+done
+is 'its memory' "$memory" 32:64
+for name in old new; do gnt-instance remove -f "$name"; done
+
 # What scripts rely on when something is wrong.
 status 1 gnt-instance info nosuch
 status 2 gnt-instance list --nosuch

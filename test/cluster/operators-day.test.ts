@@ -11,7 +11,7 @@ import { packageRoot } from '../../cli/lab/host.ts';
 import { allMembers, waitUntil, withLab } from './support.ts';
 
 const script = fileURLToPath(new URL('./operators-day.sh', import.meta.url));
-const programs = ['cluster', 'debug', 'filter', 'instance', 'job', 'node'];
+const programs = ['backup', 'cluster', 'debug', 'filter', 'instance', 'job', 'node'];
 
 test('an operator’s day: the commands of Ganeti do what they did there', { timeout: 400_000 }, async (t) => {
   const lab = await withLab(t, { lease: 'default' });
