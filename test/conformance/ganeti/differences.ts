@@ -46,7 +46,7 @@ export const differences: readonly (readonly [pattern: RegExp, why: string])[] =
   [/"hvparams":\{"nosuch":1\}.* \| job\.opresult/, 'all that is wrong has one class of error'],
   [/"enabled_hypervisors":\["kvm"\].* \| job\.opresult/, 'found before anything is changed'],
   [/"hypervisor":"kvm".* \| job\.opresult\[\]\.code/, 'as a disk template that is not enabled'],
-  [/\/web1\/rename .* \| job\.opresult\[\]\.code: "resolver_error"/, 'names are not looked up'],
+  [/\/web1\/rename .* \| job\.opresult\[\]\.code: "resolver_error"/, 'looked up only if asked'],
   [
     /^PUT \/2\/nodes\/n1\/role "offline" \| job\.opresult\[\]\.code/,
     'there is no master that could not be offline',
