@@ -25,6 +25,7 @@ import {
   refOf,
 } from './lookup.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
+import { osRefused } from './os-check.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks } from './pick-node.ts';
 
 const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true), unused: true } });
@@ -69,7 +70,7 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
 export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolean): Promise<Owner> {
   const { facts, target, second, disks } = plan;
   ctx.foretell({ target: target.uuid });
-  await checkTarget(ctx, plan);
+  await checkTarget(ctx, install ? plan : { ...plan, os: '' });
   const made = placed(facts.name, disks);
   await makeNewDisks(ctx, facts, made, target.uuid, second, null);
   if (install)
@@ -146,7 +147,7 @@ function needsOf(
 
 async function checkTarget(ctx: RunContext, { facts, target, os, ...needs }: NewPlace): Promise<void> {
   const { memory_mib, nics } = needs;
-  const { problems } = await ctx.step('check', target.uuid, 'node.check', {
+  const { problems, os_problem } = await ctx.step('check', target.uuid, 'node.check', {
     hypervisor: facts.hypervisor,
     disk_template: facts.disk_template,
     os,
@@ -154,6 +155,7 @@ async function checkTarget(ctx: RunContext, { facts, target, os, ...needs }: New
     hvparams: { ...needs.hvparams },
     nics,
   });
+  if (os_problem) throw osRefused(target.name, os_problem);
   if (problems.length === 0) return;
   throw new OpError(
     'OpPrereqError',
