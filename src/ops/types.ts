@@ -513,7 +513,10 @@ export interface Opcode<P> {
   /** Ganeti's one-line summary, e.g. `INSTANCE_CREATE(web1)`. */
   summary(params: P): string;
   locks(params: P, state: StateView): readonly LockRequest[];
-  /** It spends its time waiting for jobs of its own: it counts not against the number of running jobs, or it might wait for ever. */
+  /**
+   * It spends its time waiting for jobs of its own: it counts not against the number of running jobs, or it might wait for ever.
+   * Nor may it take the lock `cluster`: whoever waited for that would stand between it and them.
+   */
   readonly waits_for_jobs?: true;
   run(ctx: OpContext, params: P): Promise<unknown>;
 }

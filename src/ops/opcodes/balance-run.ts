@@ -12,7 +12,7 @@ import { OpCanceled } from '../op-result.ts';
 import { flag, integer, name, nullable, number, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { cluster_shared, clusterOf, needGroup } from './lookup.ts';
+import { clusterOf, needGroup } from './lookup.ts';
 
 export const balance_id = 'OP_BALANCE_RUN';
 
@@ -41,7 +41,7 @@ export const balanceRun: Opcode<BalanceParams> = {
   waits_for_jobs: true,
   parse,
   summary: (given) => summary(balance_id, given.group_name ?? 'all groups'),
-  locks: () => [cluster_shared],
+  locks: () => [],
   async run(ctx: RunContext, given) {
     // A move that was made is not taken back.
     ctx.pointOfNoReturn();

@@ -14,7 +14,7 @@ import { OpCanceled } from '../op-result.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { cluster_shared, nodesToReboot } from './lookup.ts';
+import { nodesToReboot } from './lookup.ts';
 
 export const maintenance_id = 'OP_MAINTENANCE_RUN';
 
@@ -60,7 +60,7 @@ export const maintenanceRun: Opcode<MaintenanceParams> = {
     };
   },
   summary: (given) => summary(maintenance_id, given.nodes.join(',') || (given.group ?? 'all nodes')),
-  locks: () => [cluster_shared],
+  locks: () => [],
   async run(ctx: RunContext, given) {
     // Reboots are not undone. A wish to cancel is looked for between the steps instead.
     ctx.pointOfNoReturn();

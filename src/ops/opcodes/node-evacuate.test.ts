@@ -517,3 +517,11 @@ test('what has mirrored disks is migrated to its second copy, if that is up to d
   assert.equal(behind.status, 'error');
   assert.match(message(behind.result), /twin \(its copy on node n2 is not up to date\)/);
 });
+
+test('who waits for the whole cluster meanwhile does not keep its moves from beginning', async () => {
+  const { world, engine, job } = begin({}, web);
+  const [destroy] = world.submit([{ OP_ID: 'OP_CLUSTER_DESTROY' }]);
+  await settle(world, () => ended(world, job) && ended(world, destroy!));
+  engine.stop();
+  assert.deepEqual([world.job(job).status, world.job(destroy!).status], ['success', 'error']);
+});

@@ -26,7 +26,7 @@ import { flag, name, nullable, oneOf, optional, parser } from '../params.ts';
 import { awaitSecondCopy } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { cluster_shared, clusterOf, findNode, node_ref, refOf } from './lookup.ts';
+import { clusterOf, findNode, node_ref, refOf } from './lookup.ts';
 import { built_in_allocator } from './pick-node.ts';
 
 export const evacuate_id = 'OP_NODE_EVACUATE';
@@ -78,7 +78,6 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
   },
   summary: (given) => summary(evacuate_id, given.node),
   locks: (given, state) => [
-    cluster_shared,
     // A second one of the same node waits, and finds what the first has left.
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],

@@ -20,7 +20,7 @@ import { OpCanceled } from '../op-result.ts';
 import { integer, nullable, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
-import { cluster_shared, clusterOf, findNode, needNode, node_ref, refOf } from './lookup.ts';
+import { clusterOf, findNode, needNode, node_ref, refOf } from './lookup.ts';
 
 const parse = parser({
   ...node_ref,
@@ -49,7 +49,6 @@ export const nodeGoDown: Opcode<GoDownParams> = {
   },
   summary: (given) => summary(go_down_id, given.node),
   locks: (given, state) => [
-    cluster_shared,
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],
   async run(ctx: RunContext, given) {

@@ -16,7 +16,7 @@ import { flag, optional, parser } from '../params.ts';
 import { awaitSecondCopy } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { cluster_shared, clusterOf, findNode, needNode, node_ref, refOf } from './lookup.ts';
+import { clusterOf, findNode, needNode, node_ref, refOf } from './lookup.ts';
 
 const undrain_id = 'OP_NODE_UNDRAIN';
 
@@ -44,7 +44,6 @@ export const nodeUndrain: Opcode<UndrainParams> = {
   },
   summary: (given) => summary(undrain_id, given.node),
   locks: (given, state) => [
-    cluster_shared,
     // It waits for who empties the node, and the other way round.
     { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
   ],
