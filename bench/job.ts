@@ -11,7 +11,8 @@ import { archiveEnded, settled, submitNoop, withLab } from './skein-lab.ts';
 export const together = 100;
 const timeout_ms = 30_000;
 
-async function watched(client: ApiClient, job: number): Promise<void> {
+/** Waits for its end. @throws unless it succeeded */
+export async function watched(client: ApiClient, job: number): Promise<void> {
   const { status } = await client.call('job.watch', { job }, { timeout_ms });
   if (status !== 'success') throw new Error(`job ${job} ended with ${status}`);
 }

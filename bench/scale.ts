@@ -1,5 +1,5 @@
 /**
- * What a large configuration costs: all of it listed, and a job that does nothing, beside the same job in a cluster of three
+ * What a large configuration costs: all of it listed, and jobs (a no-op, the life of an instance), beside the same in a cluster of three
  * nodes and nothing else. Both clusters are up at the same time and asked in turn, so that what else the machine does hits both.
  */
 import { randomUUID } from 'node:crypto';
@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { packageRoot } from '../cli/lab/host.ts';
 import type { LabNode } from '../cli/lab/lab.ts';
-import { connectApi } from '../src/node/api-client.ts';
+import { type ApiClient, connectApi } from '../src/node/api-client.ts';
 import { nowMs } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { fill } from './fill.ts';
-import { oneJob } from './job.ts';
+import { oneJob, watched } from './job.ts';
 import { timed } from './list.ts';
 import { emitRatio, measureSeries } from './measure.ts';
 import { settled, withLab } from './skein-lab.ts';
@@ -55,17 +55,47 @@ async function lists(context: BenchContext, node: LabNode): Promise<void> {
   for (const { least, times } of runs) times.emit(`${least} of them, process start included`);
 }
 
-async function latency(context: BenchContext, empty: LabNode, full: LabNode): Promise<void> {
+/** Milliseconds for one job that makes an instance, starts, stops and removes it; no guest is behind it. */
+async function instanceJob(client: ApiClient, node: LabNode): Promise<number> {
+  const instance_name = 'timed';
+  const ops = [
+    {
+      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name, mode: 'create', pnode: node.name, start: false },
+      ...{ hypervisor: 'fake', os_type: 'noop', disk_template: 'diskless', disks: [], ignore_ipolicy: true },
+      ...{ nics: [{ mode: 'user' }], beparams: { memory: 128 } },
+    },
+    ...['STARTUP', 'SHUTDOWN', 'REMOVE'].map((verb) => ({ OP_ID: `OP_INSTANCE_${verb}`, instance_name })),
+  ];
+  const begun_ms = nowMs();
+  const { jobs: ids } = await client.call('submit', { request_id: randomUUID(), jobs: [{ ops }] });
+  await watched(client, ids[0]!);
+  return nowMs() - begun_ms;
+}
+
+async function allowFake(node: LabNode): Promise<void> {
+  const ops = [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['kvm', 'fake'] }];
+  const { jobs: ids } = await node.call('submit', { request_id: randomUUID(), jobs: [{ ops }] });
+  const { status } = await node.call('job.watch', { job: ids[0]! });
+  if (status !== 'success') throw new Error(`the fake hypervisor was not enabled: ${status}`);
+}
+
+async function latency(
+  context: BenchContext,
+  name: string,
+  job: typeof instanceJob,
+  empty: LabNode,
+  full: LabNode,
+): Promise<void> {
   const both = await Promise.all([connectApi(empty.socket), connectApi(full.socket)]);
   const series = ['nothing else', 'all of it'].map((what) =>
-    measureSeries(context, `scale/job, ${what}`, 'ms'),
+    measureSeries(context, `scale/${name}, ${what}`, 'ms'),
   );
   try {
     const count = 10 * context.trials;
     for (let round = -20; round < count; round++) {
       context.signal.throwIfAborted();
       for (const [at, client] of both.entries()) {
-        const time_ms = await oneJob(client);
+        const time_ms = await job(client, at === 0 ? empty : full);
         if (round >= 0) series[at]!.add(time_ms);
       }
     }
@@ -73,12 +103,15 @@ async function latency(context: BenchContext, empty: LabNode, full: LabNode): Pr
     for (const client of both) client.close();
   }
   const [alone, beside] = series.map((times) => times.emit('on a follower, submission to end'));
-  emitRatio(context, 'scale/job, all of it : nothing else', beside! / alone!, { kind: 'below', value: 1.5 });
+  emitRatio(context, `scale/${name}, all of it : nothing else`, beside! / alone!, {
+    kind: 'below',
+    value: 1.5,
+  });
 }
 
 export const scale: Figure = {
   name: 'scale',
-  summary: `lists and a no-op job with ${nodes} nodes and ${instances} instances configured`,
+  summary: `lists, a no-op job and an instance's with ${nodes} nodes and ${instances} instances configured`,
   root: false,
   needs: [],
   run: (context) =>
@@ -93,7 +126,9 @@ export const scale: Figure = {
             await fillQueue(leader);
             context.say(`filled in ${((nowMs() - begun_ms) / 1000).toFixed(0)} s`);
             await lists(context, followers[0]!);
-            await latency(context, empty!, followers[0]!);
+            await latency(context, 'job', oneJob, empty!, followers[0]!);
+            await Promise.all([empty!, leader].map(allowFake));
+            await latency(context, 'instance job', instanceJob, empty!, followers[0]!);
           },
           'kvm',
           false,

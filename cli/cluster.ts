@@ -22,6 +22,9 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
 interface InitOptions extends IPolicyOptions {
   readonly nodeName?: string;
   readonly primaryIp: string;
+  readonly secondaryIp?: string;
+  /** What Ganeti's further options say. */
+  readonly params?: SubmitOptions['params'];
   readonly masterIp: string;
   readonly masterNetdev: string;
   readonly masterNetmask: string;
@@ -97,6 +100,8 @@ async function init(session: Session, name: string, options: InitOptions): Promi
     ha: options.ha === undefined ? {} : haParams(options.ha),
     candidate_pool_size: parseWhole(options.candidatePoolSize, '-C', 1),
     ...(ipolicy === undefined ? {} : { ipolicy }),
+    ...(options.secondaryIp === undefined ? {} : { secondary_ip: options.secondaryIp }),
+    ...(options.params === undefined ? {} : { settings: options.params }),
   };
   const { uuid } = await session.call('cluster.init', params);
   if (session.globals.json) session.printJson({ cluster_name: name, uuid });
@@ -241,6 +246,7 @@ export const register: Register = (program, wrap) => {
     .description('found a cluster on this host, which must be in none')
     .argument('<cluster-name>')
     .requiredOption('--primary-ip <address>', 'where other nodes reach this host')
+    .option('-s, --secondary-ip <address>', 'address of this host for replication')
     .option('--node-name <name>', 'name of this node (default: the agent’s)')
     .option('--master-ip <address>', 'address that the leader holds; none when left out', '')
     .option('--master-netdev <device>', 'where it is put', 'br0')

@@ -39,7 +39,7 @@ import { registerRestricted } from './remote-commands.ts';
 import { parseDuration } from './sizes.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
 
-interface AddOptions {
+interface AddOptions extends Pick<ModifyOptions, 'secondaryIp' | 'nodeParameters' | 'params'> {
   readonly nodeGroup?: string;
   readonly masterCapable: string;
   readonly vmCapable: string;
@@ -94,14 +94,25 @@ export const register: Register = (program, wrap) => {
     .option('-g, --node-group <group>', 'the group it comes into')
     .option('--master-capable <yes|no>', 'whether it may vote and lead', 'yes')
     .option('--vm-capable <yes|no>', 'whether it may run instances', 'yes')
+    .option('-s, --secondary-ip <address>', 'address for replication')
+    .option('--node-parameters <params>', 'key=value,…')
     .option('--expires <time>', 'how long the token is good', '1h')
     .action(
       wrap(async (session, name: string | undefined, options: AddOptions) => {
+        const { secondaryIp, nodeParameters } = options;
+        const settings = {
+          ...options.params,
+          ...(secondaryIp === undefined ? {} : { secondary_ip: secondaryIp }),
+          ...(nodeParameters === undefined
+            ? {}
+            : { ndparams: parseKeyValues(nodeParameters, '--node-parameters') }),
+        };
         const made = await session.call('token.create', {
           expires_s: parseDuration(options.expires, '--expires'),
           ...(options.nodeGroup === undefined ? {} : { group: options.nodeGroup }),
           master_capable: parseYesNo(options.masterCapable, '--master-capable'),
           vm_capable: parseYesNo(options.vmCapable, '--vm-capable'),
+          ...(Object.keys(settings).length === 0 ? {} : { settings }),
         });
         const command = `skein join ${name === undefined ? '' : `--name ${name} `}${made.token}`;
         if (session.globals.json) {

@@ -32,6 +32,8 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/placement/'),
       all('src/drivers/types.ts'),
       all('src/drivers/cpu-mask.ts'),
+      all('src/drivers/vlan.ts'),
+      all('src/drivers/hypervisor/kvm/kvm-parameters.ts'),
       typesOf('src/drivers/'),
     ],
   },

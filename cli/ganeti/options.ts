@@ -2,6 +2,7 @@
  * Options of Ganeti that Skein's commands do not have. Each is handed to the job's opcode as the parameter that Ganeti makes
  * of it: the opcode takes it, or says why not, as it does for any other client.
  */
+
 import { type Command, Option } from 'commander';
 import { CliError } from '../exit-status.ts';
 import {
@@ -11,6 +12,7 @@ import {
   parseWhole,
   parseYesNo,
 } from '../key-values.ts';
+import { diskParams, parseBackendParams } from '../param-types.ts';
 import { parseSize } from '../sizes.ts';
 import type { GanetiNoun } from './program.ts';
 
@@ -18,7 +20,7 @@ import type { GanetiNoun } from './program.ts';
 type Effect =
   | {
       readonly param: string;
-      readonly read: (text: string, option: string) => unknown;
+      readonly read: (text: string, option: string, before: unknown) => unknown;
     }
   | 'nothing'
   | { readonly refused: string; readonly next: string };
@@ -32,12 +34,17 @@ const list = (param: string): Effect => ({
   param,
   read: (value) => value.split(',').filter((word) => word !== ''),
 });
-/** By hypervisor or kind of storage. */
-const state = (param: string): Effect => ({
+/** `kvm:key=value`, or `plain/xenvg:key=value` with a name below the kind. May be repeated. */
+const sets = (param: string): Effect => ({
   param,
-  read: (value, option) => {
+  read: (value, option, before) => {
     const { id, values } = parseIdentKeyValues(value, option);
-    return { [id]: values };
+    const [kind = '', ...name] = id.split('/');
+    const had = before as Readonly<Record<string, object>> | undefined;
+    return {
+      ...had,
+      [kind]: { ...had?.[kind], ...(name.length === 0 ? values : { [name.join('/')]: values }) },
+    };
   },
 });
 const flag = (param: string, value = true): Effect => ({ param, read: () => value });
@@ -45,8 +52,8 @@ const refused = (why: string, next: string): Effect => ({ refused: why, next });
 
 const allocator: Effects = { '-I, --iallocator <name>': text('iallocator') };
 const states: Effects = {
-  '--hypervisor-state <state>': state('hv_state'),
-  '--disk-state <state>': state('disk_state'),
+  '--hypervisor-state <state>': sets('hv_state'),
+  '--disk-state <state>': sets('disk_state'),
 };
 const create: Effects = {
   ...allocator,
@@ -62,10 +69,20 @@ const create: Effects = {
   '--helper-startup-timeout <seconds>': whole('helper_startup_timeout'),
   '--helper-shutdown-timeout <seconds>': whole('helper_shutdown_timeout'),
 };
-const after_init = refused(
-  'a cluster is founded without it',
-  'gnt-cluster modify with this option, afterwards',
-);
+/** Of `gnt-cluster init` and `modify`. */
+const cluster_settings: Effects = {
+  ...states,
+  '--vg-name <vg>': text('vg_name'),
+  '--maintain-node-health <yes|no>': yesNo('maintain_node_health'),
+  '--uid-pool <uids>': list('uid_pool'),
+  '--drbd-usermode-helper <path>': text('drbd_helper'),
+  '-I, --default-iallocator <name>': text('default_iallocator'),
+  '--default-iallocator-params <params>': pairs('default_iallocator_params'),
+  '--prealloc-wipe-disks <yes|no>': yesNo('prealloc_wipe_disks'),
+  '--install-image <path>': text('install_image'),
+  '--zeroing-image <path>': text('zeroing_image'),
+  '--compression-tools <list>': list('compression_tools'),
+};
 
 const own_keys = refused(
   'there are no shared certificates to renew: each node has a key of its own',
@@ -131,31 +148,22 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
     },
     upgrade: { '--resume': 'nothing' },
     init: {
+      ...cluster_settings,
+      '-B, --backend-parameters <params>': { param: 'beparams', read: (value) => parseBackendParams(value) },
+      '-m, --mac-prefix <prefix>': text('mac_prefix'),
+      '--node-parameters <params>': pairs('ndparams'),
+      '--use-external-mip-script <yes|no>': yesNo('use_external_mip_script'),
+      '-D, --disk-parameters <params>': {
+        param: 'diskparams',
+        read: (value, _option, before) => ({ ...(before as object), ...diskParams([value]) }),
+      },
+      '--gluster-storage-dir <dir>': text('gluster_storage_dir'),
+      '--user-shutdown <yes|no>': yesNo('enabled_user_shutdown'),
       '--no-etc-hosts': 'nothing',
       '--no-ssh-init': 'nothing',
       '--ssh-key-bits <n>': 'nothing',
       '--ssh-key-type <type>': 'nothing',
-      '-B, --backend-parameters <params>': after_init,
-      '-m, --mac-prefix <prefix>': after_init,
-      '-s, --secondary-ip <address>': refused('nodes have one address', '--primary-ip ADDRESS'),
-      '--vg-name <vg>': after_init,
-      '--maintain-node-health <yes|no>': after_init,
-      '--uid-pool <uids>': after_init,
-      '--drbd-usermode-helper <path>': after_init,
-      '-I, --default-iallocator <name>': after_init,
-      '--default-iallocator-params <params>': after_init,
       '--primary-ip-version <4|6>': 'nothing',
-      '--prealloc-wipe-disks <yes|no>': after_init,
-      '--node-parameters <params>': after_init,
-      '--use-external-mip-script <yes|no>': after_init,
-      '-D, --disk-parameters <params>': after_init,
-      '--hypervisor-state <state>': after_init,
-      '--disk-state <state>': after_init,
-      '--gluster-storage-dir <dir>': after_init,
-      '--install-image <path>': after_init,
-      '--zeroing-image <path>': after_init,
-      '--compression-tools <list>': after_init,
-      '--user-shutdown <yes|no>': after_init,
       ...Object.fromEntries(
         ['cpu-count', 'disk-count', 'disk-size', 'mem-size', 'nic-count'].map((name) => [
           `--specs-${name} <bounds>`,
@@ -164,23 +172,13 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       ),
     },
     modify: {
-      ...states,
+      ...cluster_settings,
       '--max-tracked-jobs <n>': whole('max_tracked_jobs'),
-      '--install-image <path>': text('install_image'),
       '--instance-communication-network <name>': text('instance_communication_network'),
-      '--vg-name <vg>': text('vg_name'),
-      '--maintain-node-health <yes|no>': yesNo('maintain_node_health'),
-      '--uid-pool <uids>': list('uid_pool'),
       '--add-uids <uids>': list('add_uids'),
       '--remove-uids <uids>': list('remove_uids'),
-      '--drbd-usermode-helper <path>': text('drbd_helper'),
-      '-I, --default-iallocator <name>': text('default_iallocator'),
-      '--default-iallocator-params <params>': pairs('default_iallocator_params'),
       '--reserved-lvs <list>': list('reserved_lvs'),
-      '--prealloc-wipe-disks <yes|no>': yesNo('prealloc_wipe_disks'),
       '--modify-etc-hosts <yes|no>': yesNo('modify_etc_hosts'),
-      '--zeroing-image <path>': text('zeroing_image'),
-      '--compression-tools <list>': list('compression_tools'),
       '--enabled-data-collectors <params>': pairs('enabled_data_collectors'),
       '--data-collector-interval <params>': pairs('data_collector_interval'),
     },
@@ -238,15 +236,12 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
   },
   node: {
     add: {
-      '-s, --secondary-ip <address>': refused('nodes have one address', 'without it'),
       '--readd': 'nothing',
       '--no-ssh-key-check': 'nothing',
       '--force-join': 'nothing',
       '--no-node-setup': 'nothing',
       '-v, --verbose': 'nothing',
-      '--node-parameters <params>': refused('a node joins without it', 'gnt-node modify, afterwards'),
-      '--hypervisor-state <state>': 'nothing',
-      '--disk-state <state>': 'nothing',
+      ...states,
     },
     evacuate: { ...allocator, '--ignore-soft-errors': flag('ignore_soft_errors') },
     failover: allocator,
@@ -287,7 +282,7 @@ export function addGanetiOptions(command: Command, noun: GanetiNoun): void {
       if ('refused' in effect)
         throw new CliError(`${command.name()} ${option.long}: ${effect.refused}`, effect.next);
       const before = command.getOptionValue('params') as Readonly<Record<string, unknown>> | undefined;
-      const given = effect.read(value ?? '', option.long ?? flags);
+      const given = effect.read(value ?? '', option.long ?? flags, before?.[effect.param]);
       command.setOptionValue('params', { ...before, [effect.param]: given });
     });
   }

@@ -200,6 +200,23 @@ test('gnt-cluster init: addresses are looked up unless given, and never loopback
   assert.deepEqual([params.primary_ip, params.master_ip], ['192.0.2.1', '192.0.2.9']);
 });
 
+test('gnt-cluster init and gnt-node add hand on what modify would set', async () => {
+  agent.handle('status', () => ({ name: 'n1' }));
+  agent.handle('cluster.init', () => ({ uuid: 'c' }));
+  agent.handle('token.create', () => ({ token: 't', id: 'i', expires: 1 }));
+  await run('gnt-cluster init --primary-ip 192.0.2.1 -s 10.0.0.1 -m aa:00:01 -I hail -B vcpus=2 192.0.2.9');
+  const { secondary_ip, settings } = agent.requests.at(-1)!.params;
+  assert.equal(secondary_ip, '10.0.0.1');
+  assert.deepEqual(settings, { mac_prefix: 'aa:00:01', default_iallocator: 'hail', beparams: { vcpus: 2 } });
+  await run(
+    'gnt-node add -s 10.0.0.2 --disk-state plain/a:disk_total=1 --disk-state plain/b:disk_total=2 n2',
+  );
+  assert.deepEqual(agent.requests.at(-1)!.params.settings, {
+    secondary_ip: '10.0.0.2',
+    disk_state: { plain: { a: { disk_total: '1' }, b: { disk_total: '2' } } },
+  });
+});
+
 test('gnt-group evacuate and gnt-cluster repair-disk-sizes are one job each', async () => {
   assert.equal((await run('gnt-group evacuate --to new --force-failover old')).status, 0);
   assert.equal((await run('gnt-cluster repair-disk-sizes web1')).status, 0);

@@ -1,8 +1,10 @@
 /**
  * The replicated state as the rest of the program sees it.
  */
+
 import type { ApplyResult, Command } from './commands.ts';
 import type { TableName, Tables } from './model.ts';
+import type { Indexed, Term } from './terms.ts';
 
 export interface Change<T extends TableName = TableName> {
   readonly table: T;
@@ -18,6 +20,8 @@ export interface StateView {
   get<T extends TableName>(table: T, key: string): Tables[T] | undefined;
   /** In key order (jobs: by id). */
   list<T extends TableName>(table: T): readonly Tables[T][];
+  /** Those that have a term, in key order; the size of the table does not matter. */
+  find<T extends Indexed>(table: T, term: Term): readonly Tables[T][];
   /** Number of objects. */
   count(table: TableName): number;
   /** What would come of a command now. Changes nothing. */

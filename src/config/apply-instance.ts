@@ -14,18 +14,11 @@ import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from './model
 import { fillBeParams, withoutMemoryAlias } from './params.ts';
 import { isToBeGuarded } from './protected.ts';
 import { refuse, shown } from './refused.ts';
-import { uniqueIndex } from './unique-index.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
 /** Templates whose data stays where it was made: the owner changes only with a copy of the data, which a migration sends. */
 const local_templates: ReadonlySet<string> = new Set(['file', 'plain']);
-
-const instanceNamed = uniqueIndex('instances', ({ name }) => [name]);
-const instanceWithMac = uniqueIndex('instances', ({ nics }) => nics.map(({ mac }) => mac));
-const sharedDiskAt = uniqueIndex('disks', ({ dev_type, logical_id }) =>
-  dev_type === 'sharedfile' ? [JSON.stringify(logical_id)] : [],
-);
 
 /** Creates instance and disks, owned under epoch 1. Value: the {@link Owner}. */
 export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): OwnerResult {
@@ -202,7 +195,7 @@ export function applyInstanceRename(draft: Draft, command: Of<'instance-rename'>
   checkEpoch(before, command.if_epoch);
   // Both hosts know its copies by the former name.
   if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being moved`);
-  if ((instanceNamed(draft, name)?.uuid ?? uuid) !== uuid)
+  if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
     refuse('exists', `there is an instance ${name} already`);
   draft.put('instances', uuid, touched({ ...before, name }, time));
   return null;
@@ -273,7 +266,7 @@ function checkBeParams(filled: ReturnType<typeof fillBeParams>): void {
 }
 
 function checkNewNames(draft: Draft, instance: Of<'instance-add'>['instance']): void {
-  if (instanceNamed(draft, instance.name) !== undefined)
+  if (draft.holder('instances', `name ${instance.name}`) !== undefined)
     refuse('exists', `there is an instance ${instance.name} already`);
   const other = draft.get('instances', instance.uuid);
   if (other !== undefined) refuse('exists', `the uuid ${instance.uuid} is taken by instance ${other.name}`);
@@ -285,7 +278,7 @@ function refuseTakenMacs(draft: Draft, instance: Pick<Instance, 'uuid' | 'name' 
   if (macs.size !== instance.nics.length)
     refuse('exists', `two NICs of ${instance.name} have the same MAC address`);
   for (const mac of macs) {
-    const owner = instanceWithMac(draft, mac);
+    const owner = draft.holder('instances', `mac ${mac}`);
     if (owner !== undefined && owner.uuid !== instance.uuid)
       refuse('exists', `the MAC address ${mac} is taken by instance ${owner.name}`);
   }
@@ -344,7 +337,7 @@ export function checkNewDisks(
   // A file on two nodes' own file systems may well have one path; shared ones may not.
   if (instance.disk_template !== 'sharedfile') return;
   for (const place of places) {
-    const other = sharedDiskAt(draft, place);
+    const other = draft.holder('disks', `place ${place}`);
     if (other !== undefined)
       refuse('exists', `the disk ${shown(other.logical_id)} belongs to another instance`);
   }

@@ -79,6 +79,7 @@ export function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
     health: 'member',
     health_since: command.time,
     health_reason: '',
+    ...token.node,
   });
   return { uuid: command.uuid, member: meta.next_member };
 }

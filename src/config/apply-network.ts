@@ -20,7 +20,6 @@ import {
   withAddresses,
 } from './pool.ts';
 import { refuse, shown } from './refused.ts';
-import { uniqueIndex } from './unique-index.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
@@ -140,13 +139,6 @@ export function refuseUnreached(
   }
 }
 
-const addressKey = (network: string, address: string): string => `${network} ${address}`;
-const instanceWithAddress = uniqueIndex('instances', ({ nics }) =>
-  nics.flatMap((nic) =>
-    nic.network === null ? [] : addressesOf(nic).map((address) => addressKey(nic.network!, address)),
-  ),
-);
-
 /** The instance's NICs as they go into the state: each with addresses that nobody else has, in one spelling. */
 export function withGivenAddresses(
   draft: Draft,
@@ -156,7 +148,7 @@ export function withGivenAddresses(
   const own = new Map<string, string[]>();
   const take = ({ uuid, name }: Network, address: string): string => {
     const known = own.get(uuid) ?? [];
-    const other = instanceWithAddress(draft, addressKey(uuid, address));
+    const other = draft.holder('instances', `address ${uuid} ${address}`);
     const owner = known.includes(address) ? instance : other?.uuid === instance.uuid ? undefined : other;
     if (owner !== undefined)
       refuse('exists', `the address ${address} of network ${name} is taken by instance ${owner.name}`);

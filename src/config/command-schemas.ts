@@ -66,7 +66,7 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     type: z.literal('group-set'),
     ...at,
     uuid: is.id,
-    changes: z.strictObject(optional(is.group_fields)),
+    changes: z.strictObject({ ...optional(is.group_fields), ...is.static_state }),
   }),
   'group-add': z.strictObject({ type: z.literal('group-add'), ...at, group: is.newGroup, ...kept }),
   'group-remove': z.strictObject({ type: z.literal('group-remove'), ...at, uuid: is.id }),
@@ -135,6 +135,9 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     group: is.id,
     master_capable: z.boolean(),
     vm_capable: z.boolean(),
+    node: maybe(
+      z.strictObject({ secondary_ip: maybe(is.ip), ndparams: maybe(is.params), ...is.static_state }),
+    ),
   }),
   'api-token-add': z.strictObject({
     type: z.literal('api-token-add'),
@@ -173,6 +176,7 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
       master_capable: maybe(z.boolean()),
       vm_capable: maybe(z.boolean()),
       ndparams: maybe(is.params),
+      ...is.static_state,
       secondary_ip: maybe(is.ip),
       primary_ip: maybe(is.ip),
       addresses: maybe(is.addresses),

@@ -12,6 +12,7 @@ import type {
   HaParams,
   Instance,
   JobFilter,
+  JoinSettings,
   LockRequest,
   Network,
   Nic,
@@ -24,6 +25,7 @@ import type {
   Owner,
   Params,
   PowerOff,
+  StaticState,
   Step,
   WatchdogTest,
 } from './model.ts';
@@ -64,7 +66,7 @@ export type Command =
       readonly time: number;
       readonly uuid: string;
       readonly changes: Partial<
-        Pick<NodeGroup, 'name' | 'alloc_policy' | 'ndparams' | 'diskparams' | 'ipolicy'>
+        Pick<NodeGroup, 'name' | 'alloc_policy' | 'ndparams' | 'diskparams' | 'ipolicy' | keyof StaticState>
       >;
     }
   /** Refuses a taken name. Value: null. */
@@ -140,6 +142,7 @@ export type Command =
       readonly group: string;
       readonly master_capable: boolean;
       readonly vm_capable: boolean;
+      readonly node?: JoinSettings;
     }
   | { readonly type: 'token-revoke'; readonly time: number; readonly id: string }
   | { readonly type: 'api-token-add'; readonly time: number; readonly token: ApiToken }
@@ -176,6 +179,7 @@ export type Command =
           | 'master_capable'
           | 'vm_capable'
           | 'ndparams'
+          | keyof StaticState
           | 'secondary_ip'
           | 'primary_ip'
           | 'addresses'

@@ -3,6 +3,7 @@
  * reaches the state before the whole command is accepted. A refused command's draft is dropped: that is all there is
  * to undoing it.
  */
+
 import type { Kept } from './commands.ts';
 import { cluster_key, jobKey, meta_key } from './keys.ts';
 import type {
@@ -19,6 +20,7 @@ import type {
 } from './model.ts';
 import { refuse } from './refused.ts';
 import type { Table } from './table.ts';
+import { type Indexed, type Term, terms_of } from './terms.ts';
 
 export type TableSet = { readonly [T in TableName]: Table<Tables[T]> };
 
@@ -69,14 +71,13 @@ export class Draft {
     return writes === undefined ? this.#tables[table].list() : this.#withWrites(table, writes);
   }
 
-  /** As the table was before the command. The array is the same one until the table changes. */
-  settled<T extends TableName>(table: T): readonly Tables[T][] {
-    return this.#tables[table].list();
-  }
-
-  /** What the command has put so far. */
-  *written<T extends TableName>(table: T): IterableIterator<Tables[T]> {
-    for (const value of this.#writes.get(table)?.values() ?? []) if (value !== null) yield value as Tables[T];
+  /** Who has what only one object may have: a name, a MAC address, a place on a disk. */
+  holder<T extends Indexed>(table: T, term: Term): Tables[T] | undefined {
+    const writes = this.#writes.get(table) as ReadonlyMap<string, Tables[T] | null> | undefined;
+    for (const object of writes?.values() ?? [])
+      if (object !== null && terms_of[table](object).includes(term)) return object;
+    // Written anew or deleted by this command, it has the term no more.
+    return this.#tables[table].find(term).find(({ uuid }) => !writes?.has(uuid));
   }
 
   *#withWrites<T extends TableName>(

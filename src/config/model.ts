@@ -91,7 +91,7 @@ export interface IPolicy {
 /** A group has no standard spec of its own. */
 export type GroupIPolicy = Partial<Omit<IPolicy, 'std'>>;
 
-export interface Cluster extends Item, Tagged {
+export interface Cluster extends Item, Tagged, StaticState {
   readonly cluster_name: string;
   /** '' when the cluster has no master IP. */
   readonly master_ip: string;
@@ -159,7 +159,7 @@ export interface Balancing {
   readonly allow_restart: boolean;
 }
 
-export interface NodeGroup extends Item, Tagged {
+export interface NodeGroup extends Item, Tagged, StaticState {
   readonly name: string;
   readonly alloc_policy: 'preferred' | 'last_resort' | 'unallocable';
   readonly ndparams: Params;
@@ -189,7 +189,7 @@ export interface Network extends Item, Tagged {
 
 export type NodeHealth = 'member' | 'lost' | 'fenced' | 'returning';
 
-export interface Node extends Item, Tagged {
+export interface Node extends Item, Tagged, StaticState {
   readonly name: string;
   /** The member number in the Raft group; never used again. */
   readonly member: number;
@@ -521,6 +521,16 @@ export interface JoinToken {
   readonly group: string;
   readonly master_capable: boolean;
   readonly vm_capable: boolean;
+  readonly node?: JoinSettings;
+}
+
+/** What else a node is to have from the moment it joins. */
+export type JoinSettings = Partial<Pick<Node, 'secondary_ip' | 'ndparams'>> & StaticState;
+
+/** What operators say of the resources of hosts. Recorded and told, as in Ganeti: placement goes by what nodes report. */
+export interface StaticState {
+  readonly hv_state_static?: { readonly [hypervisor: string]: Params };
+  readonly disk_state_static?: { readonly [template: string]: { readonly [name: string]: Params } };
 }
 
 /** Lets its bearer use the remote API. Kept under its name. */

@@ -71,6 +71,10 @@ export const params: z.ZodType<Params> = z
     message: `expected ${limits.params} parameters at most`,
   });
 const paramsByName = z.record(shortKey, params);
+export const static_state = {
+  hv_state_static: z.exactOptional(paramsByName),
+  disk_state_static: z.exactOptional(z.record(shortKey, paramsByName)),
+};
 /** null: not set. */
 export const sealedParams: z.ZodType<Params> = z
   .record(shortKey, z.nullable(z.string().max(limits.sealed_chars)))
@@ -164,6 +168,7 @@ export const balancing: z.ZodType<Balancing> = z
   });
 const osNames = z.array(name).max(limits.os_names);
 export const cluster_extras = {
+  ...static_state,
   ipolicy: z.exactOptional(clusterIPolicy),
   enabled_user_shutdown: z.exactOptional(z.boolean()),
   master_ip_down: z.exactOptional(z.boolean()),
@@ -199,6 +204,7 @@ export const newGroup = z.strictObject({
   uuid: id,
   tags,
   ...group_fields,
+  ...static_state,
   ipolicy: z.exactOptional(groupIPolicy),
   networks: z.exactOptional(paramsByName),
 });
@@ -248,6 +254,7 @@ export const node: z.ZodType<Node> = z.strictObject({
   master_capable: z.boolean(),
   vm_capable: z.boolean(),
   ndparams: params,
+  ...static_state,
   powered: z.exactOptional(z.boolean()),
   power_off: z.exactOptional(
     z.strictObject({

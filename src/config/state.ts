@@ -4,6 +4,7 @@
  * Guarantees: the same commands at the same indices give the same state and hash on every replica; a refused command
  * changes nothing; `apply` never throws for a bad command. It does throw when its caller breaks the order of indices.
  */
+
 import { hash } from 'node:crypto';
 import type { Change, State } from './api.ts';
 import { applyCommand } from './apply.ts';
@@ -16,6 +17,7 @@ import type { TableName, Tables } from './model.ts';
 import { plainData } from './plain-data.ts';
 import { Refused } from './refused.ts';
 import { Table } from './table.ts';
+import { type Indexed, type Term, terms_of } from './terms.ts';
 
 /** An empty state at index 0. */
 export function createState(): State {
@@ -27,8 +29,8 @@ function emptyTables(): TableSet {
     cluster: new Table('cluster'),
     groups: new Table('groups'),
     nodes: new Table('nodes'),
-    instances: new Table('instances'),
-    disks: new Table('disks'),
+    instances: new Table('instances', terms_of.instances),
+    disks: new Table('disks', terms_of.disks),
     jobs: new Table('jobs'),
     steps: new Table('steps'),
     tokens: new Table('tokens'),
@@ -73,6 +75,10 @@ class ClusterState implements State {
 
   list<T extends TableName>(table: T): readonly Tables[T][] {
     return this.#tables[table].list();
+  }
+
+  find<T extends Indexed>(table: T, term: Term): readonly Tables[T][] {
+    return this.#tables[table].find(term);
   }
 
   count(table: TableName): number {

@@ -48,8 +48,12 @@ export class Table<T> {
   #sum = 0n;
   /** {@link Table.#sum} as text; null: not asked since it changed. */
   #hash: string | null = null;
+  readonly #termsOf: (object: T) => readonly string[];
+  /** The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects. */
+  readonly #by_term = new Map<string, readonly string[]>();
 
-  constructor(name: string) {
+  constructor(name: string, termsOf: (object: T) => readonly string[] = () => []) {
+    this.#termsOf = termsOf;
     this.#name = name;
   }
 
@@ -77,6 +81,11 @@ export class Table<T> {
     return this.#values;
   }
 
+  /** Those that have a term, in key order. */
+  find(term: string): readonly T[] {
+    return (this.#by_term.get(term) ?? []).map((key) => this.#objects.get(key)!);
+  }
+
   put(key: string, value: T): void {
     const frozen = deepFreeze(value);
     const at = this.#position(key);
@@ -85,12 +94,14 @@ export class Table<T> {
       this.#keys.splice(at, 0, key);
       this.#in_order.splice(at, 0, frozen);
     }
+    this.#index(key, this.#termsOf(frozen));
     this.#objects.set(key, frozen);
     this.#unsummed.add(key);
     this.#values = null;
   }
 
   delete(key: string): void {
+    this.#index(key, []);
     if (!this.#objects.delete(key)) return;
     const at = this.#position(key);
     this.#keys.splice(at, 1);
@@ -104,6 +115,19 @@ export class Table<T> {
     for (const key of this.#unsummed) this.#sumUp(key);
     this.#hash ??= this.#sum.toString(16).padStart(digest_hex_digits, '0');
     return this.#hash;
+  }
+
+  /** Before the object at `key` changes: it is found by `terms` from now on. */
+  #index(key: string, terms: readonly string[]): void {
+    const before = this.#objects.get(key);
+    const had = before === undefined ? [] : this.#termsOf(before);
+    for (const term of [...had, ...terms]) {
+      if (had.includes(term) && terms.includes(term)) continue;
+      const others = (this.#by_term.get(term) ?? []).filter((other) => other !== key);
+      const keys = terms.includes(term) ? others.concat(key).sort() : others;
+      if (keys.length === 0) this.#by_term.delete(term);
+      else this.#by_term.set(term, keys);
+    }
   }
 
   /** Takes the object at `key`, or its absence, into the sum. */

@@ -279,7 +279,7 @@ export interface NicSpec {
   readonly more_ips?: readonly string[];
   /** Absent: it is in none. */
   readonly network?: NicNetwork;
-  /** Filled: `bridged` with a bridge name in link, or `user` (QEMU's user-mode network, for hosts without root). */
+  /** Filled: `bridged`, `routed`, `openvswitch`, or `user` (QEMU's user-mode network, for hosts without root). */
   readonly mode: string;
   readonly link: string;
   readonly vlan: string;
@@ -289,10 +289,17 @@ export interface NicSpec {
   readonly wanted_slot?: number;
 }
 
+/** What a NIC is connected to. */
+export type NicLink = Pick<NicSpec, 'mode' | 'link'> & Partial<Pick<NicSpec, 'vlan'>>;
+
 export interface NetworkDriver {
   readonly mode: string;
   capabilities(): Promise<Capabilities>;
-  /** Makes the tap and puts it on the bridge (nothing for `user`). Answers what QEMU needs. */
+  /** Changes nothing. @throws DriverError when this host has nothing that such a NIC could be connected to */
+  check(link: NicLink): Promise<void>;
+  /** The tap alone, of a guest that still runs elsewhere; `up` follows once it is here. Absent: `up` does no harm before. */
+  prepare?(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }>;
+  /** Makes the tap and connects it (nothing for `user`). Answers what QEMU needs. */
   up(
     instance_name: string,
     nic: NicSpec,

@@ -33,6 +33,8 @@ export interface AgentOptions {
   readonly health_program: string;
   /** Of the operator's hook scripts. */
   readonly hooks_dir: string;
+  /** The operator's own, which connects taps where it exists. */
+  readonly vif_script: string;
   /** Of the operator's restricted commands. */
   readonly restricted_dir: string;
   /** Whether other members may have commands run and files put here. */
@@ -129,6 +131,7 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
     health_program: env['SKEIN_HEALTH_PROGRAM'] || '/etc/skein/health',
     restricted_dir: env['SKEIN_RESTRICTED_DIR'] || '/etc/ganeti/restricted-commands',
     remote_commands: env['SKEIN_REMOTE_COMMANDS'] !== 'no',
+    vif_script: env['SKEIN_VIF_SCRIPT'] || '/etc/ganeti/kvm-vif-bridge',
     hooks_dir: env['SKEIN_HOOKS_DIR'] || '/etc/ganeti/hooks',
     os_paths: (env['SKEIN_OS_PATH'] ?? '').split(delimiter).filter((path) => path !== ''),
   };

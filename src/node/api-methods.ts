@@ -3,6 +3,7 @@
  * confirms an index by a quorum round begun after the request, and the answer comes from this host's own replica once
  * it has applied it.
  */
+
 import { z } from 'zod';
 import type { Command } from '../config/commands.ts';
 import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../config/fencing.ts';
@@ -13,7 +14,7 @@ import { tooFewHosts } from '../config/protected.ts';
 import { shownJob } from '../config/secrets.ts';
 import { checkId } from '../config/validate.ts';
 import { diskTroubles } from '../ops/disk-troubles.ts';
-import { findNamed } from '../ops/full-names.ts';
+import { findNamed, findNamedInstance } from '../ops/full-names.ts';
 import { maintenance_id } from '../ops/opcodes/maintenance-run.ts';
 import { no_jobs } from '../ops/opcodes/no-jobs.ts';
 import { type ApiContext, ApiFailure, type ApiHandler } from './api-server.ts';
@@ -22,6 +23,7 @@ import { awaitLink } from './await-link.ts';
 import { checkLocalConsole, openLocalConsole } from './console.ts';
 import { endWithCluster, isDestroyed } from './destroyed.ts';
 import { hypervisorOf } from './drivers.ts';
+import { joinSettings } from './first-settings.ts';
 import { whyLines } from './instance-why.ts';
 import { stepsUnderWay } from './job-why.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from './join-token.ts';
@@ -230,6 +232,7 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
         group: z.string().optional(),
         master_capable: z.boolean(),
         vm_capable: z.boolean(),
+        settings: z.record(z.string(), z.unknown()).optional(),
       }),
       'token.create',
       params,
@@ -263,6 +266,7 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
       group: group.uuid,
       master_capable: wanted.master_capable,
       vm_capable: wanted.vm_capable,
+      ...(wanted.settings === undefined ? {} : { node: joinSettings(wanted.settings) }),
     });
     return { token: text, id, expires };
   });
@@ -365,7 +369,7 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
       params,
     );
     await readState(member, false);
-    const instance = findNamed(state.list('instances'), name);
+    const instance = findNamedInstance(state, name);
     if (!instance)
       throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
     const node = state.get('nodes', instance.owner.node);
@@ -388,7 +392,7 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
   on('instance.why', async (params) => {
     const { instance: name } = parse(z.object({ instance: z.string().min(1) }), 'instance.why', params);
     await readState(member, false, true);
-    const instance = findNamed(state.list('instances'), name);
+    const instance = findNamedInstance(state, name);
     if (!instance)
       throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
     const troubles = diskTroubles(state, instance, member.liveNodes().get(instance.owner.node));

@@ -79,7 +79,14 @@ export interface ApiMethods {
     result: { horizon_ms: number };
   };
   'token.create': {
-    params: { expires_s: number; group?: string; master_capable: boolean; vm_capable: boolean };
+    params: {
+      expires_s: number;
+      group?: string;
+      master_capable: boolean;
+      vm_capable: boolean;
+      /** `secondary_ip`, `ndparams`, `hv_state`, `disk_state`, as OP_NODE_SET_PARAMS takes them. */
+      settings?: Readonly<Record<string, unknown>>;
+    };
     result: { token: string; id: string; expires: number };
   };
   'ha.status': { params: Record<string, never>; result: HaStatus };
@@ -315,6 +322,10 @@ export interface ClusterInitParams {
   readonly candidate_pool_size: number;
   /** What of the instance policy is not to be the built-in value. */
   readonly ipolicy?: Partial<IPolicy>;
+  /** Absent: the primary one. */
+  readonly secondary_ip?: string;
+  /** Further parameters, as OP_CLUSTER_SET_PARAMS takes them. */
+  readonly settings?: Readonly<Record<string, unknown>>;
 }
 
 export interface AgentStatus {

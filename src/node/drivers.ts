@@ -9,6 +9,7 @@ import type {
   HypervisorDriver,
   MasterIpDriver,
   MirrorDriver,
+  NetworkDriver,
   OsDriver,
   PowerDriver,
   ProcessKeeper,
@@ -20,6 +21,8 @@ import { DriverError } from '../drivers/types.ts';
 export interface Drivers {
   readonly hypervisors: ReadonlyMap<string, HypervisorDriver>;
   readonly storage: ReadonlyMap<string, StorageDriver>;
+  /** By NIC mode. Taps are made by the hypervisor's driver. */
+  readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check'>>;
   readonly mirror: MirrorDriver;
   readonly backup: BackupDriver;
   readonly transfer: TransferDriver;

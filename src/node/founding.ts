@@ -20,6 +20,8 @@ const init_schema = z.object({
   cluster_name: z.string().min(1).max(255),
   node_name: z.string().min(1).max(255),
   primary_ip: z.string(),
+  secondary_ip: z.exactOptional(z.string()),
+  settings: z.exactOptional(z.record(z.string(), z.unknown())),
   master_ip: z.string(),
   master_netdev: z.string(),
   master_netmask: z.number(),

@@ -43,9 +43,9 @@ export interface Measures {
   filesUnder(directory: string): Promise<readonly string[]>;
   /** What its files take, in MiB, holes not counted. */
   usedBy(directory: string): Promise<number>;
-  bridgeExists(name: string): Promise<boolean>;
   /** null: it has no address. `probe`: also whether that is in use. */
   lookUpName(name: string, probe: boolean): Promise<FoundName | null>;
+  isProgram(path: string): Promise<boolean>;
 }
 
 /** Text that only the holder of one key can read. Keys are in base64url. */

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { default_ha, scaled_ha } from '../config/defaults.ts';
+import type { Command } from '../config/commands.ts';
+import { default_ha, default_hvparams, scaled_ha } from '../config/defaults.ts';
 import { createState } from '../config/state.ts';
+import { accept, nodeJoin, stateWith, tokenAdd } from '../config/test-fixtures.ts';
 import { ApiFailure } from './api-server.ts';
 import type { ClusterInitParams } from './api-types.ts';
+import { joinSettings } from './first-settings.ts';
 import { haParams, initCommand } from './init-command.ts';
 
 const facts = {
@@ -45,6 +48,11 @@ test('what is accepted is a command that an empty state accepts', () => {
 test('each bad value is refused by name, with what was expected', () => {
   const cases: readonly (readonly [Partial<ClusterInitParams>, RegExp])[] = [
     [{ primary_ip: 'n1' }, /primary_ip "n1": expected an IP address/],
+    [{ secondary_ip: 'n1' }, /secondary_ip "n1": expected an IP address/],
+    [{ hvparams: { kvm: { disk_type: 'banana' } } }, /disk_type="banana": expected one of paravirtual/],
+    [{ nicparams: { mode: 'ext' } }, /mode is "ext"/],
+    [{ settings: { hv_state: { kvm: { mem_node: -1 } } } }, /hv_state is .*whole numbers/],
+    [{ settings: { osparams_private_cluster: {} } }, /once the cluster is founded/],
     [{ master_ip: '300.1.1.1' }, /master_ip "300\.1\.1\.1"/],
     [{ master_netmask: 33 }, /master_netmask 33: expected a prefix length from 1 to 32/],
     [{ master_netmask: 1.5 }, /master_netmask 1\.5/],
@@ -93,4 +101,22 @@ test('a policy given at the founding is the cluster’s', () => {
   const state = createState();
   assert.ok(state.apply(1, initCommand({ ...good, ipolicy: { 'memory-ratio': 2 } }, facts)).ok);
   assert.deepEqual(state.get('cluster', 'cluster')?.ipolicy, { 'memory-ratio': 2 });
+});
+
+test('a cluster has its settings from its first entry on, and a node from its joining', () => {
+  const settings = { beparams: { memory: '1g' }, default_iallocator: 'hail' };
+  const params = { ...good, settings, secondary_ip: '10.0.0.1', hvparams: default_hvparams };
+  const state = stateWith(initCommand(params, facts));
+  assert.deepEqual(state.get('cluster', 'cluster')?.beparams, { maxmem: 1_024, minmem: 1_024 });
+  const node = joinSettings({ secondary_ip: '10.0.0.2', hv_state: { kvm: { mem_node: '2g' } } });
+  accept(state, { ...tokenAdd('t'), group: 'g', node } as Command);
+  accept(state, nodeJoin(2, 't'));
+  assert.deepEqual(
+    state.list('nodes').map((each) => [each.secondary_ip, each.hv_state_static]),
+    [
+      ['10.0.0.1', undefined],
+      ['10.0.0.2', { kvm: { mem_node: 2_048 } }],
+    ],
+  );
+  assert.throws(() => joinSettings({ offline: true }), ApiFailure);
 });

@@ -1,6 +1,7 @@
 /**
  * The first command of a cluster, from what the operator asked for. Pure but for the ids and the time handed in.
  */
+
 import { isIP } from 'node:net';
 import type { Command } from '../config/commands.ts';
 import { default_ha, scaled_ha } from '../config/defaults.ts';
@@ -8,6 +9,7 @@ import { known_levels } from '../config/levels.ts';
 import type { HaParams } from '../config/model.ts';
 import { ApiFailure } from './api-server.ts';
 import type { ClusterInitParams } from './api-types.ts';
+import { foundedWith } from './first-settings.ts';
 
 export interface InitFacts {
   readonly time: number;
@@ -59,6 +61,8 @@ export function haParams(wanted: Readonly<Record<string, string | number>>): HaP
 /** @throws ApiFailure `invalid` naming the parameter, its value and what was expected. */
 export function initCommand(params: ClusterInitParams, facts: InitFacts): Command {
   if (isIP(params.primary_ip) === 0) refuse(`primary_ip "${params.primary_ip}": expected an IP address`);
+  const { secondary_ip = params.primary_ip } = params;
+  if (isIP(secondary_ip) === 0) refuse(`secondary_ip "${secondary_ip}": expected an IP address`);
   if (params.master_ip !== '') {
     const family = isIP(params.master_ip);
     if (family === 0) refuse(`master_ip "${params.master_ip}": expected an IP address`);
@@ -78,11 +82,12 @@ export function initCommand(params: ClusterInitParams, facts: InitFacts): Comman
   known('enabled_disk_templates', params.enabled_disk_templates, known_templates);
   absolute('file_storage_dir', params.file_storage_dir);
   absolute('shared_file_storage_dir', params.shared_file_storage_dir);
+  const settings = { ...params.settings, hvparams: params.hvparams, nicparams: params.nicparams };
   const item = { serial_no: 1, ctime: facts.time, mtime: facts.time, tags: [] };
   return {
     type: 'cluster-init',
     time: facts.time,
-    cluster: {
+    cluster: foundedWith(settings, {
       ...item,
       uuid: facts.cluster_uuid,
       cluster_name: params.cluster_name,
@@ -94,10 +99,10 @@ export function initCommand(params: ClusterInitParams, facts: InitFacts): Comman
       mac_prefix: 'aa:00:00',
       enabled_hypervisors: params.enabled_hypervisors,
       enabled_disk_templates: params.enabled_disk_templates,
-      hvparams: params.hvparams,
+      hvparams: {},
       os_hvp: {},
       beparams: {},
-      nicparams: params.nicparams,
+      nicparams: {},
       ndparams: {},
       diskparams: {},
       ...(params.ipolicy === undefined ? {} : { ipolicy: params.ipolicy }),
@@ -109,7 +114,7 @@ export function initCommand(params: ClusterInitParams, facts: InitFacts): Comman
       ha: haParams(params.ha),
       generation: 1,
       feature_level: known_levels.newest,
-    },
+    }),
     group: {
       ...item,
       uuid: facts.group_uuid,
@@ -126,7 +131,7 @@ export function initCommand(params: ClusterInitParams, facts: InitFacts): Comman
       peer_id: facts.peer_id,
       addresses: facts.addresses,
       primary_ip: params.primary_ip,
-      secondary_ip: params.primary_ip,
+      secondary_ip,
       group: facts.group_uuid,
       offline: false,
       drained: false,

@@ -1,6 +1,7 @@
 /**
  * The real drivers of this host.
  */
+
 import { join } from 'node:path';
 import type { StateView } from '../config/api.ts';
 import { createBackupDriver } from '../drivers/backup/backup-driver.ts';
@@ -12,6 +13,8 @@ import { createKvmDriver } from '../drivers/hypervisor/kvm/kvm-driver.ts';
 import { createMasterIpDriver } from '../drivers/master-ip/master-ip-driver.ts';
 import { createMirrorDriver } from '../drivers/mirror/mirror-driver.ts';
 import { createBridgedNetworkDriver } from '../drivers/network/bridged.ts';
+import { createOpenvswitchNetworkDriver } from '../drivers/network/openvswitch.ts';
+import { createRoutedNetworkDriver } from '../drivers/network/routed.ts';
 import { createUserNetworkDriver } from '../drivers/network/user.ts';
 import { default_os_paths } from '../drivers/os/os-definition.ts';
 import { createOsDriver } from '../drivers/os/os-driver.ts';
@@ -59,8 +62,14 @@ export function createDrivers(
     const path = cluster()?.[field] ?? '';
     return path === '' ? [] : [path];
   };
+  const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
   const network = new Map<string, NetworkDriver>(
-    [createBridgedNetworkDriver(), createUserNetworkDriver()].map((driver) => [driver.mode, driver]),
+    [
+      createBridgedNetworkDriver(taps),
+      createRoutedNetworkDriver(taps),
+      createOpenvswitchNetworkDriver(taps),
+      createUserNetworkDriver(),
+    ].map((driver) => [driver.mode, driver]),
   );
   const hypervisors = new Map<string, HypervisorDriver>(
     [
@@ -84,6 +93,7 @@ export function createDrivers(
   return {
     hypervisors,
     storage,
+    network,
     backup: createBackupDriver(join(options.data_dir, 'export')),
     transfer: createTransferDriver(join(options.data_dir, 'transfer')),
     mirror: createMirrorDriver({

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { lookUpName } from '../drivers/network/name-lookup.ts';
 import { countSockets, readCpuTopology } from '../drivers/process/cpu-topology.ts';
 import { readJson, removeDurable, writeDurableJson } from '../drivers/process/durable-file.ts';
-import { runCommand } from '../drivers/process/run-command.ts';
+import { findProgram } from '../drivers/process/program-path.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { Host, Measures, Records, Space } from './host.ts';
 import type { Identity } from './identity.ts';
@@ -123,14 +123,6 @@ export function createRealMeasures(
       return Math.ceil((blocks * 512) / (1024 * 1024));
     },
     lookUpName,
-    async bridgeExists(name) {
-      // Asked of the kernel, not of /sys: a mounted /sys may show another network namespace.
-      const { code, stdout } = await runCommand(['ip', '-o', 'link', 'show', 'dev', name, 'type', 'bridge'], {
-        timeout_ms: 5_000,
-        // What there is not, is answered with a status.
-        allow_failure: true,
-      });
-      return code === 0 && stdout.trim() !== '';
-    },
+    isProgram: async (path) => path.startsWith('/') && (await findProgram(path)) !== null,
   };
 }

@@ -38,10 +38,11 @@ export function keepSsconf(member: Member): () => void {
     const now = [
       master,
       state.get('cluster', cluster_key),
-      ...(['groups', 'nodes', 'instances', 'networks'] as const).map((table) => state.list(table)),
+      ...(['groups', 'nodes', 'networks'] as const).map((table) => state.list(table)),
+      ...state.list('instances').map(({ name }) => name),
     ];
-    // Most changes are those of jobs.
-    if (now.every((source, at) => source === sources[at])) return;
+    // Most changes are those of jobs, or of instances that keep their names.
+    if (now.length === sources.length && now.every((source, at) => source === sources[at])) return;
     const wanted = ssconfOf(state, master);
     await mkdir(dir, { recursive: true, mode: 0o755 });
     for (const [name, text] of Object.entries(wanted)) {

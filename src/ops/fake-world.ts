@@ -527,7 +527,9 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       placement: {
         ...desk,
         report: async (ask) =>
-          ask.type === 'evacuation' ? desk.report(ask) : (pretendedReport(state, ask) as never),
+          ask.type === 'evacuation' || ask.type === 'stranded'
+            ? desk.report(ask)
+            : (pretendedReport(state, ask) as never),
       },
       live,
       evidence: (uuid) => evidence.get(uuid) ?? null,

@@ -1,17 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StateView } from '../config/api.ts';
 import type { OpInput } from '../config/model.ts';
 import { fullNames } from './full-names.ts';
+import { aNode, anInstance, aPlanning, sceneState } from './test-placement-state.ts';
 
-const named = (...names: string[]) => names.map((name) => ({ name, uuid: `u-${name}` }));
 const creation = { OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'new' };
-const tables: Readonly<Record<string, readonly unknown[]>> = {
-  nodes: named('n1.lab', 'n2.lab'),
-  instances: named('web.a', 'db.a', 'db.b', 'new.a', 'old.a'),
-  jobs: [{ end_timestamp: null, ops: [{ input: creation }] }],
-};
-const state = { list: (table: string) => tables[table] } as unknown as StateView;
+const state = sceneState({
+  nodes: [aNode('n1.lab'), aNode('n2.lab')],
+  instances: ['web.a', 'db.a', 'db.b', 'new.a', 'old.a'].map((name) => anInstance(name, 'n1.lab')),
+  jobs: [aPlanning(1, creation.OP_ID, null, creation).job],
+});
 
 test('short names mean the only one that begins so, and never an instance that is about to get the name', () => {
   const start = (instance_name: string) => ({ OP_ID: 'OP_INSTANCE_STARTUP', instance_name });
@@ -19,7 +17,7 @@ test('short names mean the only one that begins so, and never an instance that i
   const cases: readonly (readonly [OpInput, Readonly<Record<string, unknown>>])[] = [
     [start('web'), { instance_name: 'web.a' }],
     [start('web.a'), {}],
-    [start('u-web.a'), {}],
+    [start('i-web.a'), {}],
     [start('db'), {}],
     [start('we'), {}],
     [start('new'), {}],

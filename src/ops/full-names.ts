@@ -2,8 +2,10 @@
  * Short names in submitted opcodes: `web1` for `web1.example.org` where that is the only one, as Ganeti takes them. They are
  * replaced once, when a job is taken in: later the same word might mean another instance.
  */
+
 import type { StateView } from '../config/api.ts';
-import type { OpInput } from '../config/model.ts';
+import type { Instance, OpInput } from '../config/model.ts';
+import { findInstance } from './opcodes/lookup.ts';
 
 const node_params = ['node_name', 'target_node', 'remote_node', 'src_node', 'pnode', 'snode'];
 const node_lists = ['node_names', 'nodes', 'on_nodes'];
@@ -23,10 +25,15 @@ export function findNamed<T extends Named>(all: readonly T[], word: string): T |
   return others.length > 0 ? undefined : found;
 }
 
+/** {@link findNamed} among the instances, without going through them. */
+export function findNamedInstance(state: StateView, word: string): Instance | undefined {
+  return findInstance(state, word) ?? findNamed(state.find('instances', `short ${word}`), word);
+}
+
 /** The word itself where it is a UUID, or means none or several. */
-function fullName(word: unknown, all: readonly Named[]): unknown {
+function fullName(word: unknown, find: (word: string) => Named | undefined): unknown {
   if (typeof word !== 'string') return word;
-  const found = findNamed(all, word);
+  const found = find(word);
   return found === undefined || found.uuid === word ? word : found.name;
 }
 
@@ -43,9 +50,9 @@ function comingNames(ops: readonly OpInput[]): ReadonlySet<unknown> {
 /** @param ops of everything that is submitted together */
 export function fullNames(state: StateView, ops: readonly OpInput[]): (op: OpInput) => OpInput {
   let coming: ReadonlySet<unknown> | null = null;
-  const nodeOf = (word: unknown) => fullName(word, state.list('nodes'));
+  const nodeOf = (word: unknown) => fullName(word, (text) => findNamed(state.list('nodes'), text));
   function instanceOf(word: unknown, new_name?: unknown): unknown {
-    const full = fullName(word, state.list('instances'));
+    const full = fullName(word, (text) => findNamedInstance(state, text));
     if (full === word) return word;
     coming ??= comingNames([
       ...ops,

@@ -114,6 +114,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ],
   ['OP_CLUSTER_SET_PARAMS', { hvparams: { xen: {} } }, /unknown hypervisor "xen": expected one of kvm, fake/],
   ['OP_CLUSTER_SET_PARAMS', { vg_name: 'xenvg' }, /vg_name is "xenvg".*there is no LVM/],
+  ['OP_CLUSTER_SET_PARAMS', { nicparams: { vlan: 5000 } }, /vlan is "5000": expected 10 or/],
   ['OP_CLUSTER_IMPORT', { objects: [], osparams_private: { x: {} } }, /names x: expected an instance of/],
   ['OP_CLUSTER_VERIFY', { skip_checks: ['all'] }, /skip_checks is \["all"\]/],
   ['OP_CLUSTER_DESTROY', { force: true }, /unknown parameter "force"/],

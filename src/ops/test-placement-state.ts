@@ -1,4 +1,5 @@
 /** States for tests of placement: nodes, instances and what the nodes reported, each said in a line. */
+
 import type { StateView } from '../config/api.ts';
 import { jobKey, stepKey } from '../config/keys.ts';
 import type {
@@ -12,6 +13,7 @@ import type {
   TableName,
   Tables,
 } from '../config/model.ts';
+import { terms_of } from '../config/terms.ts';
 import {
   cluster as cluster_template,
   group as group_template,
@@ -29,6 +31,7 @@ export function stateOf(tables: TestTables): StateView {
     get: (table, key) => of(table).get(key),
     list: (table) =>
       [...of(table).entries()].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, object]) => object),
+    find: (table, term) => [...of(table).values()].filter((object) => terms_of[table](object).includes(term)),
     count: (table) => of(table).size,
     foresee: () => {
       throw new Error('nothing is applied to this state');

@@ -207,7 +207,7 @@ export interface NodeVerbs {
       os: string;
       memory_mib: number;
       hvparams: Record<string, string | number | boolean | null>;
-      nics: readonly { mode: string; link: string }[];
+      nics: readonly import('../drivers/types.ts').NicLink[];
       /** Disks that are to be made here, and so must not be here yet. */
       new_disks?: readonly { template: string; spec: import('../drivers/types.ts').DiskSpec }[];
     };
@@ -320,6 +320,8 @@ export interface NodeVerifyReport {
   /** Files under the storage directories that no disk of the configuration names. */
   readonly orphan_files: readonly string[];
   readonly missing_disks: readonly { instance: string; disk: string; path: string }[];
+  /** What the configuration counts on and the host does not have. Absent: it did not look. */
+  readonly lacks?: Readonly<Record<'links' | 'os' | 'oob_programs', readonly string[]>>;
   readonly applied_index: number;
   readonly state_hash_at: { index: number; hash: string };
   readonly version: string;

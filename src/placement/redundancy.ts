@@ -123,7 +123,7 @@ export function survives(redundancy: Redundancy, node: number): boolean {
 }
 
 /** The same of nodes that are lost at once, played through only where sums do not tell. */
-function bears(redundancy: Redundancy, gone: readonly number[]): boolean {
+export function bears(redundancy: Redundancy, gone: readonly number[]): boolean {
   const [node = -1] = gone;
   return (
     // The sums of the second know of rules, too.

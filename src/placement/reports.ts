@@ -3,20 +3,24 @@
  * evacuation.
  * Pure; plain data in and out, so that a thread can do it.
  */
+
 import { type BalancePlan, type BalancePlanRequest, balancePlan } from './balance-plan.ts';
 import { type ClusterReport, type ReportAsk, reportCluster } from './cluster-report.ts';
 import { type EvacuationPlan, type EvacuationRequest, evacuationPlan } from './evacuation-plan.ts';
 import type { PlacementView } from './placement-ask.ts';
 import { type RebootPlanAnswer, type RebootPlanRequest, rebootPlan } from './reboot-plan.ts';
+import { type Stranded, strandedBy } from './stranded.ts';
 
 export type Report =
   | ({ readonly type: 'capacity' } & ReportAsk)
+  | { readonly type: 'stranded'; readonly nodes: readonly string[] }
   | ({ readonly type: 'reboots' } & RebootPlanRequest)
   | ({ readonly type: 'balance' } & BalancePlanRequest)
   | ({ readonly type: 'evacuation' } & EvacuationRequest);
 
 export interface ReportResults {
   readonly capacity: ClusterReport;
+  readonly stranded: readonly Stranded[];
   readonly reboots: RebootPlanAnswer;
   readonly balance: BalancePlan;
   readonly evacuation: EvacuationPlan;
@@ -29,6 +33,8 @@ export function makeReport(view: PlacementView, ask: Report): ReportResults[keyo
   switch (ask.type) {
     case 'capacity':
       return reportCluster(view, ask);
+    case 'stranded':
+      return strandedBy(view.cluster, ask.nodes);
     case 'reboots':
       return rebootPlan(view, ask);
     case 'balance':

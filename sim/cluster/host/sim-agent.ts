@@ -244,6 +244,7 @@ export class SimAgent {
       test_hooks: true,
       master_ip_script: '',
       reboot_program: '/reboot',
+      vif_script: '',
       hooks_dir: '/none',
       restricted_dir: '/none',
       remote_commands: false,

@@ -87,6 +87,7 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
     ),
     backup: no_backups,
     transfer: no_transfers,
+    network: new Map([['bridged', { check: async () => undefined }]]),
     os: createSimOs(deps),
     master_ip: deps.master_ip.of(proc),
     health: {

@@ -1,10 +1,15 @@
 import assert from 'node:assert/strict';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import test from 'node:test';
 import { runCommand } from '../process/run-command.ts';
 import { nicSpec } from '../testing/guest-spec.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
 import type { DriverError } from '../types.ts';
-import { createBridgedNetworkDriver, tapName } from './bridged.ts';
+import { parseVlans } from '../vlan.ts';
+import { createBridgedNetworkDriver } from './bridged.ts';
+import { listed, tapName } from './tap.ts';
 import { createUserNetworkDriver } from './user.ts';
 
 const nic = nicSpec({ mode: 'bridged', link: 'br-test' });
@@ -37,11 +42,12 @@ test('user mode makes nothing', async () => {
   await driver.down('web1', nicSpec());
 });
 
-test('a VLAN on a bridge is refused', async () => {
-  await assert.rejects(
-    createBridgedNetworkDriver().up('web1', { ...nic, vlan: '10' }, []),
-    (error: DriverError) => error.code === 'unsupported' && error.message.includes('"10"'),
-  );
+test('VLANs as Ganeti writes them', () => {
+  assert.deepEqual(parseVlans('10'), { untagged: 10, tagged: [] });
+  assert.deepEqual(parseVlans(':20:30'), { untagged: null, tagged: [20, 30] });
+  assert.deepEqual(parseVlans('.10:20'), { untagged: 10, tagged: [20] });
+  for (const wrong of ['0', '4095', '.', '1:', '1.2', '7:7', 'x'])
+    assert.equal(parseVlans(wrong), null, wrong);
 });
 
 await inNamespaces(import.meta.url, [], () => {
@@ -50,7 +56,7 @@ await inNamespaces(import.meta.url, [], () => {
   test('without the bridge: refused, naming it and the ones that exist', async () => {
     await assert.rejects(
       driver.up('web1', nic, []),
-      /"br-test" is not a bridge of this host \(this host has no bridge\)/,
+      /bridge "br-test" does not exist \(this host has no bridge\)/,
     );
     await ip('link', 'add', 'br-other', 'type', 'bridge');
     await ip('link', 'add', 'br-test', 'type', 'veth', 'peer', 'name', 'peer-test');
@@ -77,5 +83,57 @@ await inNamespaces(import.meta.url, [], () => {
     await driver.down('web1', nic);
     await driver.down('web1', nic); // Gone already: fine.
     assert.ok(!(await links()).some((one) => one.ifname === tap));
+  });
+
+  test('a VLAN on a bridge that would not keep it apart is refused', async () => {
+    const refusal = /vlan "10" on bridge "br-test": expected a bridge that filters VLANs/;
+    await assert.rejects(driver.check({ ...nic, vlan: '10' }), refusal);
+    await assert.rejects(driver.up('web1', { ...nic, vlan: '10' }, []), refusal);
+    assert.ok(!(await links()).some((one) => one.ifname === tap));
+  });
+
+  test('a tap is in its VLANs alone; uplinks get them and keep their own; other taps do not', async (t) => {
+    const filter = 'ip link set br-test type bridge vlan_filtering 1'.split(' ');
+    if ((await runCommand(filter, { timeout_ms: 5_000, allow_failure: true })).code !== 0)
+      return t.skip('the bridges of this kernel do not filter VLANs');
+    const vlans = async (port: string) => {
+      const [found] = await listed<{ vlans: { vlan: number; flags?: string[] }[] }>(
+        'bridge',
+        'vlan',
+        'show',
+        'dev',
+        port,
+      );
+      return found?.vlans.map(({ vlan, flags }) => `${flags?.length === 2 ? '.' : ':'}${vlan}`).join('');
+    };
+    await ip('link', 'add', 'name', 'wire', 'master', 'br-test', 'type', 'veth');
+    await driver.up('web2', { ...nic, uuid: 'other' }, []);
+    for (const vlan of ['.10:20', ':1:30', '']) {
+      await driver.up('web1', { ...nic, vlan }, []);
+      assert.equal(await vlans(tap), vlan || '.1');
+    }
+    assert.equal(await vlans('wire'), '.1:10:20:30');
+    assert.equal(await vlans(tapName('other')), '.1');
+    await driver.down('web1', nic);
+  });
+
+  test('the operator’s script connects the tap in our place; if it fails, none is left', async (t) => {
+    const dir = await mkdtemp(join(tmpdir(), 'vif-'));
+    t.after(() => rm(dir, { recursive: true }));
+    const script = join(dir, 'kvm-vif-bridge');
+    const scripted = createBridgedNetworkDriver({ script });
+    const own = { ...nic, link: 'other', vlan: '7', ip: '192.0.2.9' };
+    await assert.rejects(scripted.check(own), /does not exist/);
+    await writeFile(script, '#!/bin/sh\nenv >"$0.env"\nip link set "$INTERFACE" master "br-$LINK"\n', {
+      mode: 0o755,
+    });
+    await scripted.check(own);
+    await assert.rejects(scripted.up('web1', { ...own, link: 'nosuch' }, []), /br-nosuch/);
+    assert.ok(!(await links()).some((one) => one.ifname === tap));
+    await scripted.up('web1', own, ['a', 'b']);
+    assert.equal((await links()).find((one) => one.ifname === tap)?.master, 'br-other');
+    const env = (await readFile(`${script}.env`, 'utf8')).split('\n');
+    const wanted = `INSTANCE=web1,MAC=${nic.mac},MODE=bridged,BRIDGE=other,VLAN=7,IP=192.0.2.9,TAGS=a b`;
+    for (const line of wanted.split(',')) assert.ok(env.includes(line), line);
   });
 });

@@ -6,6 +6,7 @@ export function createUserNetworkDriver(): NetworkDriver {
   return {
     mode: 'user',
     capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
+    check: () => Promise.resolve(),
     up: () => Promise.resolve({ ifname: null }),
     down: () => Promise.resolve(),
   };

@@ -12,6 +12,7 @@ export const default_path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/
 
 const debian_packages: Readonly<Record<string, string>> = {
   arping: 'iputils-arping',
+  bridge: 'iproute2',
   busybox: 'busybox-static',
   cpio: 'cpio',
   debootstrap: 'debootstrap',
@@ -21,6 +22,7 @@ const debian_packages: Readonly<Record<string, string>> = {
   mcopy: 'mtools',
   mformat: 'mtools',
   ndptool: 'libndp-tools',
+  'ovs-vsctl': 'openvswitch-switch',
   'qemu-img': 'qemu-utils',
   'qemu-system-x86_64': 'qemu-system-x86',
   setpriv: 'util-linux',

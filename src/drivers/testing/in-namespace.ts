@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { findProgram } from '../process/program-path.ts';
 
 const marker = 'SKEIN_TEST_NAMESPACE';
-const timeout_ms = 60_000;
+const timeout_ms = 120_000;
 
 /** Why such tests cannot run here; false when they can. */
 export async function missingForNamespaces(...programs: readonly string[]): Promise<string | false> {

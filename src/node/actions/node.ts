@@ -1,10 +1,12 @@
 /**
  * Verbs that look at the host itself.
  */
+
 import { known_levels } from '../../config/levels.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
+import { checkLink, lacksOf, osProblem } from './lacks.ts';
 import type { Actions, ActionWorld } from './types.ts';
 
 /** Everything that would make a creation fail later, found before anything is changed. */
@@ -29,11 +31,7 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     if (!able.available) problems.push(`disk template ${args.disk_template}: ${able.reason}`);
   });
   const os_problem = args.os === '' ? null : await osProblem(world, args.os);
-  for (const nic of args.nics) {
-    if (nic.mode === 'bridged' && !(await world.measures.bridgeExists(nic.link))) {
-      problems.push(`bridge "${nic.link}" does not exist on this host`);
-    }
-  }
+  for (const nic of args.nics) await attempt(() => checkLink(world, args.hypervisor, nic));
   for (const { template, spec } of args.new_disks ?? []) {
     await attempt(async () => {
       const { exists, path } = await storageOf(world.drivers, template).info(spec);
@@ -46,18 +44,6 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   if (free < args.memory_mib) problems.push(`needs ${args.memory_mib} MiB of memory, ${free} MiB are free`);
   return { problems, ...(os_problem === null ? {} : { os_problem }), free_memory_mib: free };
 };
-
-/** Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here; null: it can. */
-async function osProblem({ drivers }: ActionWorld, os: string): Promise<string | null> {
-  const [name = '', variant = ''] = os.split('+');
-  const definitions = await drivers.os.list();
-  const definition = definitions.find((candidate) => candidate.name === name);
-  if (!definition)
-    return `OS "${name}" is not known here; known: ${definitions.map((known) => known.name).join(', ') || 'none'}`;
-  if (!definition.valid) return `OS "${name}" is not usable: ${definition.reason}`;
-  if (variant === '' || definition.variants.includes(variant)) return null;
-  return `OS "${name}" has no variant "${variant}"; it has: ${definition.variants.join(', ') || 'none'}`;
-}
 
 export async function verifyReport(world: ActionWorld): ReturnType<Actions['node.verify']> {
   const cluster = world.state.get('cluster', 'cluster');
@@ -93,6 +79,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     guests,
     orphan_files,
     missing_disks,
+    lacks: await lacksOf(world),
     applied_index: world.state.index,
     state_hash_at: world.hash(),
     version: world.version,

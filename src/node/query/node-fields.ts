@@ -1,7 +1,9 @@
 /** Fields of nodes. */
+
 import { timeOnlyReason } from '../../config/fencing.ts';
 import type { Node, Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
+import { inheritedState } from '../../ops/opcodes/static-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { nodeCondition } from './condition.ts';
 import type { QueryContext } from './context.ts';
@@ -29,6 +31,9 @@ function ndparams({ context, node }: NodeRow): Params {
   const group = context.state.get('groups', node.group);
   return group ? fillNdParams(context.cluster, group, node) : node.ndparams;
 }
+
+const stateOf = ({ context, node }: NodeRow) =>
+  inheritedState(context.cluster, context.state.get('groups', node.group) ?? {}, node);
 
 /** As Ganeti: nothing is known of the power of a node without an out-of-band program. */
 function powered(row: NodeRow): boolean | null {
@@ -107,9 +112,14 @@ const configured: readonly Field<NodeRow>[] = [
     ({ node }) => node.ndparams,
   ),
   ...parameterFields('ndp', ndparams),
-  // Nobody keeps these, neither does Ganeti.
-  field('hv_state', 'HypervisorState', 'other', 'Hypervisor state', () => null),
-  field('disk_state', 'DiskState', 'other', 'Disk state', () => null),
+  field(
+    'hv_state',
+    'HypervisorState',
+    'other',
+    'Hypervisor state',
+    (row) => stateOf(row).hv_state_static ?? null,
+  ),
+  field('disk_state', 'DiskState', 'other', 'Disk state', (row) => stateOf(row).disk_state_static ?? null),
 ];
 
 const instances: readonly Field<NodeRow>[] = [

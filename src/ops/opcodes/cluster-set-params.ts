@@ -44,6 +44,7 @@ import {
   mergeParams,
   type ParamSets,
 } from './param-check.ts';
+import { changedState, state_params } from './static-state.ts';
 
 const osHvp: Param<{ readonly [os: string]: ParamSets }> = {
   expected: 'an object of OS names, each with an object of hypervisors, each with its parameters',
@@ -108,6 +109,7 @@ const parse = parser({
   enabled_user_shutdown: nullable(flag),
   hidden_os: nullable(osChanges),
   blacklisted_os: nullable(osChanges),
+  ...state_params,
   ...idle_cluster_params,
 }); // prettier-ignore
 
@@ -204,10 +206,12 @@ export const clusterSetParams: Opcode<ClusterParams> = {
   },
 };
 
-function changesOf(cluster: Cluster, given: ClusterParams): Changes {
+/** The fields of the cluster that change. @throws OpError `wrong_input` */
+export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   const { hvparams, os_hvp, beparams, nicparams, ndparams, osparams, diskparams, ha, balancing, ...rest } =
     given;
-  const { ipolicy, hidden_os, blacklisted_os, osparams_private_cluster, ...plain } = rest;
+  const { ipolicy, hidden_os, blacklisted_os, osparams_private_cluster, hv_state, disk_state, ...plain } =
+    rest;
   const changes: Record<string, unknown> = Object.fromEntries(
     Object.entries(plain).filter(([, value]) => value !== null),
   );
@@ -237,7 +241,7 @@ function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);
   checkNetmask({ ...cluster, ...changes });
-  return changes as Changes;
+  return { ...changes, ...changedState(cluster, { hv_state, disk_state }) } as Changes;
 }
 
 const disks_in = { file_storage_dir: ['file', 'mirror'], shared_file_storage_dir: ['sharedfile'] } as const;

@@ -9,15 +9,15 @@
 import type { RunContext } from '../op-context.ts';
 import { name, nullable, parser } from '../params.ts';
 import { summary } from '../summary.ts';
-import type { Opcode } from '../types.ts';
+import { type Opcode, OpError } from '../types.ts';
 import { cluster_shared, clusterOf, needGroup } from './lookup.ts';
 import { verifyCertificates } from './verify-certificates.ts';
 import {
   type Finding,
   type NodeReport,
+  strandedFinding,
   verifyConfiguration,
   verifyDisks,
-  verifyMemory,
   verifyNodes,
   verifyPolicies,
 } from './verify-checks.ts';
@@ -38,10 +38,10 @@ export const clusterVerify: Opcode<ReturnType<typeof parse>> = {
       clusterOf(ctx.state);
       return given.group_name === null ? null : needGroup(ctx.state, given.group_name).uuid;
     });
-    const { good, findings } = await tellFindings(ctx, given, () => [
+    const { good, findings } = await tellFindings(ctx, given, async () => [
       ...verifyConfiguration(ctx.state),
       ...verifyPolicies(ctx.state),
-      ...nodeFindings(ctx, reports, given.skip_checks),
+      ...(await nodeFindings(ctx, reports, given.skip_checks)),
     ]);
     return [good, findings];
   },
@@ -75,15 +75,25 @@ export const clusterVerifyGroup: Opcode<ReturnType<typeof parseGroup>> = {
   },
 };
 
-function nodeFindings(
+async function nodeFindings(
   ctx: RunContext,
   reports: readonly NodeReport[],
   skipped: readonly string[],
-): readonly Finding[] {
-  return [
+): Promise<readonly Finding[]> {
+  // At once: reports are compared with the state and the clock of now.
+  const found = [
     ...verifyCertificates(reports, ctx.wall()),
     ...verifyNodes(ctx.state, reports, ctx.wall()),
     ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node)),
-    ...(skipped.includes('nplusone_mem') ? [] : verifyMemory(ctx.state, reports)),
   ];
+  if (skipped.includes('nplusone_mem')) return found;
+  const nodes = reports.map(({ uuid }) => uuid);
+  try {
+    const stranded = await ctx.ports.placement.report({ type: 'stranded', nodes });
+    return [...found, ...stranded.map(strandedFinding)];
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    const { cluster_name } = clusterOf(ctx.state);
+    return [...found, ['WARNING', 'ENODEN1', 'cluster', cluster_name, `N+1 is not known: ${error.message}`]];
+  }
 }

@@ -5,10 +5,10 @@ import type { RunContext } from '../op-context.ts';
 import { name, nullable, oneOf, params, paramsByName, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
-import { no_state } from './idle-params.ts';
 import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_shared, groupLock } from './lookup.ts';
 import { checkDiskParamSets, checkNdParams, mergeByName, mergeParams } from './param-check.ts';
+import { changedState, type StateChange, state_params } from './static-state.ts';
 
 const parse = parser({
   group_name: name,
@@ -16,10 +16,10 @@ const parse = parser({
   ipolicy: nullable(ipolicyChange),
   ndparams: nullable(params),
   diskparams: nullable(paramsByName),
-  ...no_state,
+  ...state_params,
 });
 
-interface NewGroup {
+interface NewGroup extends StateChange {
   readonly group_name: string;
   readonly alloc_policy: NodeGroup['alloc_policy'] | null;
   readonly ipolicy: IPolicyChange | null;
@@ -48,6 +48,7 @@ export const groupAdd: Opcode<NewGroup> = {
       alloc_policy: given.alloc_policy ?? 'preferred',
       ndparams: mergeParams({}, given.ndparams ?? {}),
       diskparams: mergeByName({}, given.diskparams ?? {}),
+      ...changedState({}, given),
       ...(given.ipolicy === null ? {} : { ipolicy: changedGroupIPolicy({}, given.ipolicy) }),
     }));
     await ctx.commit('add', [{ type: 'group-add', time: ctx.wall(), group }]);

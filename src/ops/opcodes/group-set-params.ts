@@ -7,7 +7,6 @@ import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from 
 import { newViolators, violators } from '../policy-check.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
-import { no_state } from './idle-params.ts';
 import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_shared, clusterOf, findGroup, groupLock, needGroup } from './lookup.ts';
 import {
@@ -18,6 +17,7 @@ import {
   mergeParams,
   type ParamSets,
 } from './param-check.ts';
+import { changedState, type StateChange, state_params } from './static-state.ts';
 
 const parse = parser({
   group_name: name,
@@ -25,10 +25,10 @@ const parse = parser({
   ipolicy: nullable(ipolicyChange),
   ndparams: nullable(params),
   diskparams: nullable(paramsByName),
-  ...no_state,
+  ...state_params,
 });
 
-interface GroupParams {
+interface GroupParams extends StateChange {
   readonly group: string;
   readonly alloc_policy: NodeGroup['alloc_policy'] | null;
   readonly ipolicy: IPolicyChange | null;
@@ -42,13 +42,15 @@ export const groupSetParams: Opcode<GroupParams> = {
   id: 'OP_GROUP_SET_PARAMS',
   version: 1,
   parse(input) {
-    const { group_name, alloc_policy, ipolicy, ndparams, diskparams } = parse(input);
-    if ([alloc_policy, ipolicy, ndparams, diskparams].every((given) => given === null))
+    const { group_name, alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state } = parse(input);
+    if ([alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state].every((given) => given === null))
       throw wrongInput(
-        'OP_GROUP_SET_PARAMS: nothing to change: expected at least one of alloc_policy, ipolicy, ndparams, diskparams',
+        'OP_GROUP_SET_PARAMS: nothing to change: expected at least one of alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state',
       );
     return {
       group: group_name,
+      hv_state,
+      disk_state,
       alloc_policy,
       ipolicy,
       ndparams: ndparams && checkNdParams(ndparams),
@@ -87,6 +89,7 @@ export const groupSetParams: Opcode<GroupParams> = {
 
 function changesOf(group: NodeGroup, given: GroupParams): Changes {
   return {
+    ...changedState(group, given),
     ...(given.alloc_policy === null ? {} : { alloc_policy: given.alloc_policy }),
     ...(given.ipolicy === null ? {} : { ipolicy: changedGroupIPolicy(group.ipolicy ?? {}, given.ipolicy) }),
     ...(given.ndparams === null ? {} : { ndparams: mergeParams(group.ndparams, given.ndparams) }),

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';
 import { createFakeWorld, leftovers } from '../fake-world.ts';
 import { lead, runOp } from '../test-harness.ts';
+import { inheritedState } from './static-state.ts';
 
 test('a group is made with a policy, filled, renamed, changed and removed when it is empty', async () => {
   const world = createFakeWorld();
@@ -78,5 +79,25 @@ test('nodes do not part the copies of an instance unless they are forced', async
   assert.equal(groupOf('n1'), groupOf('n2'));
   assert.equal(await runOp(world, { ...away, force: true }), null);
   assert.notEqual(groupOf('n1'), groupOf('n2'));
+  engine.stop();
+});
+
+test('hv_state and disk_state: a node has its own, its group’s and the cluster’s, value by value', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const node = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n1' };
+  const disk_state = { plain: { vg: { disk_reserved: 5 } } };
+  for (const op of [
+    { OP_ID: 'OP_CLUSTER_SET_PARAMS', hv_state: { kvm: { mem_node: 1, mem_hv: 1, cpu_node: 1 } } },
+    { OP_ID: 'OP_GROUP_SET_PARAMS', group_name: 'default', hv_state: { kvm: { mem_hv: 2 } }, disk_state },
+    { ...node, hv_state: { kvm: { mem_hv: 3, cpu_node: '3' } } },
+    { ...node, hv_state: { kvm: { mem_hv: 'default' } } },
+  ])
+    await runOp(world, op);
+  const levels = (['cluster', 'groups', 'nodes'] as const).map((table) => world.state.list(table)[0]!);
+  assert.deepEqual(inheritedState(...levels), {
+    hv_state_static: { kvm: { mem_node: 1, mem_hv: 2, cpu_node: 3 } },
+    disk_state_static: disk_state,
+  });
   engine.stop();
 });

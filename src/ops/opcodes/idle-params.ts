@@ -4,12 +4,6 @@
  */
 import { idle, isObject, type Param } from '../params.ts';
 
-/** Of groups, nodes and the cluster: corrections to what Ganeti's nodes report. */
-export const no_state = {
-  hv_state: idle('nodes report their memory and CPUs themselves', null, {}),
-  disk_state: idle('nodes report their disks themselves', null, {}),
-};
-
 /** An object whose values are all the default, whatever it names. */
 function allOf(value: unknown, why: string): Param<null> {
   return {
@@ -30,7 +24,6 @@ const no_communication = 'there is no communication between guests and their hos
 
 /** Of OP_CLUSTER_SET_PARAMS, with Ganeti's defaults. */
 export const idle_cluster_params = {
-  ...no_state,
   vg_name: idle(no_lvm, null, ''),
   reserved_lvs: idle(no_lvm, null, []),
   drbd_helper: idle(no_drbd, null, '', '/bin/true'),

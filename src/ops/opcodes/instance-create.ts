@@ -7,6 +7,7 @@ import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Disk, Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { checkHostName, checkTag } from '../../config/validate.ts';
+import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import {
   flag,
@@ -165,7 +166,7 @@ interface Plan {
   readonly warning?: string;
   /** Filled, as the node is to check them. */
   readonly hvparams: Params;
-  readonly nics: readonly { readonly mode: string; readonly link: string }[];
+  readonly nics: readonly NicLink[];
   /** What of the policy it breaks and was to be ignored. */
   readonly ignored: string | null;
 }
@@ -398,11 +399,10 @@ async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
   const disks = planDisks(cluster, disk_template, made, given.disks, nodes, () => ctx.draw.uuid());
-  const taken = new Set(state.list('instances').flatMap((each) => each.nics.map((nic) => nic.mac)));
-  const nics = planNics(state, given.nics, taken, ctx.draw);
+  const nics = planNics(state, given.nics, new Set(), ctx.draw);
   const group_there = groupOfNode(state, node.uuid);
   const osparams_private = osParamTexts(given.osparams_private ?? {});
-  checkNics(state, group_there, nics, given.conflicts_check);
+  checkNics(state, group_there, own.hypervisor, nics, given.conflicts_check);
   return {
     instance: {
       ...own,
@@ -427,9 +427,7 @@ async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
     warning,
     hvparams: fillHvParams(cluster, own),
     ignored,
-    nics: nics
-      .map((nic) => fillNicParams(cluster, nic, group_there))
-      .map(({ mode, link }) => ({ mode, link })),
+    nics: nics.map((nic) => fillNicParams(cluster, nic, group_there)),
   }; // prettier-ignore
 }
 

@@ -69,7 +69,7 @@ test('a NIC keeps what a change does not name, but in another network neither it
   await modify(world, { nics: [['modify', 0, { network: 'none' }]] });
   assert.deepEqual(web(world).nics, [{ ...lan, name: null, network: null, ip: null }]);
   const bridges = world.calls.flatMap(({ verb, args }) => (verb === 'node.check' ? [args.nics] : []));
-  assert.deepEqual(bridges[2], [{ mode: 'bridged', link: 'br-lan' }]);
+  assert.deepEqual(bridges[2], [{ mode: 'bridged', link: 'br-lan', vlan: '' }]);
 });
 
 test('what cannot be is refused, and changes nothing', async () => {

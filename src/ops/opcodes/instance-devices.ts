@@ -3,12 +3,14 @@
  * be the instance's; those that it loses are removed after that. A guest that runs has let go of those before, and gets what is
  * new after it (device-plug.ts).
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Disk, Instance, Nic, Params } from '../../config/model.ts';
 import { fillNicParams } from '../../config/params.ts';
 import { addressesOf } from '../../config/pool.ts';
+import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import { shorten, wrongInput } from '../params.ts';
 import { OpError, type PlacedDisk } from '../types.ts';
@@ -45,7 +47,7 @@ export interface DevicePlan {
   /** uuid of the node of the second copies; null: there are none. */
   readonly second: string | null;
   /** What its host is to be asked for, of the NICs that are new or changed. */
-  readonly links: readonly { readonly mode: string; readonly link: string }[];
+  readonly links: readonly NicLink[];
   readonly report: readonly (readonly [string, unknown])[];
   readonly when: Plugging['when'];
   /** uuids of what a guest that runs is to lose before, and to get after the entry. A NIC that changes is both. */
@@ -72,7 +74,7 @@ export function planDevices(
   const nics = given.nics.length === 0 ? null : changeNics(ctx, instance, given.nics);
   const new_nics = (nics?.after ?? []).filter((nic) => !hasAsIs(instance.nics, nic));
   const group = groupOfNode(ctx.state, node);
-  checkNics(ctx.state, group, new_nics, given.conflicts_check);
+  checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
   const kept = new Set(disks?.after.map(({ uuid }) => uuid));
   const made = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
   const removed = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
@@ -93,9 +95,7 @@ export function planDevices(
     made,
     removed: removed.map(({ template, spec }) => ({ template, spec })),
     second,
-    links: new_nics
-      .map((nic) => fillNicParams(clusterOf(ctx.state), nic, group))
-      .map(({ mode, link }) => ({ mode, link })),
+    links: new_nics.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)),
     report: [...(disks?.report ?? []), ...(nics?.report ?? [])],
     when,
     leaving: uuids(...removed.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
@@ -165,9 +165,9 @@ function changeDisks(
 
 function changeNics(ctx: RunContext, instance: Instance, changes: readonly DeviceChange[]) {
   const { state, draw } = ctx;
-  const taken = new Set(state.list('instances').flatMap((each) => each.nics.map((nic) => nic.mac)));
+  const drawn = new Set<string>();
   const plan = (fields: Record<string, unknown>, index: number): Nic =>
-    planNics(state, [readNic(fields, index)], taken, draw)[0]!;
+    planNics(state, [readNic(fields, index)], drawn, draw)[0]!;
   return changeDevices<Nic>('nic', instance.nics, max_nics, changes, {
     add(fields, index) {
       const device = plan({ ...fields }, index);

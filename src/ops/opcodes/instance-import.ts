@@ -68,13 +68,12 @@ export function nicsOf(
   instance_name: string,
   backup: InstanceBackup,
 ): readonly NicRequest[] {
-  const taken = new Set(state.list('instances').flatMap(({ nics }) => nics.map(({ mac }) => mac)));
   return backup.nics.map(({ name, mac, ips, network, nicparams }) => {
     if (network !== null && findNetwork(state, network) === undefined)
       throw wrongInput(
         `the backup has a NIC in network ${network}, which is gone: expected other NICs to be named`,
       );
-    const same = instance_name === backup.name && !taken.has(mac);
+    const same = instance_name === backup.name && state.find('instances', `mac ${mac}`).length === 0;
     const fresh = network !== null && ips.length > 0 ? ['pool'] : [];
     return { name, network, nicparams, mac: same ? mac : null, ips: same ? ips : fresh };
   });

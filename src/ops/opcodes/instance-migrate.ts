@@ -15,6 +15,7 @@ import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Migration, Owner, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { isReachableEverywhere } from '../../config/protected.ts';
+import type { NicLink } from '../../drivers/types.ts';
 import { type MigrationLimits, postcopy_capability } from '../../drivers/types.ts';
 import { canMigrate } from '../can-migrate.ts';
 import { copyBehind } from '../maintenance/trouble.ts';
@@ -79,7 +80,7 @@ interface Plan {
   /** They are on the other node already. */
   readonly mirrored: boolean;
   readonly memory_mib: number;
-  readonly nics: readonly { readonly mode: string; readonly link: string }[];
+  readonly nics: readonly NicLink[];
   readonly limits: MigrationLimits;
   readonly port: number;
   readonly warning: string;
@@ -157,9 +158,7 @@ async function makePlan(ctx: RunContext, given: MigrateParams): Promise<Plan | I
     with_disks,
     mirrored,
     memory_mib: Number(fillBeParams(cluster, instance).maxmem),
-    nics: instance.nics
-      .map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid)))
-      .map(({ mode, link }) => ({ mode, link })),
+    nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
     limits: limitsOf(hvparams, given.mode),
     port: Number(hvparams['migration_port'] ?? 0),
     warning,

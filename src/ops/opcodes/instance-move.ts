@@ -119,9 +119,7 @@ async function checkTarget(ctx: RunContext, { facts, target }: Plan): Promise<vo
     return {
       memory_mib: facts.admin_state === 'up' ? fillBeParams(cluster, instance).maxmem : 0,
       hvparams: fillHvParams(cluster, instance),
-      nics: instance.nics
-        .map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target.uuid)))
-        .map(({ mode, link }) => ({ mode, link })),
+      nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target.uuid))),
     };
   });
   const { problems } = await ctx.step('check', target.uuid, 'node.check', {

@@ -65,7 +65,7 @@ test('a move asks the other node for the links that its own group has', async ()
     null,
   );
   const check = world.calls.find(({ verb }) => verb === 'node.check');
-  assert.deepEqual(check?.args.nics, [{ mode: 'bridged', link: 'br-there' }]);
+  assert.deepEqual(check?.args.nics, [{ mode: 'bridged', link: 'br-there', vlan: '' }]);
   assert.deepEqual(leftovers(world), []);
 });
 

@@ -3,10 +3,12 @@
  * then one log entry gives it both (docs/ha.md, "Reinstall"). Until then nothing of the instance has changed. What the lost
  * node has of its disks nobody touches.
  */
+
 import type { Command } from '../../config/commands.ts';
 import type { Evidence, Instance, Owner, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { remakeProblem, remakeView } from '../../config/remake.ts';
+import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
@@ -40,7 +42,7 @@ export interface NewPlace {
   readonly disks: readonly NewDisk[];
   readonly memory_mib: number;
   readonly hvparams: Params;
-  readonly nics: readonly { readonly mode: string; readonly link: string }[];
+  readonly nics: readonly NicLink[];
 }
 
 export const instanceRemake: Opcode<{ readonly instance: string }> = {
@@ -139,9 +141,7 @@ function needsOf(
   return {
     memory_mib: instance.admin_state === 'up' ? fillBeParams(cluster, instance).maxmem : 0,
     hvparams: fillHvParams(cluster, instance),
-    nics: instance.nics
-      .map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target)))
-      .map(({ mode, link }) => ({ mode, link })),
+    nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target))),
   };
 }
 

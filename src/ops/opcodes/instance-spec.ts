@@ -152,8 +152,8 @@ export function planDisks(
   });
 }
 
-/** A MAC address that no NIC of `taken` has. */
-export function drawMac(prefix: string, taken: Set<string>, random: () => number): string {
+/** A MAC address that no NIC has, and that is not among those `drawn` before; it is added to them. */
+function drawMac(state: StateView, prefix: string, drawn: Set<string>, random: () => number): string {
   for (let attempt = 0; attempt < 1_000; attempt++) {
     const pairs = Array.from({ length: 3 }, () =>
       Math.floor(random() * 256)
@@ -161,8 +161,8 @@ export function drawMac(prefix: string, taken: Set<string>, random: () => number
         .padStart(2, '0'),
     );
     const mac = `${prefix}:${pairs.join(':')}`;
-    if (taken.has(mac)) continue;
-    taken.add(mac);
+    if (drawn.has(mac) || state.find('instances', `mac ${mac}`).length > 0) continue;
+    drawn.add(mac);
     return mac;
   }
   throw wrongInput(
@@ -173,7 +173,7 @@ export function drawMac(prefix: string, taken: Set<string>, random: () => number
 export function planNics(
   state: StateView,
   requests: readonly NicRequest[],
-  taken: Set<string>,
+  drawn: Set<string>,
   draw: { uuid(): string; random(): number },
 ): readonly Nic[] {
   return requests.map(({ name, mac, ips, network: ref, nicparams }) => {
@@ -182,7 +182,7 @@ export function planNics(
     const nic: Nic = {
       uuid: draw.uuid(),
       name,
-      mac: mac ?? drawMac(prefix, taken, () => draw.random()),
+      mac: mac ?? drawMac(state, prefix, drawn, () => draw.random()),
       ip: null,
       network: network?.uuid ?? null,
       nicparams,

@@ -104,7 +104,7 @@ export function nodesToReboot(
 }
 
 export function findInstance(state: StateView, ref: string): Instance | undefined {
-  return state.get('instances', ref) ?? state.list('instances').find((instance) => instance.name === ref);
+  return state.get('instances', ref) ?? state.find('instances', `name ${ref}`)[0];
 }
 
 export function needInstance(state: StateView, ref: string): Instance {

@@ -9,7 +9,7 @@ import { flag, name, oneOf, optional, parser, text } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { cluster_shared, findGroup, groupLock, needGroup, needNetwork, networkLock } from './lookup.ts';
-import { nic_modes } from './param-check.ts';
+import { checkVlan, nic_modes } from './param-check.ts';
 
 const both = { group_name: name, network_name: name };
 const parseConnect = parser({
@@ -34,7 +34,11 @@ function locks({ group_name, network_name }: Both, state: StateView): readonly L
 export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
   id: 'OP_NETWORK_CONNECT',
   version: 1,
-  parse: parseConnect,
+  parse(input) {
+    const given = parseConnect(input);
+    checkVlan(given.network_vlan);
+    return given;
+  },
   summary: ({ network_name }) => summary('OP_NETWORK_CONNECT', network_name),
   locks,
   async run(ctx: RunContext, { group_name, network_name, conflicts_check, ...given }) {

@@ -1,10 +1,12 @@
 /** Opcodes on networks, and instances that are given addresses of them. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { addressesOf } from '../../config/pool.ts';
 import { createFakeWorld, type FakeWorld, leftovers } from '../fake-world.ts';
 import { ended, lead, settle } from '../test-harness.ts';
 import type { OpInput } from '../types.ts';
+import { networkConnect } from './network-connection.ts';
 
 interface Outcome {
   readonly status: string;
@@ -152,7 +154,17 @@ test('NICs take addresses, link and MAC prefix from their network', async () => 
   assert.deepEqual(ips(world), { web1: ['10.0.0.1', '2001:db8::1'], web2: ['10.0.0.6'] });
   assert.match(world.state.list('instances')[0]!.nics[0]!.mac, /^aa:00:07:/);
   const check = world.calls.find(({ verb }) => verb === 'node.check');
-  assert.deepEqual((check!.args as { nics: unknown }).nics, [{ mode: 'bridged', link: 'br7' }]);
+  assert.deepEqual((check!.args as { nics: unknown }).nics, [{ mode: 'bridged', link: 'br7', vlan: '' }]);
+});
+
+test('a VLAN that is none, and a routed NIC without an address, are refused', async () => {
+  assert.throws(() => networkConnect.parse({ ...connect, network_vlan: '1,2' }), /vlan is "1,2"/);
+  const [, outcome] = await run(
+    createFakeWorld(),
+    { OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['fake', 'kvm'] },
+    { ...instance('web1', { mode: 'routed' }), hypervisor: 'kvm' },
+  );
+  assert.match(failed(outcome)[2]!, /mode routed has no ip/);
 });
 
 test('instances made at a time, under two leaders, never share an address; what is removed is free again', async () => {

@@ -1,10 +1,13 @@
 /** What speaks against the networks and addresses of an instance's NICs, before anything is changed. */
+
 import { parseRange } from '../../config/addresses.ts';
 import type { StateView } from '../../config/api.ts';
 import type { Nic, NodeGroup } from '../../config/model.ts';
+import { fillNicParams } from '../../config/params.ts';
 import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../config/pool.ts';
+import { wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
-import { needNetwork } from './lookup.ts';
+import { clusterOf, needNetwork } from './lookup.ts';
 
 /**
  * Whether an address is another instance's is seen when the NICs are entered.
@@ -13,6 +16,7 @@ import { needNetwork } from './lookup.ts';
 export function checkNics(
   state: StateView,
   group: NodeGroup | null,
+  hypervisor: string,
   nics: readonly Nic[],
   conflicts_check: boolean,
 ): void {
@@ -22,6 +26,9 @@ export function checkNics(
       const text = `network ${name} is not connected to node group ${group?.name ?? '?'}`;
       throw new OpError('OpPrereqError', `${text}; connect it: skein network connect ${name}`, 'wrong_input');
     }
+    const routed = hypervisor !== 'fake' && fillNicParams(clusterOf(state), nic, group).mode === 'routed';
+    if (routed && addressesOf(nic).length === 0)
+      throw wrongInput('a NIC of mode routed has no ip: expected an address that is routed to it');
     for (const ip of conflicts_check ? addressesOf(nic) : [])
       if (!isWish(ip)) checkAddress(state, group, nic, ip);
   }

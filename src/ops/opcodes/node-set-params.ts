@@ -11,7 +11,6 @@ import type { RunContext } from '../op-context.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { no_state } from './idle-params.ts';
 import {
   cluster_shared,
   clusterOf,
@@ -23,11 +22,12 @@ import {
   refOf,
 } from './lookup.ts';
 import { changedParams, checkNdParams, mergeParams } from './param-check.ts';
+import { changedState, type StateChange, state_params } from './static-state.ts';
 
 const parse = parser({
   ...node_ref,
   force: optional(flag, false),
-  ...no_state,
+  ...state_params,
   master_candidate: nullable(flag),
   offline: nullable(flag),
   drained: nullable(flag),
@@ -41,7 +41,7 @@ const parse = parser({
 
 const flags = ['master_candidate', 'offline', 'drained', 'master_capable', 'vm_capable'] as const;
 
-interface NodeParams extends Record<(typeof flags)[number], boolean | null> {
+interface NodeParams extends StateChange, Record<(typeof flags)[number], boolean | null> {
   readonly node: string;
   readonly force: boolean;
   readonly secondary_ip: string | null;
@@ -73,10 +73,12 @@ export const nodeSetParams: Opcode<NodeParams> = {
       flags.every((each) => given[each] === null) &&
       given.secondary_ip === null &&
       given.ndparams === null &&
+      given.hv_state === null &&
+      given.disk_state === null &&
       given.powered === null
     ) {
       throw wrongInput(
-        `OP_NODE_SET_PARAMS: nothing to change: expected at least one of ${flags.join(', ')}, secondary_ip, ndparams, powered`,
+        `OP_NODE_SET_PARAMS: nothing to change: expected at least one of ${flags.join(', ')}, secondary_ip, ndparams, powered, hv_state, disk_state`,
       );
     }
     return given;
@@ -147,6 +149,7 @@ function checkPower(ctx: RunContext, node: Node, given: NodeParams): void {
 
 function changesOf(node: Node, given: NodeParams): Changes {
   return {
+    ...changedState(node, given),
     ...Object.fromEntries(flags.filter((each) => given[each] !== null).map((each) => [each, given[each]])),
     ...(given.secondary_ip === null ? {} : { secondary_ip: given.secondary_ip }),
     ...(given.powered === null ? {} : { powered: given.powered }),

@@ -3,6 +3,7 @@
  * value `default` takes a setting back. Ganeti's spellings are understood: numbers as text, sizes like `256m`,
  * yes and no.
  */
+
 import {
   default_beparams,
   default_diskparams,
@@ -13,6 +14,8 @@ import {
 import type { Cluster, Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../config/params.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../drivers/cpu-mask.ts';
+import { kvmValueProblem } from '../../drivers/hypervisor/kvm/kvm-parameters.ts';
+import { parseVlans, vlan_grammar } from '../../drivers/vlan.ts';
 import { shorten, wrongInput } from '../params.ts';
 
 type Scalar = Params[string];
@@ -91,7 +94,13 @@ export function checkHvParamSets(given: ParamSets): ParamSets {
     throw wrongInput(
       `unknown hypervisor ${shorten(unknown)}: expected one of ${known_hypervisors.join(', ')}`,
     );
-  return mapValues(given, (set, hypervisor) => checkHvParams(hypervisor, set));
+  const checked = mapValues(given, (set, hypervisor) => checkHvParams(hypervisor, set));
+  // Those of an instance are judged by its node; these would be by nobody until guests fail to start.
+  for (const [key, value] of Object.entries(mergeParams({}, checked['kvm'] ?? {}))) {
+    const problem = kvmValueProblem(key, value);
+    if (problem !== null) throw wrongInput(`kvm ${problem}`);
+  }
+  return checked;
 }
 
 /** A mask for each virtual CPU has as many as the instance. @throws OpError `wrong_input` */
@@ -134,12 +143,20 @@ export function checkBeParams(given: Params): Params {
 /** Ganeti's, and QEMU's own network for hosts without root. */
 export const nic_modes = ['bridged', 'routed', 'openvswitch', 'user'] as const;
 
+/** @throws OpError `wrong_input` */
+export function checkVlan(vlan: string): void {
+  if (parseVlans(vlan) === null)
+    throw wrongInput(`nic parameter vlan is ${shorten(vlan)}: expected ${vlan_grammar}`);
+}
+
 export function checkNicParams(given: Params): Params {
   const checked = checkLike('nic', { ...default_nicparams }, given);
   const modes = [...nic_modes, 'default'];
   if (checked.mode !== undefined && !modes.includes(String(checked.mode))) {
     throw wrongInput(`nic parameter mode is ${shorten(checked.mode)}: expected one of ${modes.join(', ')}`);
   }
+  const { vlan = 'default' } = checked;
+  if (vlan !== 'default') checkVlan(String(vlan));
   return checked;
 }
 

@@ -6,8 +6,8 @@ import { ailingNodes, reportedAiling } from '../../config/ailing.ts';
 import type { StateView } from '../../config/api.ts';
 import { first_level } from '../../config/levels.ts';
 import type { Instance } from '../../config/model.ts';
-import { fillBeParams } from '../../config/params.ts';
 import { tooFewHosts } from '../../config/protected.ts';
+import type { Stranded } from '../../placement/stranded.ts';
 import { diskTroubles } from '../disk-troubles.ts';
 import { violators } from '../policy-check.ts';
 import type { LiveNode, NodeVerifyReport } from '../types.ts';
@@ -111,6 +111,7 @@ export function verifyNodes(
     if (report === null && !offline)
       found.push(['ERROR', 'ENODERPC', 'node', name, `could not be asked: ${problem}`]);
   }
+  const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
   for (const { uuid, name, report } of answered) {
     const say = (code: string, what: string, type: Finding[0] = 'ERROR') =>
       found.push([type, code, 'node', name, what]);
@@ -132,10 +133,15 @@ export function verifyNodes(
           'ENODEFILESTORAGEPATHS',
           `has ${free_mib} MiB free in ${directory}: guests whose disks grow there stand still when it is full`,
         );
+    for (const text of report.lacks?.links ?? []) say('ENODENET', text);
+    // Guests run without it; they cannot be installed anew.
+    for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');
+    for (const path of report.lacks?.oob_programs ?? [])
+      say('ENODEOOBPATH', `does not have the out-of-band program ${path}: expected an executable file`);
     const skew_s = Math.abs(report.wall_time - now_s);
     if (skew_s > clock_skew_s)
       say('ENODETIME', `has a clock that is ${Math.round(skew_s)} s off: expected at most ${clock_skew_s} s`);
-    found.push(...verifyGuests(state, uuid, name, report, now_s));
+    found.push(...verifyGuests(state, uuid, name, owned.get(uuid) ?? [], report, now_s));
   }
   found.push(...verifyEqual(answered), ...verifyLevel(state, reports));
   return found;
@@ -172,6 +178,7 @@ function verifyGuests(
   state: StateView,
   node: string,
   node_name: string,
+  owned: readonly Instance[],
   report: NodeVerifyReport,
   now_s: number,
 ): readonly Finding[] {
@@ -233,10 +240,8 @@ function verifyGuests(
           `needed no guard; start it anew with skein instance reboot ${instance.name}`,
       ]);
   }
-  for (const instance of state.list('instances')) {
-    const missing =
-      instance.owner.node === node && instance.admin_state === 'up' && !running.has(instance.uuid);
-    if (missing)
+  for (const instance of owned) {
+    if (instance.admin_state === 'up' && !running.has(instance.uuid))
       found.push([
         'ERROR',
         'EINSTANCEDOWN',
@@ -292,43 +297,8 @@ export function verifyPolicies(state: StateView): readonly Finding[] {
   );
 }
 
-/** N+1: whether the instances of any one node, if it failed, would find memory on the others. */
-export function verifyMemory(state: StateView, reports: readonly NodeReport[]): readonly Finding[] {
-  const cluster = clusterOf(state);
-  const movable = (instance: Instance): boolean =>
-    instance.admin_state === 'up' && ['sharedfile', 'diskless', 'mirror'].includes(instance.disk_template);
-  const ailing = ailingNodes(state.list('nodes'));
-  const free = new Map<string, number>();
-  for (const { uuid, report } of reports) {
-    const node = state.get('nodes', uuid);
-    if (report && node?.vm_capable && !node.offline && !node.drained && !ailing.has(uuid))
-      free.set(uuid, report.free_mib.memory ?? 0);
-  }
-  const found: Finding[] = [];
-  for (const { uuid, name } of reports) {
-    const sizes = state
-      .list('instances')
-      .filter((instance) => instance.owner.node === uuid && movable(instance))
-      .map((instance) => fillBeParams(cluster, instance).minmem)
-      .sort((a, b) => b - a);
-    const rooms = [...free].filter(([other]) => other !== uuid).map(([, mib]) => mib);
-    // Largest first into the roomiest node: a fit found is a fit; one missed is only likely missing.
-    const homeless = sizes.filter((size) => {
-      const best = rooms.indexOf(Math.max(...rooms));
-      if (best < 0 || rooms[best]! < size) return true;
-      rooms[best]! -= size;
-      return false;
-    });
-    if (homeless.length > 0) {
-      const sum_mib = homeless.reduce((sum, size) => sum + size, 0);
-      found.push([
-        'ERROR',
-        'ENODEN1',
-        'node',
-        name,
-        `if it failed, ${homeless.length} of its instances (${sum_mib} MiB) would find no memory on other nodes`,
-      ]);
-    }
-  }
-  return found;
+/** N+1: a node whose instances, if it failed, would not all find a place on the others. */
+export function strandedFinding({ node_name, reasons }: Stranded): Finding {
+  const what = `if it failed, ${reasons.length} of its instances would find no place: ${reasons[0]}`;
+  return ['ERROR', 'ENODEN1', 'node', node_name, what];
 }

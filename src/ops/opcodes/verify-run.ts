@@ -72,10 +72,10 @@ async function askNode(
 export async function tellFindings(
   ctx: RunContext,
   given: { readonly error_codes: boolean; readonly ignore_errors: readonly string[] },
-  find: () => readonly Finding[],
+  find: () => readonly Finding[] | Promise<readonly Finding[]>,
 ): Promise<{ readonly good: boolean; readonly findings: readonly Finding[] }> {
-  const findings = await ctx.learn('findings', () =>
-    find().map(
+  const findings = await ctx.learn('findings', async () =>
+    (await find()).map(
       (each): Finding =>
         given.ignore_errors.includes(each[1]) ? ['WARNING', each[1], each[2], each[3], each[4]] : each,
     ),

@@ -290,7 +290,9 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       const bound = await cpus.claim(guest);
       const taps: (string | null)[] = [];
       for (const nic of guest.nics) {
-        taps.push((await networkOf(nic.mode).up(guest.name, nic, guest.tags)).ifname);
+        const driver = networkOf(nic.mode);
+        const prepared = incoming === null ? undefined : await driver.prepare?.(guest.name, nic);
+        taps.push((prepared ?? (await driver.up(guest.name, nic, guest.tags))).ifname);
       }
       await keeper.spawn({
         name: `${name_prefix}${guest.name}`,
@@ -329,6 +331,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     if (!isPostcopy(await query(client))) await forgetKey(files);
     const record = await readGuestRecord(files);
     if (record?.incoming !== true) return;
+    const { name, nics, tags } = record.guest;
+    for (const nic of nics) if (networkOf(nic.mode).prepare) await networkOf(nic.mode).up(name, nic, tags);
     await announce(client, command_timeout_ms);
     const { incoming: _came, ...own } = record;
     await writeGuestRecord(files, { ...own, paused: false });

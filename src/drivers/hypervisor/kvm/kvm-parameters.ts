@@ -154,6 +154,13 @@ function normalized(name: string, value: Value): Value {
   return name === 'serial_speed' && typeof value === 'number' ? String(value) : value;
 }
 
+/** What is wrong with one value, whatever the others are; null: nothing, or there is no rule for it. */
+export function kvmValueProblem(name: string, value: Value): string | null {
+  const rule = kvm_rules[name];
+  if (rule === undefined || value === null || rule.accepts(normalized(name, value))) return null;
+  return `hypervisor parameter ${name}=${JSON.stringify(value)}: expected ${rule.expected}`;
+}
+
 /** Throws `invalid` naming the parameter, its value and what was expected. Missing and null mean: the default. */
 export function validateKvmParameters(hvparams: GuestSpec['hvparams']): void {
   for (const [name, value] of Object.entries(hvparams)) {
@@ -167,13 +174,8 @@ export function validateKvmParameters(hvparams: GuestSpec['hvparams']): void {
         `known: ${Object.keys(kvm_rules).join(', ')}`,
       );
     }
-    if (value === null) continue;
-    if (!rule.accepts(normalized(name, value))) {
-      throw new DriverError(
-        'invalid',
-        `hypervisor parameter ${name}=${JSON.stringify(value)}: expected ${rule.expected}`,
-      );
-    }
+    const problem = kvmValueProblem(name, value);
+    if (problem !== null) throw new DriverError('invalid', problem);
   }
   const get = (name: string): Value => hvparams[name] ?? null;
   if (get('disk_aio') === 'native' && get('disk_cache') !== 'none') {

@@ -1,8 +1,10 @@
 /** For tests of migration: two hosts in one, real QEMUs, and a guest on a shared disk that tells on its console that it runs. */
+
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { createRoutedNetworkDriver } from '../../network/routed.ts';
 import { createUserNetworkDriver } from '../../network/user.ts';
 import { createLocalProcessKeeper, type LocalProcessKeeper } from '../../process/local-process-keeper.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
@@ -30,11 +32,15 @@ export async function setUp(
   t: TestContext,
   then: BootSectorThen = 'tick',
   live_emulated = true,
+  nics: GuestSpec['nics'] = [],
 ): Promise<Rig> {
   const dir = await mkdtemp(join(tmpdir(), 'migration-'));
   const side = (name: string): Side => {
     const keeper = createLocalProcessKeeper();
-    const network = new Map([['user', createUserNetworkDriver()]]);
+    const network = new Map([
+      ['user', createUserNetworkDriver()],
+      ['routed', createRoutedNetworkDriver()],
+    ]);
     const run_dir = join(dir, name);
     return {
       dir: run_dir,
@@ -51,7 +57,7 @@ export async function setUp(
   const path = join(dir, 'disk.img');
   await writeFile(path, Buffer.concat([bootSector('BOOTED\r\n', then), Buffer.alloc((1 << 20) - 512)]));
   const disks = [{ path, mode: 'rw', uuid: '11111111-2222-3333-4444-555555555555' }] as const;
-  const guest = guestSpec({ disks, protected: true });
+  const guest = guestSpec({ disks, nics, protected: true });
   await source.driver.start(guest, { paused: false });
   await waitFor('boot', 20_000, async () => (await consoleOf(source, guest)).includes('BOOTED'));
   return { source, target, guest, copy: { ...(await source.driver.describe(guest.name)), epoch: 2 } };

@@ -62,3 +62,27 @@ test('what a command has taken away is free for the rest of it', () => {
     ['a', 'c', 'b'],
   );
 });
+
+test('what is found follows renames, removals and snapshots', () => {
+  const state = stateWith(
+    init,
+    ...networks,
+    withNic('w.b', '01', '10.0.0.1'),
+    withNic('w.a', '02', '10.0.0.2'),
+  );
+  const found = () =>
+    (['short w', 'name w.b', 'mac aa:00:00:00:00:01'] as const).map((term) =>
+      state
+        .find('instances', term)
+        .map(({ name }) => name)
+        .join(),
+    );
+  const snapshot = state.entries();
+  assert.deepEqual(found(), ['w.a,w.b', 'w.b', 'w.b']);
+  accept(state, { type: 'instance-rename', time: now, uuid: 'instance-w.b', if_epoch: 1, name: 'c' });
+  assert.deepEqual(found(), ['w.a', '', 'c']);
+  accept(state, { type: 'instance-remove', time: now, uuid: 'instance-w.b', if_epoch: 1 });
+  assert.deepEqual(found(), ['w.a', '', '']);
+  state.load(state.index, snapshot);
+  assert.deepEqual(found(), ['w.a,w.b', 'w.b', 'w.b']);
+});

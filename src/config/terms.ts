@@ -1,0 +1,29 @@
+/** What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands for one. */
+import type { Disk, Instance, Tables } from './model.ts';
+import { addressesOf } from './pool.ts';
+
+/** The tables that have terms. */
+export type Indexed = 'instances' | 'disks';
+
+/** `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON. */
+export type Term = `${'name' | 'short' | 'mac' | 'address' | 'place'} ${string}`;
+
+function instanceTerms({ name, nics }: Instance): readonly Term[] {
+  const terms: Term[] = [`name ${name}`];
+  for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
+  for (const nic of nics) {
+    terms.push(`mac ${nic.mac}`);
+    if (nic.network !== null)
+      for (const address of addressesOf(nic)) terms.push(`address ${nic.network} ${address}`);
+  }
+  return terms;
+}
+
+const diskTerms = ({ dev_type, logical_id }: Disk): readonly Term[] =>
+  dev_type === 'sharedfile' ? [`place ${JSON.stringify(logical_id)}`] : [];
+
+/** By table: all that an object is found by. */
+export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonly Term[] } = {
+  instances: instanceTerms,
+  disks: diskTerms,
+};

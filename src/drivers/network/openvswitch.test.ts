@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { nicSpec } from '../testing/guest-spec.ts';
+import { inNamespaces } from '../testing/in-namespace.ts';
+import { waitFor } from '../testing/wait-for.ts';
+import { createOpenvswitchNetworkDriver } from './openvswitch.ts';
+import { tapName } from './tap.ts';
+import { answers, guest_programs, reached, said, startGuest } from './test-guest.ts';
+
+await inNamespaces(import.meta.url, [...guest_programs, 'ovs-vswitchd'], () => {
+  test('a guest on a switch is reached in its VLAN and in no other; its port goes with it', async (t) => {
+    // Its daemons end with the namespaces, and need no module of the kernel.
+    await said('mount -t tmpfs none /run');
+    await said('mkdir /run/openvswitch');
+    await said('ovsdb-tool create /run/conf.db');
+    await said('ovsdb-server /run/conf.db --remote=punix:/run/openvswitch/db.sock --detach');
+    await said('ovs-vsctl --no-wait init');
+    await said('ovs-vswitchd --detach');
+    const network = createOpenvswitchNetworkDriver({ onWarning: assert.fail });
+    const nic = nicSpec({ mode: 'openvswitch', link: 'sw0', vlan: '.10' });
+    await assert.rejects(network.check(nic), /switch "sw0" does not exist/);
+    await said('ovs-vsctl add-br sw0 -- set bridge sw0 datapath_type=netdev');
+
+    const driver = await startGuest(t, network, nic);
+    await said('ovs-vsctl add-port sw0 wire tag=10');
+    await reached();
+    await network.up('web1', { ...nic, vlan: '.20:30:40' }, []);
+    await waitFor('silence in its former VLAN', 20_000, async () => !(await answers()));
+    assert.equal(
+      await said(`ovs-vsctl get port ${tapName(nic.uuid)} trunks vlan_mode`),
+      '[30, 40]\nnative-untagged\n',
+    );
+    await said('ovs-vsctl set port wire tag=20');
+    await reached();
+    await driver.stop('web1', 0);
+    await driver.cleanup('web1');
+    assert.equal(await said('ovs-vsctl list-ports sw0'), 'wire\n');
+  });
+});

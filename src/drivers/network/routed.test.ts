@@ -1,0 +1,59 @@
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import test from 'node:test';
+import { setUp } from '../hypervisor/kvm/test-migration.ts';
+import { nicSpec } from '../testing/guest-spec.ts';
+import { inNamespaces } from '../testing/in-namespace.ts';
+import { createRoutedNetworkDriver } from './routed.ts';
+import { tapName } from './tap.ts';
+import { guest_programs, reached, said, startGuest } from './test-guest.ts';
+
+await inNamespaces(import.meta.url, guest_programs, () => {
+  const network = createRoutedNetworkDriver({ onWarning: assert.fail });
+  const nic = nicSpec({ mode: 'routed', link: '100', ip: '192.0.2.9', more_ips: ['2001:db8::9'] });
+
+  test('without a table or an address: refused', async () => {
+    await network.check(nic);
+    await assert.rejects(network.check({ ...nic, link: 'br0' }), /"br0".*routing table/);
+    await assert.rejects(network.up('web1', { ...nic, ip: null, more_ips: [] }, []), /has no ip/);
+  });
+
+  test('a guest is reached through its host, by the table of its link; nothing is left of it', async (t) => {
+    await said('mount -t tmpfs none /run');
+    const driver = await startGuest(t, network, nic);
+    // The main table knows no way in either direction.
+    await said('ip addr add 192.0.2.2/32 dev wire');
+    await said('ip route add 192.0.2.1 dev wire table 100');
+    await said('ip rule add iif wire table 100');
+    for (const setting of ['forwarding', 'proxy_arp'])
+      await writeFile(`/proc/sys/net/ipv4/conf/wire/${setting}`, '1');
+    await reached();
+    assert.match(await said('ip -6 route show table 100'), /^2001:db8::9 dev sk/);
+    await network.up('web1', nic, []);
+    assert.equal((await said('ip rule')).match(/iif sk/g)?.length, 1);
+    await driver.stop('web1', 0);
+    await driver.cleanup('web1');
+    for (const what of ['link', 'rule', '-6 rule'])
+      assert.ok(!(await said(`ip ${what}`)).includes(tapName(nic.uuid)), what);
+  });
+
+  test('a guest that migrates here is routed here only once it runs here', async (t) => {
+    await said('ip link set lo up');
+    const { source, target, guest, copy } = await setUp(t, 'tick', true, [nic]);
+    // Both hosts are this one: the copy needs a tap and an address of its own.
+    const nics = copy.nics.map((there) => ({ ...there, uuid: 'copy', link: '', ip: '192.0.2.7' }));
+    await target.driver.receive({ ...copy, nics }, false, '127.0.0.1', 0);
+    const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities: [] };
+    await source.driver.send(
+      guest.name,
+      await target.driver.door(guest.name),
+      limits,
+      () => undefined,
+      t.signal,
+    );
+    await target.driver.arrive(guest.name, 10_000, new Map());
+    assert.equal(await said('ip route show table all 192.0.2.7'), '');
+    await target.driver.resume(guest.name);
+    assert.match(await said('ip route show 192.0.2.7'), /dev sk/);
+  });
+});

@@ -1,0 +1,51 @@
+/**
+ * NIC mode `routed`: the host routes the NIC's addresses to its tap, and answers the guest's ARP for all others. `link` is the
+ * routing table that has these routes and is asked for what the guest sends; '' is the main one.
+ */
+import { existsSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { DriverError, type NetworkDriver, type NicLink, type NicSpec } from '../types.ts';
+import { createTapDriver, listed, run, type TapOptions } from './tap.ts';
+
+/** Those that this kernel has. */
+const families = () =>
+  [
+    { flag: '-4', conf: '/proc/sys/net/ipv4/conf', proxy: 'proxy_arp' },
+    { flag: '-6', conf: '/proc/sys/net/ipv6/conf', proxy: 'proxy_ndp' },
+  ].filter(({ conf }) => existsSync(conf));
+
+async function check({ link }: NicLink): Promise<void> {
+  await run('ip', 'rule', 'show', 'table', link || 'main').catch((error: Error) => {
+    throw new DriverError(
+      'not-found',
+      `link "${link}" of a routed NIC: expected the name or number of a routing table: ${error.message}`,
+      'link=main',
+    );
+  });
+}
+
+/** Routes go with their device; rules stay. */
+async function forget(tap: string): Promise<void> {
+  for (const { flag } of families())
+    for (const _rule of await listed('ip', flag, 'rule', 'show', 'iif', tap))
+      await run('ip', flag, 'rule', 'del', 'iif', tap);
+}
+
+async function attach(tap: string, nic: NicSpec): Promise<void> {
+  const addresses = [nic.ip ?? [], nic.more_ips ?? []].flat();
+  if (addresses.length === 0)
+    throw new DriverError('invalid', `NIC ${nic.index} is routed and has no ip: expected an address`);
+  await forget(tap);
+  for (const { flag, conf, proxy } of families()) {
+    if (nic.link !== '') await run('ip', flag, 'rule', 'add', 'iif', tap, 'table', nic.link);
+    for (const setting of [proxy, 'forwarding']) await writeFile(`${conf}/${tap}/${setting}`, '1');
+  }
+  await run('ip', 'link', 'set', 'dev', tap, 'up');
+  for (const address of addresses)
+    await run('ip', 'route', 'replace', address, 'dev', tap, 'table', nic.link || 'main', 'proto', 'static');
+}
+
+/** Creates the driver of NIC mode `routed`. */
+export function createRoutedNetworkDriver(options: TapOptions = {}): NetworkDriver {
+  return createTapDriver({ mode: 'routed', attracts: true, check, attach, forget }, options);
+}

@@ -1,0 +1,28 @@
+/** Ganeti's NIC parameter `vlan`. Pure. */
+
+/** The VLANs of one port. */
+export interface Vlans {
+  /** What frames without a tag belong to; null: none is named. */
+  readonly untagged: number | null;
+  readonly tagged: readonly number[];
+}
+
+/** For errors: what was expected. */
+export const vlan_grammar =
+  '10 or .10 (untagged), :20:30 (tagged) or .10:20:30 (both), each once, from 1 to 4094';
+
+/** '' names none. null: it is not of {@link vlan_grammar}. */
+export function parseVlans(text: string): Vlans | null {
+  if (!/^(\.?\d+)?(:\d+)*$/.test(text)) return null;
+  const [first = '', ...rest] = text.replace('.', '').split(':');
+  const untagged = first === '' ? null : Number(first);
+  const tagged = rest.map(Number);
+  const all = vlanIds({ untagged, tagged });
+  return all.every((id) => id >= 1 && id <= 4094) && new Set(all).size === all.length
+    ? { untagged, tagged }
+    : null;
+}
+
+/** Tagged or not. */
+export const vlanIds = ({ untagged, tagged }: Vlans): readonly number[] =>
+  untagged === null ? tagged : [untagged, ...tagged];

@@ -1,0 +1,85 @@
+/** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
+import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
+import { DriverError, type NicLink } from '../../drivers/types.ts';
+import { clusterOf, needGroup, needNode } from '../../ops/opcodes/lookup.ts';
+import type { NodeVerifyReport } from '../../ops/types.ts';
+import type { ActionWorld } from './types.ts';
+
+/** @throws DriverError when a NIC cannot be connected here */
+export async function checkLink({ drivers }: ActionWorld, hypervisor: string, nic: NicLink): Promise<void> {
+  // It connects nothing; Ganeti asks for its bridges all the same.
+  if (hypervisor === 'fake' && nic.mode !== 'bridged') return;
+  const driver = drivers.network.get(nic.mode);
+  if (driver !== undefined) return driver.check(nic);
+  throw new DriverError(
+    'unsupported',
+    nic.mode === ''
+      ? 'the network of a NIC is not connected to the group of this node'
+      : `NIC mode "${nic.mode}": expected one of ${[...drivers.network.keys()].join(', ')}`,
+  );
+}
+
+/** Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here; null: it can. */
+export async function osProblem({ drivers }: ActionWorld, os: string): Promise<string | null> {
+  const [name = '', variant = ''] = os.split('+');
+  const definitions = await drivers.os.list();
+  const definition = definitions.find((candidate) => candidate.name === name);
+  if (!definition)
+    return `OS "${name}" is not known here; known: ${definitions.map((known) => known.name).join(', ') || 'none'}`;
+  if (!definition.valid) return `OS "${name}" is not usable: ${definition.reason}`;
+  if (variant === '' || definition.variants.includes(variant)) return null;
+  return `OS "${name}" has no variant "${variant}"; it has: ${definition.variants.join(', ') || 'none'}`;
+}
+
+/** Of all instances of its group, since a failover may bring them here; each link once. */
+async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
+  const { state } = world;
+  const cluster = clusterOf(state);
+  const group = needGroup(state, needNode(state, world.node_uuid).group);
+  const seen = new Set<string>();
+  const found: string[] = [];
+  for (const { name, nics, owner, hypervisor } of state.list('instances')) {
+    if (state.get('nodes', owner.node)?.group !== group.uuid) continue;
+    for (const nic of nics.map((each) => fillNicParams(cluster, each, group))) {
+      const key = `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''}`;
+      if (seen.has(key)) continue;
+      seen.add(key);
+      await checkLink(world, hypervisor, nic).catch((error: Error) =>
+        found.push(`cannot connect instances such as ${name}: ${error.message}`),
+      );
+    }
+  }
+  return found;
+}
+
+async function lackedOs(world: ActionWorld): Promise<readonly string[]> {
+  const own = world.state
+    .list('instances')
+    .filter(({ owner, os }) => owner.node === world.node_uuid && os !== '');
+  const found: string[] = [];
+  for (const [os, name] of new Map(own.map((instance) => [instance.os, instance.name]))) {
+    const problem = await osProblem(world, os);
+    if (problem !== null) found.push(`cannot install instances such as ${name}: ${problem}`);
+  }
+  return found;
+}
+
+/** Of every node: whoever leads may have to switch it off. */
+async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<readonly string[]> {
+  const paths = state
+    .list('nodes')
+    .map((node) => oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node)));
+  const found: string[] = [];
+  for (const path of new Set(paths)) if (path !== '' && !(await measures.isProgram(path))) found.push(path);
+  return found;
+}
+
+/** For `cluster verify`. */
+export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerifyReport['lacks']>> {
+  const node = world.state.get('nodes', world.node_uuid);
+  return {
+    links: node?.vm_capable ? await lackedLinks(world) : [],
+    os: await lackedOs(world),
+    oob_programs: node?.master_capable ? await lackedOobPrograms(world) : [],
+  };
+}
