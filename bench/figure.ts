@@ -4,6 +4,8 @@
 export interface Goal {
   readonly kind: 'below' | 'at-least';
   readonly value: number;
+  /** The worst value has to keep it as well. */
+  readonly worst_too?: true;
 }
 
 /** One line of the report. */

@@ -1,11 +1,13 @@
 /**
- * A guest of 256 MiB on mirrored disks goes to its second copy and back while it writes records (test/long/record-guest.ts):
- * for how long it stands still, for how long its disks have one copy only, and that no record is lost. Where QEMU emulates the
- * guest it also stands still while its memory is sent, which one under KVM does not: the two times are told apart.
+ * A guest of 256 MiB on mirrored disks goes to its second copy and back while it writes records and memory
+ * (test/long/record-guest.ts): for how long it stands still, for how long its disks have one copy only, and that no record is
+ * lost. What is judged is seen from outside: the longest time between two records, which has the 55 ms of any two in it.
+ * Where QEMU emulates the guest it stands still while all its memory is sent, so that is done without a limit of bandwidth.
  */
 import type { Lab } from '../cli/lab/lab.ts';
-import { rowOf, submitAndWait } from '../test/cluster/support.ts';
+import { cliOk, rowOf, submitAndWait } from '../test/cluster/support.ts';
 import { addRecordGuest, recorderOf } from '../test/long/add-record-guest.ts';
+import { busy_mib } from '../test/long/record-guest.ts';
 import { nowMs, sleep, until } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { measureSeries } from './measure.ts';
@@ -15,7 +17,7 @@ const guest = 'guest';
 const memory_mib = 256;
 const limit_ms = 120_000;
 const look_ms = 10;
-const stood = /stood still for (\d+) ms of them, and (\d+) ms more until it went on/;
+const stood = /(\d+) MiB sent .*stood still for (\d+) ms of them, and (\d+) ms more until it went on/;
 
 const isRedundant = async (lab: Lab, via: string): Promise<boolean> =>
   (await rowOf(lab, via, 'instance', guest)).mirror === 'in sync';
@@ -39,38 +41,53 @@ async function migrate(context: BenchContext, lab: Lab): Promise<void> {
   const [one, other] = followers.map(({ name }) => name) as [string, string];
   const via = leader.name;
   const memory = measureSeries(context, 'migrate/stands still for its memory', 'ms');
-  const still = measureSeries(context, 'migrate/stands still once that is there', 'ms', {
-    kind: 'below',
-    value: 500,
+  const still = measureSeries(context, 'migrate/stands still once that is there', 'ms');
+  const goal = { kind: 'below', value: 500, worst_too: true } as const;
+  const total = measureSeries(context, 'migrate/stands still in all', 'ms', goal);
+  const alone = measureSeries(context, 'migrate/not redundant', 'ms');
+  let [said_ms, longest_ms] = [0, 0];
+  const recorder = recorderOf(lab, guest, () => {
+    longest_ms = Math.max(longest_ms, nowMs() - said_ms);
+    said_ms = nowMs();
   });
-  const alone = measureSeries(context, 'migrate/disks with one copy only', 'ms');
-  const recorder = recorderOf(lab, guest);
+  const writes = (after = recorder.judge.acknowledged) =>
+    until('records', limit_ms, 50, () => (recorder.judge.acknowledged > after + 2 ? true : null));
   try {
-    await addRecordGuest(lab, via, guest, 'mirror', `${one}:${other}`, memory_mib);
+    await cliOk(lab, via, ['cluster', 'modify', '-H', 'kvm:migration_bandwidth=0']);
+    await addRecordGuest(lab, via, guest, 'mirror', `${one}:${other}`, { memory_mib, busy: true });
     for (let round = 1; round <= context.trials; round += 1) {
       context.signal.throwIfAborted();
       await until('both copies in sync', limit_ms, 50, async () =>
         (await isRedundant(lab, via)) ? true : null,
       );
+      await writes();
+      longest_ms = 0;
       const ended = new AbortController();
       const watched = timeAlone(lab, via, ended.signal);
       const op = { OP_ID: 'OP_INSTANCE_MIGRATE', instance_name: guest } as const;
       const job = await submitAndWait(lab, via, op).finally(() => ended.abort());
       if (job.status !== 'success') throw new Error(JSON.stringify(job.ops[0]?.result));
       const said = job.ops[0]!.log.map(([, , , text]) => String(text)).join('\n');
-      const [, memory_ms, still_ms] = stood.exec(said) ?? [];
+      const [, sent_mib, memory_ms, still_ms] = stood.exec(said) ?? [];
       if (still_ms === undefined) throw new Error(`for how long it stood still is not in ${said}`);
+      if (Number(sent_mib) < busy_mib) throw new Error(`${sent_mib} MiB were sent: the guest is not busy`);
+      await writes();
+      total.add(longest_ms);
       memory.add(Number(memory_ms));
       still.add(Number(still_ms));
       alone.add(await watched);
-      context.say(`migrated ${round}: ${said.split('\n').at(-1)}`);
+      context.say(
+        `migrated ${round}: silent for ${longest_ms.toFixed(0)} ms, not redundant for ${(await watched).toFixed(0)} ms; ${said.split('\n').at(-1)}`,
+      );
     }
-    const { breaches } = recorder.judge;
+    const { breaches, starts } = recorder.judge;
+    if (starts > 1) throw new Error(`the guest has booted ${starts} times`);
     if (breaches.length > 0) throw new Error(breaches.join('; '));
   } finally {
     recorder.stop();
   }
-  memory.emit(`emulated, ${memory_mib} MiB`);
+  total.emit(`between two records; writes ${busy_mib} of ${memory_mib} MiB all the time`);
+  memory.emit('no limit of bandwidth');
   still.emit('the last of its state, the switch, its disks');
   alone.emit('0: redundant all the time');
 }

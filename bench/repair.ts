@@ -1,21 +1,26 @@
 /**
- * How long a guest is away: its process dies on a host that is well; its host dies, with nothing but its lease to tell, and
- * with an out-of-band program that says it has no power. The guest writes records
- * (test/long/record-guest.ts): away is from the fault to the first word of the next copy, and no record may be lost.
+ * How long a guest is away: its process dies on a host that is well; its host dies, with nothing but its lease to tell, or
+ * with an out-of-band program that says it has no power; its host's agents hang, and the keeper signs its release. The guest writes
+ * records (test/long/record-guest.ts): away is from the fault to the first word of the next copy, and no record may be lost.
+ * Each figure has a lab of its own, and mostly waits: they can be run side by side.
  */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { labPowerOff, labPowerOn } from '../cli/lab/faults.ts';
+import { logFile } from '../cli/lab/host.ts';
 import type { Lab } from '../cli/lab/lab.ts';
 import { oobProgram } from '../cli/lab/layout.ts';
+import { signalProcess } from '../cli/lab/proc.ts';
 import { default_ha } from '../src/config/defaults.ts';
 import { horizonMs } from '../src/config/horizon.ts';
-import { cliOk, killHard, rows } from '../test/cluster/support.ts';
+import { cliOk, findAgent, killHard, leaderOf, othersThan, rows } from '../test/cluster/support.ts';
 import { guestProcesses, runsOnce } from '../test/cluster/support-guest.ts';
 import { addRecordGuest, recorderOf } from '../test/long/add-record-guest.ts';
 import type { Recorder } from '../test/long/recorder.ts';
 import { nowMs, sleep, until } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { measureSeries } from './measure.ts';
-import { type Settled, settled, withLab } from './skein-lab.ts';
+import { settled, withLab } from './skein-lab.ts';
 
 const guest = 'guest';
 const limit_ms = 120_000;
@@ -40,12 +45,23 @@ function judge(recorder: Recorder): void {
   if (breaches.length > 0) throw new Error(breaches.join('; '));
 }
 
-async function allMembers(lab: Lab): Promise<Settled> {
-  const whole = await settled(lab, limit_ms);
-  await until('members in good standing', limit_ms, 200, async () =>
-    (await rows(lab, whole.leader.name, 'node')).every((row) => row.health === 'member') ? true : null,
-  );
-  return whole;
+/** Waits until all hosts are up and another one would take the guest: one that was lost does after its minute of calm. */
+async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home: string }> {
+  const via = await leaderOf(lab);
+  const { node: home } = await runsOnce(lab, via, guest);
+  await until('a host that takes guests', limit_ms, 200, async () => {
+    const nodes = await rows(lab, via, 'node');
+    // As an operator would, where a host was lost too often.
+    for (const { name } of nodes.filter(({ drained }) => drained === true))
+      await cliOk(lab, via, ['node', 'modify', String(name), '--drained', 'no', '--master-candidate', 'yes']);
+    const takers = nodes.filter(({ name, health }) => name !== home && health === 'member');
+    // A host tries its accelerator in the first seconds of a boot.
+    const booted = takers.every(({ name }) =>
+      existsSync(join(lab.node(String(name)).run_dir, 'kvm/accelerator.json')),
+    );
+    return takers.length > 0 && booted && nodes.every(({ health }) => health !== 'lost') ? true : null;
+  });
+  return { leader: (await settled(lab, limit_ms)).leader.name, home };
 }
 
 /** What the cluster has written down of the last start: milliseconds from the fault, by this machine's clock. */
@@ -60,37 +76,68 @@ async function timeline(lab: Lab, via: string, fault_wall_ms: number): Promise<s
   return job ? `job submitted ${since(job.received_ts)}, begun ${since(job.start_ts)}` : 'no job';
 }
 
-type Strike = (lab: Lab, home: string) => Promise<void>;
+interface Case {
+  readonly name: string;
+  readonly summary: string;
+  /** Five where hosts are lost, so that one is ready while others are not calm yet. One is silent at a time: no storm. */
+  readonly nodes: 3 | 5;
+  readonly goal_ms: number;
+  /** What the next copy has to be started on; absent: it stays on its host. */
+  readonly evidence?: 'horizon' | 'power' | 'released';
+  strike(lab: Lab, home: string, isBack: () => boolean): Promise<void>;
+}
 
-async function away(
-  context: BenchContext,
-  lab: Lab,
-  watched: Watched,
-  name: string,
-  goal_ms: number,
-  strike: Strike,
-): Promise<void> {
-  const series = measureSeries(context, `repair/${name}`, 'ms', { kind: 'below', value: goal_ms });
+async function away(context: BenchContext, lab: Lab, watched: Watched, what: Case): Promise<void> {
+  const { name, evidence } = what;
+  const goal = { kind: 'below', value: what.goal_ms, worst_too: true } as const;
+  const of_fault = evidence === 'released' ? null : goal;
+  const all = measureSeries(context, `${name}/from the fault`, 'ms', of_fault);
+  const followed = measureSeries(context, `${name}/of these: its host did not lead`, 'ms', of_fault);
+  const led = measureSeries(context, `${name}/of these: its host led`, 'ms', of_fault);
+  const signed = measureSeries(context, `${name}/from the signature`, 'ms', goal);
   for (let round = 1; round <= context.trials; round += 1) {
     context.signal.throwIfAborted();
-    const { leader } = await allMembers(lab);
     // One that ended soon after its last repair would wait for longer each time (docs/ha.md, "Repair").
-    if (round > 1) await startAnew(lab, leader.name, watched);
-    const { node: home } = await runsOnce(lab, leader.name, guest);
+    if (round > 1) await startAnew(lab, await leaderOf(lab), watched);
+    const { leader, home } = await ready(lab);
     // Anywhere between two renewals.
     await sleep(1_000 + Math.random() * default_ha.renew_ms);
     const [fault_ms, wall_ms] = [nowMs(), Date.now()];
-    await strike(lab, home);
-    await until('the next copy', limit_ms, 5, () => (watched.begun.at_ms > fault_ms ? true : null));
+    const isBack = (): boolean => watched.begun.at_ms > fault_ms;
+    await what.strike(lab, home, isBack);
+    await until('the next copy', limit_ms, 50, () => isBack() || null);
     const took_ms = watched.begun.at_ms - fault_ms;
-    series.add(took_ms);
-    const via = (await settledLeader(lab, home)) ?? leader.name;
-    const steps = await timeline(lab, via, wall_ms);
-    context.say(`${name} ${round}: ${steps}, runs on ${watched.begun.source} ${took_ms.toFixed(0)} ms`);
+    for (const series of [all, home === leader ? led : followed]) series.add(took_ms);
+    const [via = ''] = othersThan(lab, home);
+    const steps = [
+      await timeline(lab, via, wall_ms),
+      `runs on ${watched.begun.source} ${took_ms.toFixed(0)} ms`,
+    ];
+    if (evidence !== undefined) await needEvidence(lab, via, evidence);
+    if (evidence === 'released') {
+      const signed_ms = signedAtMs(lab, home) - wall_ms;
+      signed.add(took_ms - signed_ms);
+      steps.unshift(`signed ${signed_ms} ms`);
+    }
+    context.say(`${name} ${round}: on ${home}, ${leader} led: ${steps.join(', ')}`);
     await labPowerOn(lab, home);
     judge(watched.recorder);
   }
-  series.emit('from the fault to the first word of the next copy');
+  for (const series of [all, followed, led, signed])
+    if (series.values.length > 0) series.emit('to the first word of the next copy');
+}
+
+async function needEvidence(lab: Lab, via: string, kind: string): Promise<void> {
+  const why = await cliOk(lab, via, ['instance', 'why', guest]);
+  if (!why.includes(`${kind}: `)) throw new Error(`expected evidence ${kind}: ${why}`);
+}
+
+/** When the host's keeper last signed a release, by the wall clock. */
+function signedAtMs(lab: Lab, host: string): number {
+  const log = readFileSync(logFile(lab.node(host)), 'utf8');
+  const [, time] = [...log.matchAll(/^\{"time":"([^"]+)".*given up for good, and signed/gm)].at(-1) ?? [];
+  if (time === undefined) throw new Error(`the keeper of ${host} has signed nothing`);
+  return Date.parse(time);
 }
 
 async function startAnew(lab: Lab, via: string, { begun }: Watched): Promise<void> {
@@ -100,40 +147,71 @@ async function startAnew(lab: Lab, via: string, { begun }: Watched): Promise<voi
   await until('the guest to be back', limit_ms, 5, () => (begun.at_ms > down_ms ? true : null));
 }
 
-/** Of those that have power. */
-async function settledLeader(lab: Lab, without: string): Promise<string | null> {
-  for (const node of lab.nodes.filter(({ name }) => name !== without)) {
-    const { role } = await node.call('status', {}, { timeout_ms: 2_000 });
-    if (role === 'leader') return node.name;
-  }
-  return null;
+/** Each that the keeper starts, until the guest is elsewhere. */
+async function hangAgents(lab: Lab, home: string, isBack: () => boolean): Promise<void> {
+  await until('the next copy', limit_ms, 100, () => {
+    const agent = findAgent(lab, home);
+    if (agent !== null) signalProcess(agent, isBack() ? 'SIGCONT' : 'SIGSTOP');
+    return isBack() || null;
+  });
 }
-
-const losePower: Strike = (lab, home) => labPowerOff(lab, home);
 
 async function killGuest(lab: Lab): Promise<void> {
   for (const { pid, start_ticks } of guestProcesses(lab, guest)) await killHard({ pid, start_ticks });
 }
 
-async function run(context: BenchContext, lab: Lab): Promise<void> {
-  const { leader, followers } = await allMembers(lab);
+async function run(context: BenchContext, lab: Lab, what: Case): Promise<void> {
+  const { leader, followers } = await settled(lab, limit_ms);
+  if (what.evidence === 'power')
+    await cliOk(lab, leader.name, [
+      'cluster',
+      'modify',
+      '--node-parameters',
+      `oob_program=${oobProgram(lab.dir)}`,
+    ]);
   const watched = watch(lab, guest);
   try {
     await addRecordGuest(lab, leader.name, guest, 'sharedfile', followers[0]!.name);
-    await away(context, lab, watched, 'its process is killed', 2_000, killGuest);
-    await away(context, lab, watched, 'its host dies', horizon_ms + 3_000, losePower);
-    const program = `oob_program=${oobProgram(lab.dir)}`;
-    await cliOk(lab, leader.name, ['cluster', 'modify', '--node-parameters', program]);
-    await away(context, lab, watched, 'its host dies, and is known to be off', 6_000, losePower);
+    await until('the guest to begin', limit_ms, 50, () => watched.begun.at_ms > 0 || null);
+    await away(context, lab, watched, what);
   } finally {
     watched.recorder.stop();
   }
 }
 
-export const repair: Figure = {
-  name: 'repair',
-  summary: 'a guest is away: its process killed, its host dead, its host known to be off',
+const cases: readonly Case[] = [
+  { name: 'repair-killed', summary: 'its process is killed', nodes: 3, goal_ms: 2_000, strike: killGuest },
+  {
+    name: 'repair-dead',
+    summary: 'its host dies',
+    nodes: 5,
+    goal_ms: horizon_ms + 3_000,
+    evidence: 'horizon',
+    strike: labPowerOff,
+  },
+  {
+    name: 'repair-off',
+    summary: 'its host dies, and is known to be off',
+    nodes: 5,
+    goal_ms: 6_000,
+    evidence: 'power',
+    strike: labPowerOff,
+  },
+  {
+    name: 'repair-released',
+    summary: 'all agents of its host hang, and the keeper signs its release',
+    nodes: 3,
+    goal_ms: 6_000,
+    evidence: 'released',
+    strike: hangAgents,
+  },
+];
+
+/** One for each case. */
+export const repairs: readonly Figure[] = cases.map((what) => ({
+  name: what.name,
+  summary: `a guest is away: ${what.summary}`,
   root: true,
   needs: [['qemu-system-x86_64', 'qemu-system-x86']],
-  run: (context) => withLab((lab) => run(context, lab), 'kvm'),
-};
+  run: (context) => withLab((lab) => run(context, lab, what), 'kvm', undefined, what.nodes),
+}));

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Measurement } from './figure.ts';
 import { measureSeries } from './measure.ts';
-import { jsonLine, table, verdict } from './report.ts';
+import { jsonLine, table, verdict, worstVerdict } from './report.ts';
 import { median, spread } from './stats.ts';
 
 const measurement: Measurement = {
@@ -30,6 +30,14 @@ test('a goal is judged by the median: below excludes the bound, at least include
   assert.equal(verdict({ values: [5], goal: { kind: 'at-least', value: 5 } }), 'met');
   assert.equal(verdict({ values: [4.99], goal: { kind: 'at-least', value: 5 } }), 'MISSED');
   assert.equal(verdict({ values: [1], goal: null }), '');
+});
+
+test('the worst value is judged too, where the goal says so', () => {
+  const goal = { kind: 'below', value: 100, worst_too: true } as const;
+  assert.match(table([{ ...measurement, goal }])[1] ?? '', /< 100 ms +met +MISSED /);
+  assert.equal(worstVerdict({ goal, values: [1, 99] }), 'met');
+  assert.equal(worstVerdict({ goal: { ...goal, kind: 'at-least' }, values: [99, 200, 300] }), 'MISSED');
+  assert.equal(worstVerdict(measurement), '');
 });
 
 test('the table has a line for each measurement, aligned under its head', () => {

@@ -11,6 +11,13 @@ export function verdict({ goal, values }: Pick<Measurement, 'goal' | 'values'>):
   return (goal.kind === 'below' ? median < goal.value : median >= goal.value) ? 'met' : 'MISSED';
 }
 
+/** Judged by the worst value, where the goal asks for that. */
+export function worstVerdict({ goal, values }: Pick<Measurement, 'goal' | 'values'>): Verdict {
+  if (goal?.worst_too !== true) return '';
+  const { min, max } = spread(values);
+  return verdict({ goal, values: [goal.kind === 'below' ? max : min] });
+}
+
 function goalText({ goal, unit }: Measurement): string {
   if (goal === null) return '';
   return `${goal.kind === 'below' ? '<' : '>='} ${goal.value} ${unit}`;
@@ -21,7 +28,19 @@ function digits(value: number): string {
   return value.toFixed(value < 100 ? 2 : 1);
 }
 
-const columns = ['Figure', 'n', 'median', 'min', 'max', 'unit', 'goal', '', 'load1', 'note'];
+const columns = [
+  'Figure',
+  'n',
+  'median',
+  'min',
+  'max',
+  'unit',
+  'goal',
+  'by median',
+  'by worst',
+  'load1',
+  'note',
+];
 
 /** Lines of the table, its head first. */
 export function table(measurements: readonly Measurement[]): readonly string[] {
@@ -37,6 +56,7 @@ export function table(measurements: readonly Measurement[]): readonly string[] {
       measurement.unit,
       goalText(measurement),
       verdict(measurement),
+      worstVerdict(measurement),
       `${before.toFixed(1)}-${after.toFixed(1)}`,
       measurement.note,
     ];
@@ -57,5 +77,11 @@ export function table(measurements: readonly Measurement[]): readonly string[] {
 export function jsonLine(measurement: Measurement): string {
   const { values, ...rest } = measurement;
   const rounded = values.map((value) => Math.round(value * 1000) / 1000);
-  return JSON.stringify({ ...rest, ...spread(values), verdict: verdict(measurement), values: rounded });
+  return JSON.stringify({
+    ...rest,
+    ...spread(values),
+    verdict: verdict(measurement),
+    worst_verdict: worstVerdict(measurement),
+    values: rounded,
+  });
 }

@@ -20,8 +20,9 @@ import { migrated } from './migrate.ts';
 import { mirror } from './mirror.ts';
 import { noElection } from './no-election.ts';
 import { placement } from './placement.ts';
-import { repair } from './repair.ts';
-import { jsonLine, table, verdict } from './report.ts';
+import { repairs } from './repair.ts';
+import { jsonLine, table, verdict, worstVerdict } from './report.ts';
+import { resync } from './resync.ts';
 import { scale } from './scale.ts';
 
 const figures: readonly Figure[] = [
@@ -35,7 +36,8 @@ const figures: readonly Figure[] = [
   placement,
   mirror,
   migrated,
-  repair,
+  resync,
+  ...repairs,
   drained,
   scale,
   ganeti,
@@ -47,7 +49,7 @@ const help = `Usage: npm run bench -- [options]
   --minutes N     of the test that no election happens (10)
   --quick         few rounds: shows that it works, figures are not to be quoted
   --json FILE     appends one line of JSON for each measurement
-${figures.map((figure) => `  ${figure.name.padEnd(14)}  ${figure.summary}`).join('\n')}
+${figures.map((figure) => `  ${figure.name.padEnd(15)}  ${figure.summary}`).join('\n')}
 `;
 
 const usual_trials = 20;
@@ -150,7 +152,7 @@ async function main(): Promise<number> {
     }
   }
   if (measured.length > 0) process.stdout.write(`${table(measured).join('\n')}\n`);
-  const missed = measured.filter((measurement) => verdict(measurement) === 'MISSED').length;
+  const missed = measured.filter((one) => [verdict(one), worstVerdict(one)].includes('MISSED')).length;
   return failures > 0 || missed > 0 ? 1 : 0;
 }
 

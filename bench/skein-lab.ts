@@ -11,19 +11,20 @@ import type { AgentStatus } from '../src/node/api-types.ts';
 import { until } from './clock.ts';
 
 /**
- * Runs `act` with a lab of three nodes and default leases.
+ * Runs `act` with a lab with default leases.
  * @param namespaces false: on loopback addresses, where this process reaches the agents' mesh
  */
 export async function withLab<T>(
   act: (lab: Lab) => Promise<T>,
   hypervisor: 'kvm' | 'fake' = 'fake',
   namespaces?: false,
+  nodes = 3,
 ): Promise<T> {
   const parent = realpathSync(mkdtempSync(join(tmpdir(), 'skein-bench-')));
   const dir = join(parent, 'l');
   try {
     const { lab } = await labUp({
-      ...{ dir, nodes: 3, lease: 'default', hypervisor },
+      ...{ dir, nodes, lease: 'default', hypervisor },
       ...(namespaces === undefined ? {} : { namespaces }),
     });
     return await act(lab);

@@ -29,6 +29,7 @@ describe('guests that write records', { timeout: 600_000 }, () => {
     'switch-off-20s',
     'home-full',
     'second-full',
+    'apart-10s',
   ] as const;
   for (const [at, kind] of kinds.entries()) {
     test(`${kind}: nothing acknowledged is lost, nothing acknowledged twice, all is well again`, (t) =>

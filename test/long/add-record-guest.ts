@@ -1,10 +1,14 @@
 /** Makes instances of record guests (record-guest.ts), and finds what they leave: their disks, their serial logs. */
-import { writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { open } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { fileDir } from '../../cli/lab/layout.ts';
 import { type Lab, rowOf, submitAndWait } from '../cluster/support.ts';
 import { record_disk_mib, recordGuest } from './record-guest.ts';
 import { type OnSaid, Recorder } from './recorder.ts';
+
+/** At the end of its disk. Copying all of an empty one would cost as little as copying what changed. */
+export const old_data_mib = 8;
 
 /** @param nodes its node, or `NODE:SECOND` with mirrored disks */
 export async function addRecordGuest(
@@ -13,7 +17,7 @@ export async function addRecordGuest(
   name: string,
   template: 'mirror' | 'sharedfile',
   nodes: string,
-  memory_mib = 16,
+  { memory_mib = 16, busy = false } = {},
 ): Promise<void> {
   const [pnode = '', snode] = nodes.split(':');
   const created = await submitAndWait(lab, via, {
@@ -31,7 +35,13 @@ export async function addRecordGuest(
   });
   if (created.status !== 'success') throw new Error(`${name}: ${JSON.stringify(created.ops[0]?.result)}`);
   const [image = ''] = await imagesOf(lab, via, name);
-  writeFileSync(image, recordGuest(), { flag: 'r+' });
+  const file = await open(image, 'r+');
+  try {
+    await file.write(recordGuest(busy));
+    await file.writev([randomBytes(old_data_mib << 20)], (record_disk_mib - old_data_mib) << 20);
+  } finally {
+    await file.close();
+  }
   const started = await submitAndWait(lab, via, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: name });
   if (started.status !== 'success') throw new Error(`${name}: ${JSON.stringify(started.ops[0]?.result)}`);
 }

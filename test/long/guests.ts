@@ -36,6 +36,9 @@ if (unknown !== undefined)
 const seed = parseSeed(values.seed);
 const [rounds, first] = [whole('rounds'), whole('first')];
 
+// For agents that die at an entry of a job (migration-entries.ts).
+process.env.SKEIN_TEST = '1';
+
 const end = new AbortController();
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => end.abort());
 const cleaning: (() => Promise<void>)[] = [];

@@ -8,7 +8,8 @@
 const record_sectors = 1 << 18;
 /** What a disk is asked for: the last ones. */
 const checked_records = 1_024;
-const sector_bytes = 512;
+/** A record is written to two of them. */
+export const sector_bytes = 512;
 const first_sector = 2;
 /** Of the disk that it needs. */
 export const record_disk_mib = 129;
@@ -47,9 +48,32 @@ const code = [
   '01', // lba: dq 1
 ];
 
-export function recordGuest(): Buffer {
+/** Of its memory, in each page of which a busy guest counts between two records. */
+export const busy_mib = 32;
+
+/** For address 0x7d00; called in the place of the instruction at `next`. */
+const busy_code = [
+  'fa0f0116377d0f20c0400f22c0', // cli; lgdt [gdt]; mov eax,cr0; inc ax; mov cr0,eax
+  'bb08008ee3480f22c0', // mov bx,8; mov fs,bx; dec ax; mov cr0,eax (fs reaches 4 GiB now)
+  '66bb00001000', // mov ebx,1 MiB
+  '646766ff036681c300100000', // .p: inc dword [fs:ebx]; add ebx,4096
+  '6681fb0000100272eb', // cmp ebx,33 MiB; jb .p
+  'fb66a16c04c3', // sti; mov eax,[0x46c]; ret
+  '0f00377d00000000', // gdt: dw 15; dd gdt; dw 0
+  'ffff00000093cf00', // data, from 0, 4 GiB
+];
+const busy_offset = 0x100;
+const next_offset = 0x26;
+const call_busy = 'e8d70090'; // call 0x7d00; nop
+
+/** Its boot sector. @param busy it writes {@link busy_mib} of memory too */
+export function recordGuest(busy = false): Buffer {
   const sector = Buffer.alloc(sector_bytes);
   Buffer.from(code.join(''), 'hex').copy(sector);
+  if (busy) {
+    sector.write(busy_code.join(''), busy_offset, 'hex');
+    sector.write(call_busy, next_offset, 'hex');
+  }
   sector.writeUInt16LE(0xaa55, sector_bytes - 2);
   return sector;
 }

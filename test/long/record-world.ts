@@ -5,6 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { labHeal, labPowerOn, labRoom, labThaw } from '../../cli/lab/faults.ts';
 import { loadState } from '../../cli/lab/record.ts';
+import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
+import type { HaParams } from '../../src/config/model.ts';
 import { type Lab, leaderOf, othersThan, rowOf, rows, statusOf, waitUntil } from '../cluster/support.ts';
 import { guestProcesses } from '../cluster/support-guest.ts';
 import { addRecordGuest, imagesOf, recorderOf } from './add-record-guest.ts';
@@ -36,6 +38,9 @@ export interface Place {
   readonly second: string;
   readonly leader: string;
 }
+
+/** The lab's leases. */
+export const haOf = (lab: Lab): HaParams => (lab.record.lease === 'scaled' ? scaled_ha : default_ha);
 
 export async function placeOf(lab: Lab, guest: GuestName): Promise<Place> {
   const leader = await leaderOf(lab);

@@ -34,6 +34,8 @@ export class Judge {
   /** What a copy said that stood still as a whole while another was started: of shared disks only, see docs/ha.md. */
   late = 0;
   errors = 0;
+  /** How often it has booted. */
+  starts = 0;
   /** Copies that may be late. */
   readonly excused = new Set<string>();
 
@@ -41,6 +43,7 @@ export class Judge {
     if (word === 'E') {
       this.errors += 1;
     } else if (word === 'F') {
+      this.starts += 1;
       if (n < this.acknowledged)
         this.#breach(`${source} begins after record ${n}: record ${this.acknowledged} is lost`);
     } else if (n <= this.acknowledged) {
@@ -66,6 +69,8 @@ export type OnSaid = (source: string, word: string, n: number) => void;
 /** Follows the serial logs of one guest. */
 export class Recorder {
   readonly judge = new Judge();
+  /** When the last acknowledgement was read, by the wall clock. */
+  acknowledged_at_ms = 0;
   readonly #paths: ReadonlyMap<string, string>;
   readonly #lines: Line[] = [];
   readonly #timer: NodeJS.Timeout;
@@ -86,6 +91,7 @@ export class Recorder {
     for (const { line, word, n } of said.flatMap(({ lines }) => lines)) {
       this.judge.hear(line.source, word, n, line.last);
       this.#onSaid(line.source, word, n);
+      if (word === 'A') this.acknowledged_at_ms = Date.now();
       if (word !== 'E') line.last = n;
     }
   }

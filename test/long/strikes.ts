@@ -12,7 +12,6 @@ import {
   labRoom,
   labThaw,
 } from '../../cli/lab/faults.ts';
-import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
 import { horizonMs } from '../../src/config/horizon.ts';
 import {
   cli,
@@ -29,8 +28,11 @@ import {
   waitUntil,
 } from '../cluster/support.ts';
 import { guestProcesses } from '../cluster/support-guest.ts';
+import { apart, most_excess_bytes } from './apart.ts';
+import { interruptEachEntry } from './migration-entries.ts';
 import { cutPair } from './pair-cut.ts';
-import { type GuestName, mirrored, type Place, placeOf, shared, type World } from './record-world.ts';
+import { type GuestName, haOf, mirrored, type Place, placeOf, shared, type World } from './record-world.ts';
+import { switchOff } from './switch-off.ts';
 
 /** Until a guest comes to a block that its disk has not got yet, and somebody has seen what became of that. */
 const full_timeout_ms = 120_000;
@@ -46,7 +48,7 @@ export interface Round {
 
 /** T of the lab's leases: after so long a silent host's guests may be started elsewhere. */
 function horizonOf(lab: Lab): number {
-  const ha = lab.record.lease === 'scaled' ? scaled_ha : default_ha;
+  const ha = haOf(lab);
   return horizonMs(ha, ha);
 }
 
@@ -94,19 +96,10 @@ async function freeze(round: Round): Promise<void> {
   labThaw(lab, place.home);
 }
 
-/** No cable carries anything. Nobody can take over, so each guest has to be the same process afterwards. */
-async function switchOff({ lab }: Round, off_ms: number): Promise<void> {
-  const hosts = lab.nodes.map(({ name }) => name);
-  const running = () => [mirrored, shared].flatMap((guest) => guestProcesses(lab, guest));
-  const before = running();
-  await Promise.all(hosts.map((name) => labCut(lab, name)));
-  await sleep(off_ms);
-  await Promise.all(hosts.map((name) => labHeal(lab, name)));
-  await waitUntil(() => running().every(({ held }) => !held), 'guests to go on');
-  const [was, is] = [before, running()].map((all) =>
-    all.map(({ pid, node }) => `${pid} on ${node}`).join(', '),
-  );
-  if (was !== is) throw new Error(`the switch was off for ${off_ms} ms; guests were ${was}; they are ${is}`);
+async function resynchronise({ lab, world, say }: Round): Promise<void> {
+  const { written_bytes, sent_bytes } = await apart(lab, world.recorders[mirrored]);
+  say(`${written_bytes} bytes written, ${sent_bytes} sent`);
+  if (sent_bytes > written_bytes + most_excess_bytes) throw new Error('more was sent than had changed');
 }
 
 async function powerCut(round: Round, names: readonly string[]): Promise<void> {
@@ -260,10 +253,19 @@ export const strikes: Readonly<Record<string, (round: Round) => Promise<void>>> 
       lab.nodes.map(({ name }) => name),
     ),
   'migration-interrupted': interruptMigration,
+  'migration-entries-mirrored': (round) => interruptEachEntry(round, mirrored),
+  'migration-entries-shared': (round) => interruptEachEntry(round, shared),
+  'migration-entries-agents': (round) => interruptEachEntry(round, round.guest, 'agent'),
+  'apart-10s': resynchronise,
   'switch-off-3s': (round) => switchOff(round, 3_000),
   'switch-off-20s': (round) => switchOff(round, 20_000),
   'switch-off-10min': (round) => switchOff(round, 600_000),
 };
 
 /** Played only where they are asked for. */
-export const long_strikes: readonly string[] = ['switch-off-10min'];
+export const long_strikes: readonly string[] = [
+  'migration-entries-mirrored',
+  'migration-entries-shared',
+  'migration-entries-agents',
+  'switch-off-10min',
+];

@@ -1,0 +1,41 @@
+/**
+ * `migration_caps=auto-converge` with real QEMUs. It takes the busy record guest: what the smaller ones of the driver's own
+ * tests write again and again is missed by an emulating QEMU (docs/migration.md, "Limits"), so that they converge anyway.
+ */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { test } from 'node:test';
+import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
+import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
+import { query } from '../../src/drivers/hypervisor/kvm/migration-info.ts';
+import { consoleOf, setUp, ticks } from '../../src/drivers/hypervisor/kvm/test-migration.ts';
+import { findProgram } from '../../src/drivers/process/program-path.ts';
+import { waitFor } from '../../src/drivers/testing/wait-for.ts';
+import { busy_mib, recordGuest } from './record-guest.ts';
+
+const skip = (await findProgram('qemu-system-x86_64')) === null && 'needs qemu-system-x86_64';
+
+test('auto-converge: a guest that writes faster than it is sent is slowed down', { skip }, async (t) => {
+  const { source, target, guest } = await setUp(t);
+  const { name } = guest;
+  await source.driver.stop(name, 0);
+  await source.driver.cleanup(name);
+  await writeFile(guest.disks[0]!.path, recordGuest(true), { flag: 'r+' });
+  await source.driver.start({ ...guest, epoch: 2, memory_mib: 2 * busy_mib }, { paused: false });
+  await waitFor('a record', 20_000, async () => (await consoleOf(source, guest)).includes('A 0'));
+  await target.driver.receive({ ...(await source.driver.describe(name)), epoch: 3 }, false, '127.0.0.1', 0);
+  const door = await target.driver.door(name);
+  const limits = { bandwidth_mib_s: 24, downtime_ms: 1, live: true, capabilities: ['auto-converge'] };
+  const isSlowed = async () =>
+    'cpu-throttle-percentage' in (await withMonitor(guestFiles(source.dir, name), 10_000, query));
+  const end = new AbortController();
+  await Promise.all([
+    assert.rejects(
+      source.driver.send(name, door, limits, () => undefined, end.signal),
+      /migration ended/,
+    ),
+    waitFor('the guest to be slowed down', 30_000, isSlowed).finally(() => end.abort()),
+  ]);
+  assert.equal(await source.driver.stay(name), 'runs');
+  await ticks(source, guest);
+});

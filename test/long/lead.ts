@@ -1,0 +1,12 @@
+/** Has a certain host of a lab lead. */
+import { cli, type Lab, leaderOf, waitUntil } from '../cluster/support.ts';
+
+/** Asks until it does: a host that has just come back may be refused. */
+export async function giveLead(lab: Lab, name: string): Promise<void> {
+  let refusal = '';
+  await waitUntil(async () => {
+    const leader = await leaderOf(lab);
+    if (leader !== name) refusal = (await cli(lab, leader, ['raft', 'transfer', name])).stderr;
+    return leader === name;
+  }, `${name} to lead`).catch((error: Error) => Promise.reject(new Error(`${error.message} ${refusal}`)));
+}
