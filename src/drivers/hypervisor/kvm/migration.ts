@@ -212,11 +212,15 @@ const look = async (client: QmpClient): Promise<Look> => ({
 
 const isSent = ({ info, status }: Look): boolean => info.status === 'completed' && status === 'postmigrate';
 
-/** Half of what is left to send, at the speed of now. */
+/**
+ * Half of what is left to send, at the speed of now. But empty pages count as left and take no time, and the guest stands still
+ * until the end is seen: so never more than a tenth of the time so far.
+ */
 function untilNextLook(info: MigrationInfo): number {
   const { remaining = 0, mbps = 0 } = info.ram ?? {};
   const left_ms = mbps > 0 ? (remaining * 8) / (mbps * 1000) : most_look_ms;
-  return Math.min(most_look_ms, Math.max(least_look_ms, left_ms / 2));
+  const soon_ms = Math.min(left_ms / 2, (info['total-time'] ?? 0) / 10);
+  return Math.min(most_look_ms, Math.max(least_look_ms, soon_ms));
 }
 
 /** Until nothing is left but what the guest writes meanwhile. */
