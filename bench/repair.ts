@@ -51,9 +51,6 @@ async function ready(lab: Lab): Promise<{ readonly leader: string; readonly home
   const { node: home } = await runsOnce(lab, via, guest);
   await until('a host that takes guests', limit_ms, 200, async () => {
     const nodes = await rows(lab, via, 'node');
-    // As an operator would, where a host was lost too often.
-    for (const { name } of nodes.filter(({ drained }) => drained === true))
-      await cliOk(lab, via, ['node', 'modify', String(name), '--drained', 'no', '--master-candidate', 'yes']);
     const takers = nodes.filter(({ name, health }) => name !== home && health === 'member');
     // A host tries its accelerator in the first seconds of a boot.
     const booted = takers.every(({ name }) =>

@@ -65,7 +65,7 @@ async function interrupted(world: World, guest: GuestName, entry: number, blow: 
   const anew = judge.starts > starts;
   const outcome = `${status === 'success' ? status : JSON.stringify(ops[0]?.result)}${anew ? ', begun anew' : ''}`;
   // A scaled lease may be over before the next agent is up.
-  if (blow.loses === 'agent' && lab.record.lease === 'default') assert.ok(!anew, outcome);
+  if (blow.loses === 'agent' && lab.record.lease === 'default') assert.equal(outcome, 'success');
   return outcome;
 }
 

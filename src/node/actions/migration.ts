@@ -8,6 +8,7 @@ import type { Instance, Migration } from '../../config/model.ts';
 import type { HypervisorDriver, MigrationDoor, NicSpec } from '../../drivers/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs, nicSpecs } from '../guest-spec.ts';
+import { RpcError } from '../mesh-types.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { leadTogether } from '../mirror/together.ts';
@@ -19,6 +20,8 @@ const arrive_timeout_ms = 30_000;
 /** All was sent, or no more will be. */
 const whole_timeout_ms = 5_000;
 const stay_poll_ms = 100;
+const door_timeout_ms = 5_000;
+const door_poll_ms = 250;
 /** A host without a lease for so long has lost the instance, or is about to. */
 const stay_timeout_ms = 90_000;
 
@@ -80,6 +83,24 @@ export const unreceiveInstance: Actions['instance.unreceive'] = async (
   return null;
 };
 
+/** The other host's agent may be starting anew: the copy has outlived the last one. */
+async function askDoor(
+  world: ActionWorld,
+  node: string,
+  instance: string,
+  signal: AbortSignal,
+): Promise<MigrationDoor> {
+  for (let waited_ms = 0; ; waited_ms += door_poll_ms) {
+    try {
+      return (await world.ask(node, 'migration.door', { instance })) as MigrationDoor;
+    } catch (error) {
+      const away = error instanceof RpcError && error.code === 'unreachable';
+      if (!away || signal.aborted || waited_ms >= door_timeout_ms) throw error;
+    }
+    await new Promise<void>((resolve) => void world.env.after(door_poll_ms, resolve));
+  }
+}
+
 export const sendInstance: Actions['instance.send'] = async (
   world,
   { instance: uuid, epoch, limits },
@@ -89,7 +110,8 @@ export const sendInstance: Actions['instance.send'] = async (
   checkOwner(world, instance, epoch);
   const { migration } = instance;
   if (!migration) throw new Error(`${instance.name} is not being migrated`);
-  const door = (await world.ask(migration.node, 'migration.door', { instance: uuid })) as MigrationDoor;
+  const door = await askDoor(world, migration.node, uuid, ctx.signal);
+  checkOwner(world, instanceOf(world, uuid), epoch);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   await checkReplicas(world, instance);
   const sent = await driver.send(
