@@ -18,6 +18,7 @@ import { ClockOracle } from './oracles-clocks.ts';
 import { HarmOracle } from './oracles-harm.ts';
 import { doneAgain } from './oracles-jobs.ts';
 import { MirrorOracle } from './oracles-mirror.ts';
+import { writesOn } from './oracles-programs.ts';
 import { RareStates } from './rare-states.ts';
 import type { Turn } from './virtual-time.ts';
 import { VirtualTime } from './virtual-time.ts';
@@ -203,7 +204,12 @@ export class SimCluster {
     if (member.state.index % hash_every === this.options.seed % hash_every)
       this.oracles.compareHash(on, member);
     this.oracles.applied(on, member);
-    if (member.replica.status().role === 'leader') this.#clocks.look(member.state);
+    if (member.replica.status().role !== 'leader') return;
+    this.#clocks.look(member.state);
+    for (const { kernel } of this.hosts) {
+      const wrong = writesOn(member.state, kernel);
+      if (wrong !== null) this.fail(wrong);
+    }
   }
 
   fail(what: string): void {

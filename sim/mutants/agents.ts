@@ -384,6 +384,14 @@ export const agent_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'step-program-not-fenced',
+    danger: 'The script of an agent that stands still writes on to a disk that is given to others.',
+    simulator: 'scenarios',
+    edits: [
+      { file: 'src/node/actions/fence-program.ts', find: 'return world.adopt(pid);', replace: 'return;' },
+    ],
+  },
+  {
     name: 'agent-reads-before-it-has-applied',
     danger: 'An agent answers from a replica that lacks what a client has been told of already.',
     simulator: 'cluster',

@@ -611,6 +611,8 @@ export interface OsRun {
   readonly force_variant?: boolean;
   readonly log_file: string;
   readonly timeout_ms: number;
+  /** The script that is given the disks waits, as this process, until that resolves; if it rejects, it never begins. */
+  readonly admit?: ((pid: number) => Promise<void>) | undefined;
 }
 
 /** A host name as a resolver has it. */

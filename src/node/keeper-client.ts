@@ -34,6 +34,8 @@ export interface KeeperClient extends ProcessKeeper {
   extendMaster(deadline_ms: number, params: MasterIpParams): void;
   /** `false` must have resolved before the guest is resumed: otherwise a frozen guest may wake without proof. */
   setPaused(name: string, proven: boolean): Promise<void>;
+  /** This child of ours, and all that it starts from now on, ends with the lease, the agent or the keeper. Rejects without a live lease. */
+  adopt(pid: number): Promise<void>;
   /** Freezes a guest as it is, for one that cannot be stopped. Resolves when nothing of it executes. */
   hold(name: string): Promise<void>;
   /** What is held goes on as it was; rejects without a live lease. false: it was not held. */
@@ -230,6 +232,7 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
       // Any answer shows that the line before it has taken effect; `sync` would also wait for the master address.
       return request((id) => ({ type: 'list', id }), request_timeout_ms).then(() => undefined);
     },
+    adopt: (pid) => request((id) => ({ type: 'adopt', id, pid }), request_timeout_ms).then(() => undefined),
     hold: (name) => request((id) => ({ type: 'hold', id, name }), request_timeout_ms).then(() => undefined),
     letGo: async (name) =>
       (await request((id) => ({ type: 'let-go', id, name }), request_timeout_ms)) === true,

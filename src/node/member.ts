@@ -331,6 +331,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     version: deps.version,
     mayStart,
     fenceTest: () => keeper.fenceTest(),
+    adopt: (pid) => keeper.adopt(pid),
     stopping: ended_guests.stopping,
     unseal: secrets.unseal,
     certificate: deps.certificate ?? (async () => null),

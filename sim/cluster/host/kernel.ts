@@ -7,6 +7,7 @@ import type { GuestSpec, ProcessSpec } from '../../../src/drivers/types.ts';
 import type { World } from '../world.ts';
 import type { Sending } from './migration.ts';
 import { SimGate } from './mirror.ts';
+import type { SimProcess } from './sim-process.ts';
 
 export interface SimGuest {
   readonly spec: ProcessSpec;
@@ -38,7 +39,18 @@ export interface SimGuest {
   readonly waiting: (() => void)[];
 }
 
+/** A script of an OS definition. It goes on while its agent stands still, and dies with it. */
+export interface SimProgram {
+  readonly agent: SimProcess;
+  /** Its step's key in the configuration; null: it writes nothing that another host may get. */
+  readonly step: string | null;
+  /** By the keeper. */
+  adopted: boolean;
+  writes: boolean;
+}
+
 export class Kernel {
+  readonly #programs = new Map<number, SimProgram>();
   readonly guests = new Map<string, SimGuest>();
   readonly #world: World;
   readonly host: string;
@@ -110,6 +122,18 @@ export class Kernel {
     this.guests.set(spec.name, made);
     this.#world.watcher.leases.started(this.host, guest.uuid, guest.epoch);
     return made;
+  }
+
+  /** Those that live, by pid. */
+  get programs(): Map<number, SimProgram> {
+    for (const [pid, { agent }] of this.#programs) if (agent.ended) this.#programs.delete(pid);
+    return this.#programs;
+  }
+
+  /** Answers its pid. */
+  spawnProgram(program: SimProgram): number {
+    this.#programs.set(this.#next_pid, program);
+    return this.#next_pid++;
   }
 
   /** A command arrives at a guest's monitor: it acts now, or when the guest is thawed. */

@@ -6,12 +6,14 @@ import {
   DriverError,
   type OobPayload,
   type OsDriver,
+  type OsRun,
   type TransferDriver,
 } from '../../../src/drivers/types.ts';
 import type { KeeperClient } from '../../../src/node/keeper-client.ts';
 import { guardedKeeper } from '../../../src/node/lease/guarded-keeper.ts';
 import type { HostDrivers } from '../../../src/node/make-drivers.ts';
 import type { Knobs } from '../../kit/knobs.ts';
+import { writingStep } from '../oracles-programs.ts';
 import type { World } from '../world.ts';
 import { createSimHypervisor } from './hypervisor.ts';
 import type { Kernel } from './kernel.ts';
@@ -65,6 +67,7 @@ export interface DriversDeps {
 
 export function createSimDrivers(deps: DriversDeps): HostDrivers {
   const { world, kernel, knobs, proc, keeper } = deps;
+  let state: StateView | null = null;
   let refusal: (tag: string) => string | null = () => 'this host is in no cluster';
   const hypervisor = createSimHypervisor({
     world,
@@ -88,7 +91,7 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
     backup: no_backups,
     transfer: no_transfers,
     network: new Map([['bridged', { check: async () => undefined }]]),
-    os: createSimOs(deps),
+    os: createSimOs(deps, (instance) => state && writingStep(state, instance)),
     master_ip: deps.master_ip.of(proc),
     health: {
       look: () =>
@@ -141,13 +144,40 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
       },
     },
     keeper,
-    follow(_state: StateView, mayStart) {
+    follow(view, mayStart) {
+      state = view;
       refusal = mayStart;
     },
   };
 }
 
-function createSimOs({ world, knobs, proc }: DriversDeps): OsDriver {
+function createSimOs(
+  { world, kernel, knobs, proc }: DriversDeps,
+  stepOf: (instance: string) => string | null,
+): OsDriver {
+  /** @param script its `work` takes so long, and rejects if it was ended meanwhile */
+  async function asProgram(
+    run: OsRun,
+    signal: AbortSignal,
+    script: (work: (ms: number) => Promise<void>) => Promise<void>,
+  ): Promise<void> {
+    const program = { agent: proc, step: stepOf(run.guest.uuid), adopted: false, writes: false };
+    const pid = kernel.spawnProgram(program);
+    const end = () => void kernel.programs.delete(pid);
+    if (signal.aborted) end();
+    signal.addEventListener('abort', end);
+    try {
+      await run.admit?.(pid);
+      program.writes = true;
+      await script(async (ms) => {
+        await proc.sleep(ms);
+        if (!kernel.programs.has(pid)) throw new DriverError('failed', 'the script was ended');
+      });
+    } finally {
+      end();
+    }
+  }
+
   const definition = {
     name: sim_os,
     path: '/os/plain',
@@ -159,18 +189,19 @@ function createSimOs({ world, knobs, proc }: DriversDeps): OsDriver {
   };
   return {
     list: () => proc.answer(1, () => [definition]),
-    async create(run, onLine, signal) {
-      const steps = knobs.integer(1, 6);
-      const fails = knobs.chance(world.habits.os_fails);
-      for (let step = 1; step <= steps; step += 1) {
-        await proc.sleep(knobs.range(200, 4_000));
-        if (signal.aborted) throw new DriverError('failed', 'the create script was ended');
-        onLine(`${step} of ${steps}`);
-      }
-      if (fails) throw new DriverError('failed', `the create script of ${run.os} failed`);
-    },
-    rename: (run) =>
-      proc.answer(knobs.range(20, 800), () => {
+    create: (run, onLine, signal) =>
+      asProgram(run, signal, async (work) => {
+        const steps = knobs.integer(1, 6);
+        const fails = knobs.chance(world.habits.os_fails);
+        for (let step = 1; step <= steps; step += 1) {
+          await work(knobs.range(200, 4_000));
+          onLine(`${step} of ${steps}`);
+        }
+        if (fails) throw new DriverError('failed', `the create script of ${run.os} failed`);
+      }),
+    rename: (run, _old_name, _onLine, signal) =>
+      asProgram(run, signal, async (work) => {
+        await work(knobs.range(20, 800));
         if (knobs.chance(world.habits.os_fails))
           throw new DriverError('failed', `the rename script of ${run.os} failed`);
       }),

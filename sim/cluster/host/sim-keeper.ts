@@ -206,6 +206,7 @@ export class SimKeeper {
       fenceTest: () => Promise.reject(new Error('a simulated host has no watchdog')),
       processes_at_start: welcome.processes,
       spawn: (spec) => request(() => this.#spawn(spec, guestOf(spec))),
+      adopt: (pid) => request(() => this.#adopt(pid)),
       async kill(name) {
         await request(
           () =>
@@ -309,6 +310,33 @@ export class SimKeeper {
       throw new DriverError('failed', 'this host has no live lease: nothing protected may be started');
     }
     return { pid: kernel.spawn(spec, guest).pid };
+  }
+
+  #adopt(pid: number): void {
+    const { kernel, proc } = this.#deps;
+    const program = kernel.programs.get(pid);
+    if (program === undefined || !leaseIsLive(proc.now_ms(), this.#lease))
+      throw new DriverError('failed', `process ${pid} is gone, or this host has no live lease`);
+    program.adopted = true;
+  }
+
+  /** Answers when to look at them again. */
+  #fencePrograms(now_ms: number): number | null {
+    const { programs } = this.#deps.kernel;
+    if (!this.#armed || programs.size === 0) return null;
+    const running = { paused_proven: false, frozen: false, held: false };
+    const view = [...programs].map(([pid, { adopted }]) => ({
+      name: String(pid),
+      protected: adopted,
+      ...running,
+    }));
+    const { kill, next_ms } = fenceAction(now_ms, this.#lease, view);
+    for (const name of kill) {
+      this.#note(`lease ran out: killed step/${name}`);
+      this.#deps.world.marks.hit('keeper killed');
+      programs.delete(Number(name));
+    }
+    return next_ms;
   }
 
   #kill(guest: SimGuest): void {
@@ -426,7 +454,7 @@ export class SimKeeper {
       this.#note('agent is silent, is ended');
       this.#deps.killAgent();
     }
-    this.#arm(now_ms, actions.next_ms);
+    this.#arm(now_ms, this.#fencePrograms(now_ms) ?? actions.next_ms);
   }
 
   #guards(): boolean {

@@ -128,6 +128,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     const argv = await containedArgv([join(cwd, script.name)]);
     await runCommand(argv, {
       timeout_ms: run.timeout_ms,
+      admit: run.admit,
       env: { ...createEnvironment(run, version, block_devices), ...script.env },
       cwd,
       onLine: hear,

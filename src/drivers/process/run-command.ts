@@ -15,6 +15,8 @@ export interface RunOptions {
   readonly cwd?: string | undefined;
   /** Written to standard input, which is empty otherwise. */
   readonly input?: string | Uint8Array | undefined;
+  /** Its process does nothing until this resolves. If it rejects, that is killed and the error passed on. */
+  readonly admit?: ((pid: number) => Promise<void>) | undefined;
   /** Sees each line of stdout and stderr as it comes. If it throws, the program is killed and the error passed on. */
   readonly onLine?: ((line: string, stream: 'stdout' | 'stderr') => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -36,6 +38,8 @@ const max_line_bytes = 64 << 10;
 const close_grace_ms = 100;
 const kill_grace_ms = 5_000;
 const tail_lines = 12;
+/** Becomes the program once it has read a line. */
+const waiter = ['-c', 'read -r _ && exec "$@"', 'sh'];
 
 /** The last lines of some output, for an error message. */
 export function outputTail(text: string, lines = tail_lines): string {
@@ -111,7 +115,11 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
 
   const cwd = options.cwd ?? '/';
   const env = options.env ?? { PATH: process.env.PATH ?? default_path, LC_ALL: 'C' };
-  const child = await startChild(program, args, argv, cwd, env, options.input !== undefined);
+  const { admit, input } = options;
+  const child =
+    admit === undefined
+      ? await startChild(program, args, argv, cwd, env, input !== undefined)
+      : await startChild('/bin/sh', [...waiter, ...argv], argv, cwd, env, true);
   const pid = child.pid as number;
 
   return await new Promise<CommandResult>((resolve, reject) => {
@@ -191,13 +199,17 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
     });
     child.on('close', finish);
 
-    if (options.input !== undefined) {
-      // A program that ends without reading its input is judged by its exit status, not by the broken pipe.
-      child.stdin?.on('error', (error: NodeJS.ErrnoException) => {
-        if (error.code !== 'EPIPE' && error.code !== 'ECONNRESET') kill(error);
-      });
-      child.stdin?.end(options.input);
-    }
+    // A program that ends without reading its input is judged by its exit status, not by the broken pipe.
+    child.stdin?.on('error', (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EPIPE' && error.code !== 'ECONNRESET') kill(error);
+    });
+    if (admit === undefined) child.stdin?.end(input);
+    else
+      admit(pid).then(() => {
+        if (verdict !== null || exit !== null) return;
+        child.stdin?.write('\n');
+        child.stdin?.end(input);
+      }, kill);
   });
 }
 

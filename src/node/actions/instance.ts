@@ -12,6 +12,7 @@ import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs, guestSpec } from '../guest-spec.ts';
 import { recordEven } from '../mirror/even.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
+import { fenceProgram } from './fence-program.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
 
 /** Longest that a script of an OS definition may take. */
@@ -217,6 +218,8 @@ async function runOs(
   const cluster = world.state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
   const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
+  // No other host can be given a `file` disk: that is not worth a reset.
+  const is_fenced = disks.length > 0 && instance.disk_template !== 'file';
   let lines = 0;
   await act(
     {
@@ -236,6 +239,7 @@ async function runOs(
       force_variant: args.force_variant === true,
       log_file: join(world.log_dir, `os-${script}-${instance.os}-${instance.name}.log`),
       timeout_ms: os_create_timeout_ms,
+      admit: is_fenced ? (pid) => fenceProgram(world, pid, ctx.signal) : undefined,
     },
     (line) => {
       lines += 1;

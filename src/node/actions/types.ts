@@ -22,6 +22,8 @@ export interface ActionWorld {
   mayStart(): string | null;
   /** Has the watchdog reset this host; rejects when it does not. */
   fenceTest(): Promise<void>;
+  /** Has the keeper fence this process; rejects without a live lease. */
+  adopt(pid: number): Promise<void>;
   /** A guest is about to be ended from here: it does not shut itself down. */
   stopping(uuid: string): void;
   /** A value that was sealed for this cluster. @throws Error that says why it cannot be read here */

@@ -68,6 +68,11 @@ export function createGroup(freezer: Freezer, name: string): FreezerGroup {
   return { kind: freezer.kind, dir, leader: null };
 }
 
+/** For a process that has no children yet: those would stay where they are. */
+export function joinGroup(group: FreezerGroup, pid: number): void {
+  if (group.kind !== 'signals') writeFileSync(join(group.dir, 'cgroup.procs'), String(pid));
+}
+
 export function freezeGroup(group: FreezerGroup): void {
   switch (group.kind) {
     case 'cgroup-v2':

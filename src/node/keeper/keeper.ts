@@ -4,7 +4,7 @@
  * at before any line of the agent is served. It must never wait for the agent.
  */
 import { dirname } from 'node:path';
-import type { MasterIpDriver, ProcessSpec } from '../../drivers/types.ts';
+import type { KeptProcess, MasterIpDriver, ProcessSpec } from '../../drivers/types.ts';
 import { keeper_protocol_version } from '../keeper-protocol.ts';
 import { AgentProcess } from './agent-process.ts';
 import {
@@ -130,6 +130,7 @@ export class Keeper {
       onDown: (wait_ms) => void this.#agentDown(wait_ms),
       onGone: () => {
         this.#connected = false;
+        this.#table.killAdopted();
         this.#master.drop();
       },
       log: options.log,
@@ -169,7 +170,7 @@ export class Keeper {
     );
     // What could not be ended leaves it running: then it resets this host.
     this.#watchdog.tend();
-    const guarded = left.filter((process) => process.protected).map(({ tag }) => tag);
+    const guarded = left.filter(isGuardedGuest).map(({ tag }) => tag);
     if (guarded.length > 0 && this.#peers.urls.length > 0)
       await this.#tell(guarded, farewell_timeout_ms).catch((error: Error) => this.#notReleased(error));
     if (this.#timer !== null) clearTimeout(this.#timer);
@@ -183,7 +184,7 @@ export class Keeper {
   }
 
   #guards(): boolean {
-    return this.#armed && this.#table.guarded().present > 0;
+    return this.#armed && this.#table.list().some(isGuardedGuest);
   }
 
   #refusal(): string {
@@ -354,7 +355,7 @@ export class Keeper {
     }
     this.#serve(parsed.input);
     // Only these change what is due; the fence was looked at before the line already.
-    if (['lease', 'master', 'spawn', 'paused'].includes(parsed.input.type)) this.#look();
+    if (['lease', 'master', 'spawn', 'adopt', 'paused'].includes(parsed.input.type)) this.#look();
   }
 
   #serve(input: KeeperInput): void {
@@ -378,6 +379,9 @@ export class Keeper {
         return;
       case 'spawn':
         this.#reply(input.id, this.#spawn(input.spec));
+        return;
+      case 'adopt':
+        this.#reply(input.id, this.#adopt(input.pid));
         return;
       case 'kill':
         this.#reply(
@@ -456,6 +460,12 @@ export class Keeper {
     return this.#table.spawn(spec);
   }
 
+  async #adopt(pid: number): Promise<null> {
+    if (this.#armed) this.#watchdog.begin();
+    this.#table.adopt(pid);
+    return null;
+  }
+
   async #letGo(name: string): Promise<boolean> {
     const refusal = this.#refusal();
     if (refusal !== '') throw new Error(`${name} is held: ${refusal}`);
@@ -472,7 +482,7 @@ export class Keeper {
   #onExit(exit: ProcessExit): void {
     this.#unproven.delete(exit.name);
     this.#watchdog.tend();
-    if (this.#given_up.delete(exit.name) && this.#agent.isQuiet()) {
+    if (this.#given_up.delete(exit.name) && exit.tag !== '' && this.#agent.isQuiet()) {
       this.#gone.push(exit.tag);
       void this.#tellGone();
     }
@@ -494,6 +504,11 @@ export class Keeper {
     this.#saving = saved.catch(() => undefined); // whoever asked for it is told
     return saved;
   }
+}
+
+/** A step's program has no epoch to release, and no other agent can save it. */
+function isGuardedGuest(process: KeptProcess): boolean {
+  return process.protected && process.tag !== '';
 }
 
 function delay(ms: number): Promise<void> {

@@ -42,6 +42,8 @@ function parse(line: Fields): KeeperInput {
       return { type: 'master', deadline_ms: number(line, 'deadline_ms'), params: masterParams(line.params) };
     case 'spawn':
       return { type: 'spawn', id: number(line, 'id'), spec: processSpec(line.spec) };
+    case 'adopt':
+      return { type: 'adopt', id: number(line, 'id'), pid: number(line, 'pid') };
     case 'kill':
       return {
         type: 'kill',

@@ -1,15 +1,17 @@
 /**
- * The processes that the keeper is the parent of. Guarantees: one process a name; nothing protected is started without
+ * The processes that the keeper is the parent of, or has adopted.
+ * Guarantees: one process a name; nothing protected is started without
  * a live lease; `kill` answers only when the kernel shows that nothing of it executes any more; every start is in the
  * table before anything else can happen, so that the fence sees it.
  */
 import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import type { KeptProcess, ProcessSpec } from '../../drivers/types.ts';
+import { watchAdopted } from './adopted.ts';
 import type { FenceProcess } from './fence-action.ts';
 import * as group from './freezer.ts';
 import { findSetpriv, isLaunched, launchArguments } from './launch.ts';
-import { procStat } from './proc-stat.ts';
+import { isRunning, procStat } from './proc-stat.ts';
 import type { Guarded } from './watchdog.ts';
 
 export interface ProcessExit {
@@ -21,8 +23,8 @@ export interface ProcessExit {
 }
 
 interface Entry {
-  readonly spec: ProcessSpec;
-  readonly child: ChildProcess;
+  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file'>;
+  readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;
   paused_proven: boolean;
@@ -51,6 +53,8 @@ const longest_look_ms = 50;
 const hold_timeout_ms = 5_000;
 const hold_look_ms = 5;
 const log_tail_bytes = 2048;
+const step_prefix = 'step/';
+const untouched = { paused_proven: false, frozen: false, held: false, dying: false, ended: null } as const;
 const inherited = ['PATH', 'HOME', 'LANG', 'TMPDIR', 'XDG_RUNTIME_DIR'];
 
 export class ProcessTable {
@@ -71,7 +75,7 @@ export class ProcessTable {
         new Error(`${spec.name} ${state} with tag '${present.spec.tag}', wanted '${spec.tag}'`),
       );
     }
-    const refusal = this.#refusal(spec);
+    const refusal = spec.argv.length === 0 ? `${spec.name} has an empty command` : this.#refusal(spec);
     if (refusal !== '') return Promise.reject(new Error(refusal));
     try {
       return this.#launch(spec);
@@ -80,10 +84,40 @@ export class ProcessTable {
     }
   }
 
-  #refusal(spec: ProcessSpec): string {
+  /**
+   * A step's program, which has started nothing yet, is protected from here on, with all that it starts.
+   * @throws Error without a lease, or when there is no such process
+   */
+  adopt(pid: number): void {
+    const spec = { name: `${step_prefix}${pid}`, tag: '', protected: true, log_file: '/dev/null' };
+    const refusal = this.#entries.has(spec.name) ? `${spec.name} is here already` : this.#refusal(spec);
+    if (refusal !== '') throw new Error(refusal);
+    const stat = procStat(pid);
+    if (pid <= 1 || stat?.session !== pid)
+      throw new Error(`pid is ${pid}, expected a program that leads a session`);
+    const { start_ticks } = stat;
+    const entry: Entry = {
+      spec,
+      child: { pid, kill: (signal) => isRunning(pid, start_ticks) && process.kill(pid, signal) },
+      group: { ...group.createGroup(this.#options.freezer, spec.name), leader: { pid, start_ticks } },
+      ready: Promise.resolve({ pid }),
+      ...untouched,
+    };
+    this.#entries.set(spec.name, entry);
+    void watchAdopted(pid, start_ticks)
+      .catch((error: Error) => this.#options.log('process error', { name: spec.name, error: error.message }))
+      .then(() => this.#ended(entry, null, null));
+    group.joinGroup(entry.group, pid);
+  }
+
+  /** Their agent is gone: the next one begins these steps anew. */
+  killAdopted(): void {
+    for (const [name, entry] of this.#entries) if (name.startsWith(step_prefix)) this.#kill(entry);
+  }
+
+  #refusal(spec: Entry['spec']): string {
     if (this.#entries.size >= max_processes)
       return `${max_processes} processes run already: the most a keeper takes`;
-    if (spec.argv.length === 0) return `${spec.name} has an empty command`;
     return spec.protected ? this.#options.refusal() : '';
   }
 
@@ -122,17 +156,7 @@ export class ProcessTable {
     freezer_group.leader = { pid, start_ticks: procStat(pid)?.start_ticks ?? 0 };
     const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     const ready = this.#launched(spec, pid, exited);
-    const entry: Entry = {
-      spec,
-      child,
-      group: freezer_group,
-      ready,
-      paused_proven: false,
-      frozen: false,
-      held: false,
-      dying: false,
-      ended: null,
-    };
+    const entry: Entry = { spec, child, group: freezer_group, ready, ...untouched };
     this.#entries.set(spec.name, entry);
     child.once('exit', (code, signal) => this.#ended(entry, code, signal));
     child.on('error', (error) =>

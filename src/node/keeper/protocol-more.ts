@@ -32,7 +32,11 @@ export type HoldRequest = { readonly type: 'hold'; readonly id: number; readonly
 /** Only under a live lease. Answers whether it was held; it runs then as it did. */
 export type LetGoRequest = { readonly type: 'let-go'; readonly id: number; readonly name: string };
 
+/** A step's program is to be fenced as a guest is. Only under a live lease; it waits for the answer before it does anything. */
+export type AdoptRequest = { readonly type: 'adopt'; readonly id: number; readonly pid: number };
+
 export type KeeperInput =
+  | AdoptRequest
   | ArmRequest
   | ToKeeper
   | SyncRequest

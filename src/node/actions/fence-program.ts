@@ -1,0 +1,25 @@
+/**
+ * Hands a step's program to the keeper before it begins (docs/ha.md, "Programs of steps"). An agent that stood still since
+ * the step was accepted may have a fresh lease, and not have read yet that the step was ended: so the log's word and the
+ * request's leaving are one moment, as for a guest.
+ */
+import type { ActionWorld } from './types.ts';
+
+const look_ms = 100;
+/** A renewal that is late is no reason to fail. One that does not come ends the step, unless the host is disarmed. */
+const timeout_ms = 60_000;
+
+/** Resolves when the program may begin. @param signal aborted when its step is over */
+export async function fenceProgram(
+  world: Pick<ActionWorld, 'env' | 'mayStart' | 'adopt'>,
+  pid: number,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let waited_ms = 0; !signal.aborted; waited_ms += look_ms) {
+    const refusal = world.mayStart();
+    if (refusal === null) return world.adopt(pid);
+    if (waited_ms >= timeout_ms) throw new Error(`its program needs a lease: ${refusal}`);
+    await new Promise<void>((resolve) => void world.env.after(look_ms, resolve));
+  }
+  throw new Error('its program was not begun');
+}
