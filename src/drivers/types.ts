@@ -343,6 +343,8 @@ export interface ProcessSpec {
   readonly log_file: string;
   /** Subject to the lease: the keeper freezes and kills it when the lease has run out. */
   readonly protected: boolean;
+  /** It may send its listening sockets to the keeper: the next one of its name is given them, as `--fd N=PATH`. */
+  readonly holds_sockets?: boolean;
 }
 
 export interface KeptProcess {

@@ -60,6 +60,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
   const { keeper, run_dir } = options;
   const control = join(run_dir, 'gate.sock');
   const promises = openPromises(options.data_dir);
+  const socketPath = (disk: string): string => join(run_dir, `p-${disk}`);
   const turns = createTurns();
 
   async function kept(name: string) {
@@ -82,6 +83,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
       cwd: '/',
       log_file: join(options.log_dir, 'gate.log'),
       protected: false,
+      holds_sockets: true,
     });
   }
 
@@ -125,7 +127,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
   }
 
   function socketOf(disk: string): string {
-    return fitting(join(run_dir, `p-${disk}`));
+    return fitting(socketPath(disk));
   }
 
   /** Lets a gate hold its writes that still releases what was withdrawn: its agent died between the two. */
@@ -290,6 +292,8 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             if ((await entry(gate, 'primary', disk)) !== undefined)
               await gate.ask('remove', { role: 'primary', disk });
           });
+        // A gate removes only a socket that it made itself, and the keeper holds one for as long as it is there.
+        await rm(socketPath(disk), { force: true });
         await promises.forget(disk);
       }),
 

@@ -15,7 +15,7 @@ import { preambleOf } from './preamble.ts';
 import { QemuClient } from './qemu-client.ts';
 import { changeMode, initialRelease, type ReleaseState, raiseWithdrawn } from './release-rule.ts';
 import { findReplica, LinkRefused } from './replica-link.ts';
-import { closed, forward, listenUnix, resumeOnDrain } from './sockets.ts';
+import { closed, forward, listenHeld, resumeOnDrain } from './sockets.ts';
 import { StallWatch } from './stall-watch.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 
@@ -60,7 +60,7 @@ export class PrimaryDisk {
       goesOn: (reason) => this.#tell('goes-on', reason),
     });
     this.#server = createServer((socket) => this.#onConnection(socket));
-    this.listening = listenUnix(this.#server, spec.socket, parts.fd, (error) => {
+    this.listening = listenHeld(this.#server, spec.socket, parts.fd, (error) => {
       this.#reason = error.message;
     });
   }

@@ -1,4 +1,5 @@
 /** What both roles do with sockets. */
+import { existsSync, statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Server, Socket } from 'node:net';
 import { FrameReader, joinFrames } from '../mesh/frame-reader.ts';
@@ -77,6 +78,24 @@ export async function listenUnix(
     });
   });
   server.on('error', onError);
+}
+
+/** As {@link listenUnix}; a socket that is made here is sent to the keeper, if that started us, to outlive us. */
+export async function listenHeld(
+  server: Server,
+  path: string,
+  fd: number | undefined,
+  onError: (error: Error) => void,
+): Promise<void> {
+  // Its disk may have been forgotten since we were given it.
+  const held = existsSync(path) ? fd : undefined;
+  await listenUnix(server, path, held, onError);
+  if (held !== undefined) return;
+  // Sent a server, Node would accept connections over there too.
+  const { _handle: handle } = server as unknown as { readonly _handle: Server };
+  process.send?.({ path, inode: statSync(path).ino }, handle, {}, (error) => {
+    if (error !== null) onError(error);
+  });
 }
 
 /** Resolves when the socket is closed; a socket that was destroyed says nothing more. */

@@ -10,6 +10,7 @@ import type { KeptProcess, ProcessSpec } from '../../drivers/types.ts';
 import { watchAdopted } from './adopted.ts';
 import type { FenceProcess } from './fence-action.ts';
 import * as group from './freezer.ts';
+import { HeldSockets } from './held-sockets.ts';
 import { findSetpriv, isLaunched, launchArguments } from './launch.ts';
 import { isRunning, procStat } from './proc-stat.ts';
 import type { Guarded } from './watchdog.ts';
@@ -60,6 +61,7 @@ const inherited = ['PATH', 'HOME', 'LANG', 'TMPDIR', 'XDG_RUNTIME_DIR'];
 export class ProcessTable {
   readonly #options: ProcessTableOptions;
   readonly #entries = new Map<string, Entry>();
+  readonly #sockets = new Map<string, HeldSockets>();
 
   constructor(options: ProcessTableOptions) {
     this.#options = options;
@@ -133,15 +135,17 @@ export class ProcessTable {
       const value = this.#options.env[key];
       if (value !== undefined) env[key] = value;
     }
+    const sockets = spec.holds_sockets === true ? this.#socketsOf(spec.name) : null;
+    const { stdio = [], argv = [] } = sockets?.inheritance() ?? {};
     const log_fd = openSync(spec.log_file, 'w', 0o600);
     const freezer_group = group.createGroup(this.#options.freezer, spec.name);
     let child: ChildProcess;
     try {
-      child = spawnChild(setpriv, launchArguments(process.pid, freezer_group.dir, spec.argv), {
+      child = spawnChild(setpriv, launchArguments(process.pid, freezer_group.dir, [...spec.argv, ...argv]), {
         cwd: spec.cwd,
         env: { ...env, ...spec.env },
         detached: true,
-        stdio: ['ignore', log_fd, log_fd],
+        stdio: ['ignore', log_fd, log_fd, ...stdio],
       });
     } finally {
       closeSync(log_fd);
@@ -162,7 +166,20 @@ export class ProcessTable {
     child.on('error', (error) =>
       this.#options.log('process error', { name: spec.name, error: error.message }),
     );
+    child.on('message', (message, handle) => {
+      try {
+        sockets?.take(message, handle);
+      } catch (error) {
+        this.#options.log('a socket is not held', { name: spec.name, error: (error as Error).message });
+      }
+    });
     return ready;
+  }
+
+  #socketsOf(name: string): HeldSockets {
+    const sockets = this.#sockets.get(name) ?? new HeldSockets();
+    this.#sockets.set(name, sockets);
+    return sockets;
   }
 
   /** Resolves when exec has succeeded. Polls: a start takes a few milliseconds, and there is nothing to be told by. */
