@@ -30,6 +30,8 @@ async function withKeeper(body: (harness: KeeperHarness) => Promise<void>): Prom
 }
 
 const long_ms = 60_000;
+const maySetUser = () =>
+  process.getuid?.() === 0 && !execFileSync('findmnt', ['-no', 'OPTIONS', '-T', tmpdir()]).includes('nosuid');
 
 test('agent killed: guests live on, the next agent finds them; the keeper killed: they die', () =>
   withKeeper(async (harness) => {
@@ -53,6 +55,23 @@ test('agent killed: guests live on, the next agent finds them; the keeper killed
     harness.keeper.kill('SIGKILL');
     await until('the guest dies with its keeper', () => isDead(pid));
   }));
+
+test(
+  'a program whose exec clears the parent-death signal is ended',
+  { skip: !maySetUser() && 'needs root, and a temporary directory without nosuid' },
+  () =>
+    withKeeper(async (harness) => {
+      const { client } = await harness.agent();
+      client.setLease(bootTimeMs() + long_ms, 1000, false);
+      const program = join(harness.dir, 'sleep');
+      execFileSync('install', ['-o', '65534', '-m', '4755', '/bin/sleep', program]);
+      await assert.rejects(
+        client.spawn(harness.spec('web', { argv: [program, '60'] })),
+        /would outlive the keeper/,
+      );
+      await until('it is gone', async () => (await client.list()).length === 0);
+    }),
+);
 
 test('nothing protected starts without a lease; unprotected may', () =>
   withKeeper(async (harness) => {

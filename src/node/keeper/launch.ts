@@ -3,7 +3,7 @@
  * shell makes sure that the keeper was still there when that took effect, joins the guest's cgroup, and only then
  * becomes the guest. The parent-death signal survives these execs, since none of them changes privileges.
  */
-import { accessSync, constants } from 'node:fs';
+import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { commandLine } from './proc-stat.ts';
 
@@ -43,4 +43,22 @@ export function launchArguments(
 export function isLaunched(pid: number): boolean {
   const line = commandLine(pid);
   return line !== '' && !line.includes(`# ${marker}\n`);
+}
+
+/** Of the auxiliary vector: see getauxval(3). */
+const at_secure = 23n;
+
+/**
+ * Whether its exec has cleared the parent-death signal. Only a process itself can read that signal, so this reads the kernel's
+ * reason to clear it: set-user-ID, set-group-ID, file capabilities, or a security module. false when it is gone.
+ */
+export function isUntied(pid: number): boolean {
+  try {
+    const words = new BigUint64Array(Uint8Array.from(readFileSync(`/proc/${pid}/auxv`)).buffer);
+    return words.some((key, at) => at % 2 === 0 && key === at_secure && words[at + 1] !== 0n);
+  } catch (error) {
+    if (!['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    // One that lives and hides it has other privileges than ours.
+    return isLaunched(pid);
+  }
 }

@@ -11,7 +11,7 @@ import { watchAdopted } from './adopted.ts';
 import type { FenceProcess } from './fence-action.ts';
 import * as group from './freezer.ts';
 import { HeldSockets } from './held-sockets.ts';
-import { findSetpriv, isLaunched, launchArguments } from './launch.ts';
+import { findSetpriv, isLaunched, isUntied, launchArguments } from './launch.ts';
 import { isRunning, procStat } from './proc-stat.ts';
 import type { Guarded } from './watchdog.ts';
 
@@ -204,6 +204,12 @@ export class ProcessTable {
       }
       await new Promise((resolve) => setTimeout(resolve, step_ms));
       waited_ms += step_ms;
+    }
+    if (spec.protected && isUntied(pid)) {
+      this.killNow(spec.name);
+      throw new Error(
+        `${spec.name} would outlive the keeper: ${spec.argv[0]} changes its privileges, expected a program without set-user-ID, set-group-ID or file capabilities`,
+      );
     }
     return { pid };
   }

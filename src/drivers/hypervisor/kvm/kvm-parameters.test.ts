@@ -68,6 +68,8 @@ const bad: readonly (readonly [GuestSpec['hvparams'], RegExp])[] = [
   [{ kernel_args: 'ro\nquiet' }, /kernel_args="ro\\nquiet": expected text on one line/],
   [{ vnc_bind_address: 'eth0' }, /vnc_bind_address="eth0": expected an IP address/],
   [{ kvm_extra: '-m 5 -daemonize' }, /kvm_extra="-m 5 -daemonize": expected text without -daemonize/],
+  [{ kvm_extra: '--runas nobody' }, /expected text without .*-runas/],
+  [{ kvm_extra: '-run-with user=nobody' }, /expected text without .*-run-with/],
   [{ use_chroot: true }, /use_chroot=true: expected false.*not supported yet/],
   [{ spice_bind: '127.0.0.1' }, /spice_bind/],
   [{ disk_aio: 'native' }, /disk_aio="native": expected disk_cache=none with it, not "default"/],

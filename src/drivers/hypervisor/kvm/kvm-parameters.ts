@@ -39,15 +39,14 @@ const unsupported = (...neutral: readonly Value[]): Rule => ({
 });
 
 const boot_devices = ['disk', 'network', 'cdrom', 'floppy'];
-/** Options that would take the process out of its keeper's hands, or change what its start means. */
+/** Options that would take the process out of its keeper's hands, or change what its start means. With two dashes too. */
 const forbidden_extra = [
   '-daemonize',
-  '--daemonize',
   '-S',
   '-incoming',
-  '--incoming',
   '-pidfile',
   '-runas',
+  '-run-with',
   '-chroot',
   '-qmp',
   '-preconfig',
@@ -103,7 +102,7 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
       text.accepts(value) &&
       !String(value)
         .split(/\s+/)
-        .some((word) => forbidden_extra.includes(word)),
+        .some((word) => forbidden_extra.includes(word.replace(/^--/, '-'))),
   },
   kvm_pci_reservations: count(0, 32),
   machine_version: {
