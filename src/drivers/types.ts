@@ -368,6 +368,8 @@ export interface GuestDisk {
    * when both have them, or when that answers an error.
    */
   readonly mirror?: GuestMirror;
+  /** Other hosts reach it: no write may wait in this host's page cache, to get there after those of a successor. */
+  readonly shared?: boolean;
   /** The hypervisor's: where it is on the guest's bus. Absent: it has no place of its own. */
   readonly slot?: number;
 }

@@ -79,6 +79,7 @@ export function guestSpec(
     disks: diskSpecs(state, instance).map((disk, index) => {
       const mirror = mirrors.get(disk.uuid);
       const own = { path: disk_paths[index]!, mode: disk.mode, uuid: disk.uuid };
+      if (instance.disk_template === 'sharedfile') return { ...own, shared: true };
       return mirror === undefined ? own : { ...own, mirror };
     }),
     nics: nicSpecs(state, instance, instance.owner.node),

@@ -2,6 +2,7 @@
  * A leader that stands still for longer than its lease and then goes on: it must not act on what it believed before.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { before, describe, test } from 'node:test';
 import { labFreeze, labThaw } from '../../cli/lab/faults.ts';
 import { signalProcess } from '../../cli/lab/proc.ts';
@@ -38,6 +39,7 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
     await ip.answeredBy(old);
     const { pid, node } = await runsOnce(lab, 'n1', 'web1');
     assert.equal(node, old, 'the guest is on the leader');
+    assert.match(readFileSync(`/proc/${pid}/cmdline`, 'utf8'), /"direct":true/, 'it leaves no pages behind');
     const counted = await countOnConsole(lab, old, 'web1');
     const guests = new GuestWatch(lab, 'web1');
     t.after(async () => guests.stop());

@@ -24,10 +24,10 @@ export function bootIndex(params: Params, kind: 'disk' | 'cdrom' | 'network', in
   return place === -1 ? null : 1 + place * 16 + index;
 }
 
-/** What the block nodes of all disks of a guest have in common. */
-function cacheOptions(hvparams: GuestSpec['hvparams']): Readonly<Record<string, unknown>> {
+/** What the block nodes of a disk have in common. */
+function cacheOptions(hvparams: GuestSpec['hvparams'], shared = false): Readonly<Record<string, unknown>> {
   return {
-    cache: { direct: str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
+    cache: { direct: shared || str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
     discard: str(hvparams, 'disk_discard', 'ignore') === 'unmap' ? 'unmap' : 'ignore',
   };
 }
@@ -52,7 +52,7 @@ export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disk
     driver: 'raw',
     'node-name': diskName(disks, index),
     file: `file${numberOf(disks[index] ?? {}, index)}`,
-    ...cacheOptions(hvparams),
+    ...cacheOptions(hvparams, disks[index]?.shared),
     'read-only': disks[index]?.mode === 'ro',
   };
 }
@@ -78,7 +78,7 @@ export function diskParts(
     // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the lock
     // of a paused and frozen copy on a lost host would only keep its successor from starting.
     locking: guest.protected ? 'off' : 'auto',
-    ...cacheOptions(hvparams),
+    ...cacheOptions(hvparams, disk.shared),
     'read-only': disk.mode === 'ro',
     'auto-read-only': false,
   };

@@ -92,6 +92,17 @@ test('a protected guest takes no image lock: a frozen copy on a lost host must n
   assert.deepEqual([locking(true), locking(false)], ['off', 'auto']);
 });
 
+test('a shared disk is written past the page cache, whatever disk_cache says', () => {
+  for (const disk_cache of ['default', 'writeback', 'writethrough'])
+    for (const shared of [true, false]) {
+      const nodes = values(argv({ disk_cache }, { disks: [{ ...disk, shared }] }), '-blockdev');
+      assert.deepEqual(
+        nodes.map((node) => (node as { cache: { direct: boolean } }).cache.direct),
+        [shared, shared],
+      );
+    }
+});
+
 test('disks: image lock on, cache and type as asked, boot order, any path', () => {
   const blockdevs = values(
     argv({ disk_cache: 'none', disk_aio: 'native' }, { disks: [disk], protected: false }),
