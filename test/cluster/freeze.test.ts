@@ -8,6 +8,7 @@ import { labFreeze, labThaw } from '../../cli/lab/faults.ts';
 import { signalProcess } from '../../cli/lab/proc.ts';
 import {
   assertCommits,
+  cliOk,
   findAgent,
   holdsMasterIp,
   type Lab,
@@ -98,6 +99,9 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
     await ip.answeredBy(old);
     const guests = new GuestWatch(lab, 'web1');
     t.after(async () => guests.stop());
+
+    assert.match(await cliOk(lab, old, ['node', 'list', '-o', 'watchdog', old]), /time only: no watchdog/);
+    assert.match(await cliOk(lab, old, ['ha', 'status']), new RegExp(`${old} is protected by time only`));
 
     labFreeze(lab, old);
     const frozen_ms = Date.now();

@@ -34,6 +34,8 @@ const own_time = ['-icount', 'shift=0', '-rtc', 'clock=vm'];
 /** W, in seconds. */
 const timeout_s = 3;
 const timeout_ms = 1000 * timeout_s;
+/** A record ends with the last note that was synced: on a busy disk, up to this long before the reset. */
+const unrecorded_ms = 1_000;
 
 async function missing(): Promise<string | false> {
   const wanted = {
@@ -190,4 +192,8 @@ test('a keeper that stands still has its host reset within the recorded time; an
   const { identity } = watchdog;
   assert.deepEqual({ ...fence_test, lived_ms: 0 }, { identity, timeout_ms, boot: 2, lived_ms: 0 });
   assert.ok(fence_test.lived_ms < 2 * timeout_ms, `${fence_test.lived_ms} ms`);
+  assert.ok(
+    lived_ms <= fence_test.lived_ms + unrecorded_ms,
+    `reset after ${lived_ms} ms, the test recorded ${fence_test.lived_ms} ms`,
+  );
 });
