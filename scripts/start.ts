@@ -128,7 +128,7 @@ async function followConsole(node: LabNode, instance: string): Promise<Console> 
     return await until('the console', 15_000, () =>
       openConsole(node, instance).catch((error: Error) => {
         last = error.message;
-        if (!/not connected|does not run on this host/.test(last)) throw error;
+        if (!/not connected|does not run on this host|still being started/.test(last)) throw error;
         return null;
       }),
     );

@@ -416,8 +416,8 @@ export interface GuestInfo {
 }
 
 export interface ConsoleInfo {
-  /** `unix`: a byte stream on a unix socket of this host. */
-  readonly kind: 'unix' | 'none';
+  /** `unix`: a byte stream on a unix socket of this host. `starting`: not known yet; ask again. */
+  readonly kind: 'unix' | 'none' | 'starting';
   readonly path: string;
   readonly message: string;
 }

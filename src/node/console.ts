@@ -11,12 +11,15 @@ import { within } from './within.ts';
 export { pipeStreams } from './flow.ts';
 
 const connect_timeout_ms = 5_000;
+/** Less than another node waits for the answer. */
+const start_timeout_ms = 8_000;
+const look_ms = 50;
 /** A reader that does not read is dropped when this much waits for it. */
 const max_unread_bytes = 4 * 1024 * 1024;
 
 /**
  * Whether a console can be opened here at all; does not touch it. A stream from another node has no place for a
- * refusal: that would look like something the guest has said.
+ * refusal: that would look like something the guest has said. A guest that is being started is waited for.
  *
  * @throws Error that says why not
  */
@@ -25,7 +28,11 @@ export async function checkLocalConsole(
   driver: Pick<HypervisorDriver, 'console' | 'list'>,
   instance: string,
 ): Promise<void> {
-  const info = driver.console(instance);
+  let info = driver.console(instance);
+  for (let waited_ms = 0; info.kind === 'starting' && waited_ms < start_timeout_ms; waited_ms += look_ms) {
+    await new Promise<void>((resolve) => void env.after(look_ms, resolve));
+    info = driver.console(instance);
+  }
   if (info.kind !== 'unix') throw new Error(info.message || `${instance} has no serial console`);
   const guests = await within(env.after, driver.list(), connect_timeout_ms, 'listing guests');
   if (!guests.some((guest) => guest.name === instance)) throw new Error(`${instance} does not run there`);

@@ -85,3 +85,19 @@ test('a console is promised only for a guest that runs here', async () => {
   await late;
   assert.equal(env.timers, 0);
 });
+
+test('the console of a guest that is being started is waited for, not for ever', async () => {
+  const env = createTestEnv();
+  let kind: 'starting' | 'unix' = 'starting';
+  const driver = {
+    console: () => ({ kind, path: '', message: 'not yet' }),
+    list: async () => [{ name: 'web' } as never],
+  };
+  const late = assert.rejects(checkLocalConsole(env, driver, 'web'), /not yet/);
+  await env.advance(5_000);
+  const in_time = checkLocalConsole(env, driver, 'web');
+  await env.advance(5_000);
+  kind = 'unix';
+  await env.advance(50);
+  await Promise.all([late, in_time]);
+});

@@ -119,6 +119,15 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
   assert.ok(!existsSync(join(rig.dir, 'run', name)));
 });
 
+test('a guest whose process is there has a console, or is said to be starting', { skip }, async (t) => {
+  const { keeper, driver, guest } = await setUp(t);
+  const { spawn } = keeper;
+  const kinds: string[] = [];
+  keeper.spawn = (spec) => spawn(spec).finally(() => kinds.push(driver.console(name).kind));
+  await driver.start(guest, { paused: true });
+  assert.deepEqual([...kinds, driver.console(name).kind], ['starting', 'unix']);
+});
+
 test('a guest started paused runs nothing until it is resumed; the console is a byte stream', {
   skip,
 }, async (t) => {

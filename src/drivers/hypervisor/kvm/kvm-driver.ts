@@ -162,6 +162,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   const failed_disks = new Map<string, readonly string[]>();
   /** Guests that were told to run, or seen to, since they were last told to stand still. */
   const may_run = new Set<string>();
+  /** Guests that may be listed, and not have made their sockets yet. */
+  const starting = new Set<string>();
   const console_checked_ms = new Map<string, number>();
 
   const onWarning = options.onWarning ?? (() => undefined);
@@ -287,6 +289,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     await forgetKey(files);
     await boundConsoleLog(files);
     try {
+      starting.add(guest.name);
       const bound = await cpus.claim(guest);
       const taps: (string | null)[] = [];
       for (const nic of guest.nics) {
@@ -309,6 +312,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       const known = error instanceof DriverError ? error : new DriverError('failed', String(error));
       throw new DriverError(known.code, `cannot start ${guest.name}: ${known.message}`, known.hint);
     } finally {
+      starting.delete(guest.name);
       cpus.unclaim(guest.name);
     }
   }
@@ -711,6 +715,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     },
 
     console(name) {
+      if (starting.has(name))
+        return { kind: 'starting', path: '', message: `instance ${name} is still being started` };
       const { serial } = guestFiles(run_dir, name);
       if (existsSync(serial)) return { kind: 'unix', path: serial, message: '' };
       const message = `instance ${name} does not run on this host, or has no serial console (hypervisor parameter serial_console)`;
