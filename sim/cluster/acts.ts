@@ -4,6 +4,7 @@
  * Guarantees: the same acts at the same times give the same run, whoever decided on them; what chance an act needs is
  * its own, so that leaving out one act moves the draws of no other.
  */
+import { known_levels } from '../../src/config/levels.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { Clients } from './clients.ts';
 import { cluster_name, type SimCluster } from './cluster.ts';
@@ -168,6 +169,7 @@ export class Acts {
       host.journal.fault = null;
       host.board_stuck = false;
       host.ailing = '';
+      host.newest_level = known_levels.newest;
       host.powerOn();
     }
     this.#cluster.note('run', 'healed');

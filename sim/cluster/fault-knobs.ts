@@ -39,6 +39,7 @@ const latest_kinds = [
   'odd-clock',
   'user-shutdown',
   'start-midway',
+  'old-version',
 ] as const;
 
 export type FaultKind = (typeof kinds)[number] | (typeof later_kinds)[number] | (typeof latest_kinds)[number];
@@ -68,7 +69,7 @@ export function drawFaults(knobs: Knobs, kill_ms: number, seed: number, calm: Ca
   const later = new Knobs(seed ^ later_salt);
   for (const kind of later_kinds) draw(later, kind);
   // Nothing else goes wrong from then on: mostly late, so that there is a run to speak of before.
-  const disaster = later.maybe<number | null>(0.5, () => 1 - later.range(0.05, 0.7) ** 1.5, null);
+  const disaster = later.maybe<number | null>(calm.disaster, () => 1 - later.range(0.05, 0.7) ** 1.5, null);
   const latest = new Knobs(seed ^ latest_salt);
   for (const kind of latest_kinds) draw(latest, kind);
   return { every_ms, at_leader: knobs.range(0, 0.7), most_keeper_freeze_ms: 1.9 * kill_ms, disaster };

@@ -2,6 +2,7 @@
  * What goes wrong in a run: each kind of fault at its own rate (fault-knobs.ts). Every fault ends by itself, or by
  * {@link Faults.healAll}; except a disaster (disaster.ts), after which nothing else goes wrong.
  */
+import { known_levels } from '../../src/config/levels.ts';
 import type { Acts } from './acts.ts';
 import { Ambushes } from './ambushes.ts';
 import type { SimCluster } from './cluster.ts';
@@ -178,6 +179,12 @@ export class Faults {
         return;
       case 'start-midway':
         strikeStartMidway(scene, host, most_ms);
+        return;
+      case 'old-version':
+        // Seldom: the host is out until that is mended, and its agent reads its log again and again.
+        if (host.member === null || !knobs.chance(0.1)) return;
+        acts.perform({ do: 'install', host: name, level: known_levels.oldest });
+        scene.later(scene.duration(), { do: 'install', host: name, level: known_levels.newest });
         return;
       case 'swizzle':
         swizzle(scene);
