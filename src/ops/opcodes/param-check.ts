@@ -78,7 +78,8 @@ export const known_hypervisors: readonly string[] = Object.keys(default_hvparams
 export function checkHvParams(hypervisor: string, given: Params): Params {
   const model = default_hvparams[hypervisor];
   if (model === undefined) return given;
-  const checked = checkLike(`${hypervisor} hypervisor`, model, given);
+  // A migration reads it whatever the hypervisor, also where Ganeti has no default for it.
+  const checked = checkLike(`${hypervisor} hypervisor`, { ...model, migration_caps: '' }, given);
   const { cpu_mask = 'default' } = checked;
   if (cpu_mask !== 'default' && cpu_mask !== '' && parseCpuMask(String(cpu_mask)) === null)
     throw wrongInput(
