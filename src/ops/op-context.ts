@@ -190,7 +190,9 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       if (error instanceof EngineStopped) throw error;
       const lost = error instanceof NodeCallError && error.code === 'node-lost';
       const failed: FailedResult = { error: messageOf(error) };
-      await end(asked, false, lost ? 'node-lost' : 'failed', failed, []);
+      // In the same turn as the evidence: with a lease from before this entry the node would go on with the step.
+      const release = lost ? session.barLease(asked.node) : undefined;
+      await end(asked, false, lost ? 'node-lost' : 'failed', failed, []).finally(release);
       if (error instanceof NodeCallError && error.code === 'canceled') checkCanceled();
       return outcome<V>(records.get(asked.step)!, options);
     }
