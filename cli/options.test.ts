@@ -135,7 +135,7 @@ test('yes, no and whole numbers', () => {
   refuses(() => parseWhole('1.5', '-C'), '"1.5"');
 });
 
-const plain = { nics: true, start: true, install: true, waitForSync: true, conflictsCheck: true };
+const plain = { nics: true, start: true, install: true, conflictsCheck: true };
 
 test('instance add: options become one opcode with nothing that was not given', () => {
   assert.deepEqual(

@@ -1098,3 +1098,20 @@ test("a new leader does not act on an earlier one's evidence: the node came back
   assert.equal(web(world)?.owner.epoch, 1);
   assert.equal(world.barred.size, 0);
 });
+
+test('a node is barred from leases while a step is ended for its loss, and no longer', async () => {
+  const world = createFakeWorld();
+  loseNode1(world);
+  const barred: unknown[] = [];
+  const engine = lead(world, 1, {
+    proposal: (command) => {
+      if (command.type === 'step-end' && command.status === 'node-lost')
+        barred.push(world.barred.get(node_uuid(1)));
+      return 'apply';
+    },
+  });
+  const [id] = world.submit([{ OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name: 'web' }]);
+  await settle(world, () => ended(world, id!));
+  assert.deepEqual([barred, world.barred.size], [[1], 0]);
+  engine.stop();
+});
