@@ -103,4 +103,10 @@ export const membership_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [consensus('proposals', 'if (pending > s.applied)', 'if (pending > s.log.lastIndex)')],
   },
+  {
+    name: 'campaigns-with-a-log-from-before-the-recovery',
+    danger: 'Hosts that follow a recovery elect one of themselves while they read the old log again.',
+    simulator: 'scenes',
+    edits: [consensus('core-state', 'this.term - this.log.lastTerm >= term_step', 'term_step < 0')],
+  },
 ];

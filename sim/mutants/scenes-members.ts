@@ -1,8 +1,11 @@
 /** Changes of the members: who must not decide alone. */
 import assert from 'node:assert/strict';
+import { configurationOf, encodeConfiguration } from '../../src/consensus/configuration.ts';
+import { createCore } from '../../src/consensus/core.ts';
 import type { MemberId, Message } from '../../src/consensus/index.ts';
+import { term_step } from '../../src/consensus/recover-log.ts';
 import { seededRandom, TestCluster } from '../../src/consensus/test-cluster.ts';
-import { group, patience, type Scenes } from './scene.ts';
+import { election_ticks, group, patience, type Scenes } from './scene.ts';
 
 const isOld = (id: MemberId): boolean => id === 2 || id === 3;
 const isNew = (id: MemberId): boolean => id === 4 || id === 5;
@@ -42,6 +45,31 @@ export const member_scenes: Scenes = {
   'the old half alone': (seed) => {
     const { cluster, before } = joining(seed, (m) => isNew(m.from) !== isNew(m.to));
     assert.equal(cluster.status(1).commit, before, 'committed by the old half alone');
+  },
+
+  // It has given up its log to follow a recovery, and got back only the beginning, in which it founded the group.
+  'a founder that follows a recovery': (seed) => {
+    const limits = {
+      max_append_bytes: 1024,
+      max_inflight: 4,
+      max_inflight_bytes: 4096,
+      max_uncommitted_bytes: 4096,
+    };
+    const campaignsIn = (term: number): boolean => {
+      const core = createCore(
+        { id: 1, election_ticks, heartbeat_ticks: 1, random: seededRandom(seed), ...limits },
+        {
+          hard_state: { term, vote: 0, commit: 1 },
+          snapshot: { index: 0, term: 0, configuration: configurationOf([1]) },
+          entries: [{ index: 1, term: 1, kind: 'config', data: encodeConfiguration(configurationOf([1])) }],
+          applied: 0,
+        },
+      );
+      for (let tick = 0; tick < patience; tick++) core.tick();
+      return core.status().term > term;
+    };
+    assert.ok(campaignsIn(term_step), 'a lone voter waits for nobody');
+    assert.ok(!campaignsIn(1 + term_step), 'campaigns by a configuration from before the recovery');
   },
 
   'half of an even group': (seed) => {

@@ -12,6 +12,7 @@ import { InvariantError, invariant } from './invariant.ts';
 import { Outbox } from './outbox.ts';
 import type { Progress } from './progress.ts';
 import type { QuorumRounds } from './quorum-rounds.ts';
+import { term_step } from './recover-log.ts';
 import type { Relaying } from './relay.ts';
 import type { Relays } from './relay-plan.ts';
 import type { Configuration, Entry, HardState, MemberId, Role, SnapshotMeta } from './types.ts';
@@ -137,6 +138,8 @@ export class CoreState {
    */
   get promotable(): boolean {
     if (this.listensOnly) return false;
+    // It has heard of a recovery, and its log ends before that: the voters named there have given up what they knew.
+    if (this.term - this.log.lastTerm >= term_step) return false;
     return isVoter(this.configuration, this.id) || isVoter(this.configs.committed(this.#commit), this.id);
   }
 

@@ -10,7 +10,7 @@ import { describeFault } from './set-aside.ts';
 import type { Configuration, Entry, LogStore, MemberId } from './types.ts';
 
 /** Beyond any term that the lost voters may reach among themselves: an election takes a second at least. */
-const term_step = 1_000_000;
+export const term_step = 1_000_000;
 
 /** Where the recovered log goes on: decided once, kept, and then carried out as often as it takes. */
 export interface LogRecovery {
