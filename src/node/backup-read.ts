@@ -2,7 +2,7 @@
 import type { StateView } from '../config/api.ts';
 import type { BackupDriver, DiskSpec } from '../drivers/types.ts';
 import type { NodeVerbs } from '../ops/types.ts';
-import { type ReadAsk, readRange } from './disk-copy.ts';
+import { catchUpToJudge, type ReadAsk, readRange } from './disk-copy.ts';
 import type { Drivers } from './drivers.ts';
 import type { Mesh } from './mesh-types.ts';
 
@@ -38,17 +38,20 @@ export function serveBackupReads(deps: {
   readonly drivers: Pick<Drivers, 'backup'>;
   readonly mesh: Pick<Mesh, 'handle'>;
   readonly node_uuid: string;
+  catchUp(): Promise<void>;
 }): void {
   const { state, drivers, mesh, node_uuid } = deps;
   mesh.handle(backup_read_method, async (member, params): Promise<Uint8Array | null> => {
     const ask = params as BackupReadAsk;
-    const asked = state.list('steps').some((step) => {
-      if (step.verb !== 'backup.restore' || step.status !== 'open') return false;
-      const { disk, from, name, image } = step.args as NodeVerbs['backup.restore']['args'];
-      const same = disk === ask.disk && from === node_uuid && name === ask.name && image === ask.image;
-      return same && state.get('nodes', step.node)?.member === member;
-    });
-    if (!asked) throw new Error(`no disk is being filled by member ${member} from backup ${ask.name}`);
+    const asked = () =>
+      state.list('steps').some((step) => {
+        if (step.verb !== 'backup.restore' || step.status !== 'open') return false;
+        const { disk, from, name, image } = step.args as NodeVerbs['backup.restore']['args'];
+        const same = disk === ask.disk && from === node_uuid && name === ask.name && image === ask.image;
+        return same && state.get('nodes', step.node)?.member === member;
+      });
+    if (!asked()) await catchUpToJudge(deps.catchUp);
+    if (!asked()) throw new Error(`no disk is being filled by member ${member} from backup ${ask.name}`);
     return readBackup(drivers.backup, ask);
   });
 }

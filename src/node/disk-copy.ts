@@ -7,7 +7,7 @@ import type { Instance } from '../config/model.ts';
 import type { DiskSpec, StorageDriver } from '../drivers/types.ts';
 import { type Drivers, storageOf } from './drivers.ts';
 import { diskSpecs } from './guest-spec.ts';
-import type { Mesh } from './mesh-types.ts';
+import { type Mesh, RpcError } from './mesh-types.ts';
 
 export const read_method = 'disk.read';
 /** Of which each is a message of its own: others pass between them. */
@@ -118,16 +118,29 @@ function mayRead(state: StateView, instance: Instance, member: number): boolean 
   );
 }
 
+/**
+ * Who asks may have applied its step before this host has: nobody is refused by a state that is behind.
+ * @throws RpcError `busy`, after which it asks again, when that cannot be told now
+ */
+export async function catchUpToJudge(catchUp: () => Promise<void>): Promise<void> {
+  await catchUp().catch((error: Error) => {
+    throw new RpcError('busy', `this host may be behind the log: ${error.message}`);
+  });
+}
+
 /** Answers {@link read_method}, to whom the log has read the disk and nobody else. */
 export function serveDiskReads(deps: {
   readonly state: StateView;
   readonly drivers: Pick<Drivers, 'storage'>;
   readonly mesh: Pick<Mesh, 'handle'>;
   readonly node_uuid: string;
+  catchUp(): Promise<void>;
 }): void {
   const { state, drivers, mesh, node_uuid } = deps;
   mesh.handle(read_method, async (from, params): Promise<Uint8Array | null> => {
     const { disk: uuid, ...range } = params as ReadAsk;
+    const known = state.get('instances', state.get('disks', uuid)?.instance ?? '');
+    if (!known || !mayRead(state, known, from)) await catchUpToJudge(deps.catchUp);
     const disk = state.get('disks', uuid);
     const instance = state.get('instances', disk?.instance ?? '');
     if (!disk || !instance || instance.owner.node !== node_uuid || !mayRead(state, instance, from))

@@ -156,6 +156,7 @@ function readJob(job: SubmittedJob): SubmittedJob {
 const ask_timeout_ms = 10_000;
 /** Of what this host itself asks the log for. */
 const propose_timeout_ms = 8_000;
+const catch_up_timeout_ms = 5_000;
 /** For one run of an out-of-band program, as Ganeti's. */
 const power_off_timeout_ms = 60_000;
 /** For so long it is passed on that repair is held back. */
@@ -655,11 +656,27 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     env.after(50, () => deps.left(`removed from cluster ${file.cluster_name}`));
     return null;
   });
+  const readBarrier: Member['readBarrier'] = async (timeout_ms, with_live) => {
+    const answer = (await leader.call('lead.read', { with_live }, { timeout_ms, repeat: true })) as {
+      index: number;
+      live: [string, LiveNode][] | null;
+      // Not from a leader of an older version.
+      lags?: [number, number][];
+      held?: string;
+    };
+    held_from_leader = { text: answer.held ?? '', until_ms: env.now_ms() + held_fresh_ms };
+    if (answer.lags) lags_from_leader = new Map(answer.lags);
+    if (answer.live) live_from_leader = new Map(answer.live);
+    await replica.waitApplied(answer.index, timeout_ms);
+    applied_at_ms = env.now_ms();
+  };
+  const catchUp = () => readBarrier(catch_up_timeout_ms, false);
+
   serveCommands({ env, mesh, driver: drivers.commands, allowed: options.remote_commands });
   serveConsoles({ env, state, drivers, mesh });
   serveHashes({ state, drivers, mesh, node_uuid: file.node_uuid });
-  serveDiskReads({ state, drivers, mesh, node_uuid: file.node_uuid });
-  serveBackupReads({ state, drivers, mesh, node_uuid: file.node_uuid });
+  serveDiskReads({ state, drivers, mesh, catchUp, node_uuid: file.node_uuid });
+  serveBackupReads({ state, drivers, mesh, catchUp, node_uuid: file.node_uuid });
   serveFollow({ env, state, drivers, mesh, node_uuid: file.node_uuid });
   serveMigrationDoors({ state, drivers, mesh, node_uuid: file.node_uuid, boot: keeper.boot });
   mesh.serveJoin(
@@ -708,20 +725,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     repairHeld: () =>
       duties?.held() ?? (env.now_ms() < held_from_leader.until_ms ? held_from_leader.text : ''),
     lags: () => (duties ? lagsOf(replica.status().commit, replica.progress()) : lags_from_leader),
-    async readBarrier(timeout_ms, with_live) {
-      const answer = (await leader.call('lead.read', { with_live }, { timeout_ms, repeat: true })) as {
-        index: number;
-        live: [string, LiveNode][] | null;
-        // Not from a leader of an older version.
-        lags?: [number, number][];
-        held?: string;
-      };
-      held_from_leader = { text: answer.held ?? '', until_ms: env.now_ms() + held_fresh_ms };
-      if (answer.lags) lags_from_leader = new Map(answer.lags);
-      if (answer.live) live_from_leader = new Map(answer.live);
-      await replica.waitApplied(answer.index, timeout_ms);
-      applied_at_ms = env.now_ms();
-    },
+    readBarrier,
     appliedAt: () => applied_at_ms,
     onApplied(handler) {
       applied_handlers.add(handler);
