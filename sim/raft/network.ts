@@ -127,8 +127,11 @@ export class SimNetwork {
   block(links: readonly LinkName[]): () => void {
     const blocked = links.map(([from, to]) => this.#link(from, to));
     for (const link of blocked) link.blocks++;
+    const was_calm = this.#calm;
     let over = false;
     return () => {
+      // The end of all faults has lifted it: what blocks these links now is somebody else's.
+      if (this.#calm !== was_calm) return;
       if (!over) for (const link of blocked) link.blocks = Math.max(0, link.blocks - 1);
       over = true;
     };
