@@ -100,13 +100,15 @@ async function found(w: World): Promise<void> {
   const ready = () => first.status?.established === true && others.every((member) => member.running !== null);
   if (!(await w.run(60_000, ready))) throw new Error('the group cannot be founded');
   const changes = others.map(({ id }) => ({ type: id <= voters ? 'add-voter' : 'add-learner', id }) as const);
-  let added = false;
+  const countsAll = () => w.leader?.status?.configuration.voters.length === voters && isWhole(w, 1);
+  let added = () => false;
   void first
     .ask(({ replica }) => replica.changeMembers(changes), 60_000)
     .then((answer) => {
-      added = answer.type === 'ok';
+      // With slow disks it may lose the lead over this; the next leader finishes the change.
+      added = answer.type === 'ok' ? () => true : countsAll;
     });
-  if (!(await w.run(w.clock.now_ms + 60_000, () => added))) throw new Error('the members cannot be added');
+  if (!(await w.run(w.clock.now_ms + 60_000, () => added()))) throw new Error('the members cannot be added');
 }
 
 /** All faults end, everybody comes back: the group elects, commits, and all of it agrees, within the limit. */

@@ -3,7 +3,7 @@
  * 50 hosts. Then one run of 200 hosts. What fails ends with the line that replays it.
  *
  * The seeds are drawn from SKEIN_TEST_SEED: others with every change of the code, the same ones in the same order wherever
- * it is tested. `SKEIN_SWARM_BASE=new` draws others, and `SKEIN_SWARM_BASE=0x…` takes those again.
+ * it is tested. `SKEIN_SWARM_BASE=new` draws others until the time is over, and `SKEIN_SWARM_BASE=0x…` takes those again.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -25,18 +25,21 @@ function assertWell({ code, signal, tail }: Ended, summed: RegExp): string {
   return line;
 }
 
-const runFor = (budget_s: number, ...args: readonly string[]) =>
-  runSimulator([...args, '--budget', String(budget_s)], budget_s + grace_s);
+/** @param seeds that eight minutes hold on two slow processors: a faster machine judges the same, only sooner */
+function runFor(share: number, seeds: number, ...args: readonly string[]): Promise<Ended> {
+  const most = process.env['SKEIN_SWARM_BASE'] === undefined ? ['--seeds', String(seeds)] : [];
+  return runSimulator([...args, ...most, '--budget', String(share * seconds)], share * seconds + grace_s);
+}
 
 test('the swarm keeps every promise', { timeout: (seconds + grace_s + 30) * 2000 }, async (t) => {
   t.diagnostic(`base ${base}`);
   const agents = ['sim/run-cluster.ts', '--seed', base];
-  const beside = runFor(seconds, 'sim/run-raft.ts', '--base', base);
-  const small = await runFor(0.6 * seconds, ...agents, '--minutes', '10');
-  const large = await runFor(0.4 * seconds, ...agents, '--minutes', '2', '--nodes', '8-50');
-  t.diagnostic(`consensus alone: ${assertWell(await beside, /^simulated \d+ s/)}`);
-  t.diagnostic(`whole agents, 3 to 7: ${assertWell(small, /simulated hours in/)}`);
-  t.diagnostic(`whole agents, 8 to 50: ${assertWell(large, /simulated hours in/)}`);
+  const beside = runFor(1, 1_000, 'sim/run-raft.ts', '--base', base);
+  const judge = (name: string, ended: Promise<Ended>, summed = /simulated hours in/) =>
+    t.test(name, async (part) => part.diagnostic(assertWell(await ended, summed)));
+  await judge('whole agents, 3 to 7', runFor(0.6, 30, ...agents, '--minutes', '10'));
+  await judge('whole agents, 8 to 50', runFor(0.4, 10, ...agents, '--minutes', '2', '--nodes', '8-50'));
+  await judge('consensus alone', beside, /^simulated \d+ s/);
 });
 
 test(`${big_hosts} hosts join, run under load and faults for a while, and come together again`, {
