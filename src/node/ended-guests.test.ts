@@ -15,9 +15,9 @@ const none = new Set<string>();
 test('a guest that powered itself off, until it runs again', () => {
   const ended = createEndedGuests();
   ended.exited(exit());
-  assert.deepEqual(ended.now(none), [{ uuid: 'u-web', epoch: 3 }]);
-  assert.deepEqual(ended.now(new Set(['u-web'])), []);
-  assert.deepEqual(ended.now(none), []);
+  assert.deepEqual(ended.look()(none), [{ uuid: 'u-web', epoch: 3 }]);
+  assert.deepEqual(ended.look()(new Set(['u-web'])), []);
+  assert.deepEqual(ended.look()(none), []);
 });
 
 const others: Readonly<Record<string, Partial<Exit>>> = {
@@ -32,14 +32,22 @@ for (const [what, changes] of Object.entries(others))
   test(`not ${what}`, () => {
     const ended = createEndedGuests();
     ended.exited(exit(changes));
-    assert.deepEqual(ended.now(none), []);
+    assert.deepEqual(ended.look()(none), []);
   });
 
 test('not one that was asked to', () => {
   const ended = createEndedGuests();
   ended.stopping('u-web');
   ended.exited(exit());
-  assert.deepEqual(ended.now(none), []);
+  assert.deepEqual(ended.look()(none), []);
   ended.exited(exit({ tag: 'u-web:4' }));
-  assert.deepEqual(ended.now(none), [{ uuid: 'u-web', epoch: 4 }], 'the next time it was its own');
+  assert.deepEqual(ended.look()(none), [{ uuid: 'u-web', epoch: 4 }], 'the next time it was its own');
+});
+
+test('one that ends while it is being listed is not forgotten', () => {
+  const ended = createEndedGuests();
+  const listed = ended.look();
+  ended.exited(exit());
+  assert.deepEqual(listed(new Set(['u-web'])), []);
+  assert.deepEqual(ended.look()(none), [{ uuid: 'u-web', epoch: 3 }]);
 });

@@ -17,8 +17,11 @@ export interface EndedGuests {
   /** Somebody here is about to end it, well or not. */
   stopping(uuid: string): void;
   exited(exit: Exit): void;
-  /** @param running uuids of guests that run: what of them was known is over */
-  now(running: ReadonlySet<string>): readonly EndedGuest[];
+  /**
+   * Before guests are listed; what it returns is told the uuids of those that were. What was known of them before is over, but not
+   * an end that came meanwhile: the list may be older than that.
+   */
+  look(): (running: ReadonlySet<string>) => readonly EndedGuest[];
 }
 
 const guest_prefix = 'guest/';
@@ -27,19 +30,22 @@ const by_signal = /terminating on signal/;
 
 export function createEndedGuests(): EndedGuests {
   const asked = new Set<string>();
-  const ended = new Map<string, number>();
+  const ended = new Map<string, EndedGuest>();
   return {
     stopping: (uuid) => void asked.add(uuid),
     exited({ name, tag, code, log_tail }) {
       if (!name.startsWith(guest_prefix)) return;
       const [uuid = '', epoch] = tag.split(':');
       const by_itself = !asked.delete(uuid) && code === 0 && !by_signal.test(log_tail);
-      if (by_itself) ended.set(uuid, Number(epoch));
+      if (by_itself) ended.set(uuid, { uuid, epoch: Number(epoch) });
       else ended.delete(uuid);
     },
-    now(running) {
-      for (const uuid of running) ended.delete(uuid);
-      return [...ended].map(([uuid, epoch]) => ({ uuid, epoch }));
+    look() {
+      const before = new Map(ended);
+      return (running) => {
+        for (const uuid of running) if (ended.get(uuid) === before.get(uuid)) ended.delete(uuid);
+        return [...ended.values()].filter(({ uuid }) => !running.has(uuid));
+      };
     },
   };
 }

@@ -21,7 +21,7 @@ export function createFacts(
   os: OsDriver,
   backup: Pick<BackupDriver, 'list'>,
   ailing: () => string,
-  ended: EndedGuests['now'],
+  lookForEnded: EndedGuests['look'],
 ): Facts {
   let names: readonly string[] = [];
   let backups: readonly string[] = [];
@@ -44,6 +44,7 @@ export function createFacts(
               : [definition.name],
           );
       }
+      const ended = lookForEnded();
       const guests = [];
       for (const driver of hypervisors.values()) guests.push(...(await driver.list()));
       const memory = measures.memory();

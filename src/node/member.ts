@@ -256,7 +256,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     drivers.os,
     drivers.backup,
     health.ailing,
-    ended_guests.now,
+    ended_guests.look,
   );
 
   const tryFullDisks = createFullDisks({
