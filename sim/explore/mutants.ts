@@ -22,6 +22,7 @@ function wrapped(inner: Core, changed: Partial<Core>): Core {
     transfer: (to) => inner.transfer(to),
     stepDown: () => inner.stepDown(),
     snapshotSent: (to, ok) => inner.snapshotSent(to, ok),
+    fastForward: (meta) => inner.fastForward(meta),
     installed: (meta) => inner.installed(meta),
     ready: () => inner.ready(),
     synced: (seq) => inner.synced(seq),

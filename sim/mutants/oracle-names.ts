@@ -28,6 +28,7 @@ const names: readonly (readonly [RegExp, string])[] = [
   [/handed its lead over/, 'relies on a lost lead'],
   [/counts by another configuration/, 'configuration of the log'],
   [/snapshot of \d+ with another configuration/, 'configuration of a snapshot'],
+  [/stood behind a snapshot/, 'entries behind a snapshot'],
   [/finds damage where none/, 'damage without any'],
   [/committed, but no quorum/, 'commit by a quorum'],
   [/beyond commit|went from/, 'monotony of status'],

@@ -114,6 +114,37 @@ export const disk_scenes: Scenes = {
     for (const node of cluster.all) assert.equal(node.fatal_reason, null, cluster.trace(node.name));
   },
 
+  // The same, but the member hears of no commit: its answer commits entries, and it dies before it can write any again.
+  'a tail behind a snapshot': async (seed) => {
+    const cluster = await Cluster.of(3, seed, often);
+    cluster.member(2).machine.flush = never;
+    cluster.network.isolate(3);
+    await propose(cluster, 1, numbered('value', 20));
+    const known = cluster.replica(1).status().commit;
+    cluster.network.filter = (from, to, bytes) => {
+      const frame = decodeFrame(bytes);
+      return !((from === 2 || to === 2) && 'commit' in frame && frame.commit > known);
+    };
+    await propose(cluster, 1, ['committed unawares']);
+    const late = cluster.member(3);
+    const restore = holdRestore(late.machine);
+    cluster.network.heal();
+    cluster.network.reset(1, 3, 10);
+    await cluster.until(restore.begun, patience_ms, 'a snapshot is being installed');
+    cluster.kill(1);
+    const commit = () => cluster.replica(2).status().commit;
+    await cluster.until(() => commit() > known + 1, patience_ms, 'its answer commits an entry');
+    assert.equal(late.replica.status().commit, known);
+    late.replica.on('applied', () => {
+      late.disk.faults.before = never;
+    });
+    restore.release();
+    await cluster.until(() => appliedBy(late) > known, patience_ms, 'the snapshot is installed');
+    cluster.network.isolate(3);
+    const again = await cluster.restart(cluster.kill(3));
+    assert.ok(again.replica.status().last_index >= commit(), 'what it had acknowledged is gone');
+  },
+
   // Its disk stands still, so that the leader takes it for one that needs a snapshot; then it is quicker than that.
   'a snapshot of what is over': async (seed) => {
     const cluster = await Cluster.of(3, seed, often);

@@ -75,18 +75,6 @@ export const log_scenes: Scenes = {
     cluster.checkLogs();
   },
 
-  'a tail behind a snapshot': (seed) => {
-    const cluster = group(seed, 3);
-    for (const text of ['one', 'two', 'three']) cluster.propose(1, text);
-    cluster.cut = (m) => m.to === 2 && m.type === 'append' && m.entries.length === 0;
-    cluster.settle();
-    const { commit, last_index, configuration } = cluster.status(2);
-    const meta = { index: commit + 1, term: cluster.status(1).term, configuration };
-    assert.ok(meta.index < last_index, 'entries were acknowledged that it does not know to be committed');
-    cluster.core(2).installed(meta);
-    assert.equal(cluster.status(2).last_index, last_index, 'what was acknowledged behind the snapshot');
-  },
-
   'a snapshot with a bad hash': async () => {
     let installed = 0;
     const clock = new VirtualClock(1);

@@ -102,22 +102,14 @@ export const storage_mutants: readonly Mutant[] = [
     name: 'snapshot-over-a-longer-log',
     danger: 'Entries that were acknowledged beyond the snapshot are thrown away with it.',
     simulator: 'scenes',
-    edits: [
-      consensus('snapshot-installer', 'if (core.status().commit < meta.index) {', 'if (meta.index > 0) {'),
-    ],
+    edits: [consensus('snapshot-installer', 'if (!core.fastForward(meta)) {', 'if (meta.index > 0) {')],
   },
   {
     name: 'snapshot-drops-a-matching-tail',
     danger:
       'Entries behind the snapshot that were acknowledged are gone from the follower that is counted with them.',
     simulator: 'scenes',
-    edits: [
-      consensus(
-        'entry-log',
-        'const keep = this.matches(meta.index, meta.term) ? this.slice(meta.index + 1, this.lastIndex) : [];',
-        'const keep: Entry[] = [];',
-      ),
-    ],
+    edits: [consensus('snapshot-installer', '!core.fastForward(meta)', 'core.status().commit < meta.index')],
   },
   {
     name: 'older-snapshot-taken',

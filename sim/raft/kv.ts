@@ -47,6 +47,8 @@ export interface MachineEvents {
   readonly unreadable: (index: number) => void;
   /** How long a flush or a restore takes. */
   readonly write_ms: () => number;
+  /** And for as long as this holds. */
+  readonly held: () => boolean;
   readonly sleep: (delay_ms: number) => Promise<void>;
 }
 
@@ -155,6 +157,7 @@ export class KvMachine implements StateMachine {
   async #write(image: Image): Promise<void> {
     this.#stable.writing = image;
     await this.#events.sleep(this.#events.write_ms());
+    while (this.#events.held()) await this.#events.sleep(50);
     this.#stable.writing = null;
     this.#stable.image = image;
   }

@@ -92,6 +92,7 @@ export const fault_names = [
   'bit rot',
   'misdirected write',
   'member laggard',
+  'snapshot overtaken',
   'members: add learner',
   'members: promote',
   'members: demote',

@@ -23,6 +23,8 @@ export class MemberStorage {
   readonly disk = new SimDisk();
   /** The disk does nothing before this moment. */
   stalled_until_ms = 0;
+  /** No write of an image ends meanwhile. */
+  image_held = false;
   /** Writes and syncs that fail. */
   error_rate = 0;
   /** What happened to its log at rest; null: nothing, or nothing that its next start minded. */
@@ -109,6 +111,7 @@ export class MemberStorage {
   /** Its faults end. What is damaged stays so. */
   calm(): void {
     this.stalled_until_ms = 0;
+    this.image_held = false;
     this.error_rate = 0;
     this.disk.astray = null;
     this.disk.capacity_bytes = Number.POSITIVE_INFINITY;

@@ -213,6 +213,7 @@ export class Member {
       unreadable: (index) =>
         w.oracle.fail(`member ${this.id} was given a snapshot of ${index} that is no state`),
       write_ms: () => (w.knobs.image_write_ms > 0 ? w.draws.exponential(w.knobs.image_write_ms) : 0),
+      held: () => this.storage.image_held,
       sleep: (delay_ms) => sleep(w.clock, env, delay_ms),
     });
     const transport = w.network.join(env);

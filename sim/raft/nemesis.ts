@@ -6,6 +6,7 @@ import type { Knobs } from '../kit/knobs.ts';
 import { failDisk, fillDisk, stall } from './disk-faults.ts';
 import type { Member } from './member.ts';
 import { clog, depose, flap, laggard, partition, reset, swizzle } from './network-faults.ts';
+import { overtakeSnapshot } from './overtaken-snapshot.ts';
 import { ambush, block, crash, crashAll, crashLeader, ending, freeze, stepDown } from './process-faults.ts';
 import { misdirect, rot } from './rot.ts';
 import { rivals, schism } from './schism.ts';
@@ -43,6 +44,7 @@ export function startNemesis(w: World, draws: Knobs): void {
     if (mean_ms > 0) void repeat(w, own, mean_ms, fault);
   }
   void keepRestarting(w, draws.fork());
+  if (every.laggard > 0) void repeat(w, draws.fork(), every.laggard / 4, overtakeSnapshot);
 }
 
 async function repeat(w: World, draws: Knobs, mean_ms: number, fault: Fault): Promise<void> {

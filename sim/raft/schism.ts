@@ -95,7 +95,8 @@ async function change(
   w.note(leader, `change: ${answer.type === 'refused' ? answer.error.message : answer.type}`);
 }
 
-function part(w: World, a: readonly MemberId[], b: readonly MemberId[]): () => void {
+/** Nobody of `a` and `b` hears the other side until the returned function is called. */
+export function part(w: World, a: readonly MemberId[], b: readonly MemberId[]): () => void {
   return w.network.block(
     a.flatMap((x) =>
       b.flatMap((y): LinkName[] => [

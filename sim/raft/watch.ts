@@ -153,20 +153,19 @@ export class Watch {
 
   /**
    * A change of the members counts from its append on and is rolled back with its entry (thesis, section 4.1); what was
-   * acknowledged behind a snapshot stays.
+   * acknowledged behind a snapshot stays on the disk.
    */
   #followsItsLog(member: Member, before: ReplicaStatus | null, now: ReplicaStatus, log: WatchedLog): void {
+    if (log.lost_to > 0)
+      this.#world.oracle.fail(
+        `member ${member.id} drops entries to ${log.lost_to} that stood behind a snapshot`,
+      );
     if (log.replacing || lastIndex(log.given) !== now.last_index) return;
     if (before?.configuration !== now.configuration || log.configuration !== this.#compared.get(member.id)) {
       this.#compared.set(member.id, log.configuration);
       if (textOf(now.configuration) !== textOf(log.configuration))
         this.#world.oracle.fail(`member ${member.id} counts by another configuration than its log has`);
     }
-    const lost_to = log.takeLost();
-    if (lost_to === 0) return;
-    this.#mark('snapshot installed below a tail that matches');
-    if (now.last_index < lost_to && now.term === before?.term)
-      this.#world.oracle.fail(`member ${member.id} lost entries to ${lost_to} that stood behind a snapshot`);
   }
 
   /** Whoever has the state of a term at its start has heard of that term, whatever its log says. */

@@ -68,8 +68,8 @@ export class WatchedLog implements LogStore {
   readonly promised: LogModel;
   /** Up to here its committed entries were compared with everybody's. */
   checked = 0;
-  /** What a snapshot that replaced this log left out of it although it matched; see {@link takeLost}. */
-  #lost_to = 0;
+  /** How far entries that matched reached behind a snapshot that replaced the log; 0: there were none. */
+  lost_to = 0;
   /** Config entries handed in, and the one behind the boundary. */
   #configurations: { readonly index: number; readonly configuration: Configuration }[];
   readonly #under_way: Call[] = [];
@@ -95,13 +95,6 @@ export class WatchedLog implements LogStore {
   /** The whole log is being replaced by a snapshot. */
   get replacing(): boolean {
     return this.#under_way.some(({ type }) => type === 'reset');
-  }
-
-  /** How far entries that matched reached behind the snapshot that replaced the log; 0: there were none. Forgets it. */
-  takeLost(): number {
-    const lost_to = this.#lost_to;
-    this.#lost_to = 0;
-    return lost_to;
   }
 
   append(hard_state: HardState | null, entries: readonly Entry[]): Promise<void> {
@@ -135,7 +128,7 @@ export class WatchedLog implements LogStore {
     const { index, configuration } = meta;
     this.#configurations = [{ index, configuration }];
     if (termAt(this.given, index) === meta.term && lastIndex(this.given) > index)
-      this.#lost_to = lastIndex(this.given);
+      this.lost_to = lastIndex(this.given);
     return this.#watch({ type: 'reset', meta, hard_state }, this.#log.reset(meta, hard_state));
   }
 

@@ -72,6 +72,11 @@ export interface Core {
   stepDown(): void;
   /** Leader: the chunks of a snapshot to `to` were all taken, or not. */
   snapshotSent(to: MemberId, ok: boolean): void;
+  /**
+   * Follower: commits up to a snapshot, if the log has its last entry. True: the log store must stay as it is, since what
+   * follows there may have been acknowledged. False: it is to be replaced, then {@link installed}.
+   */
+  fastForward(meta: SnapshotMeta): boolean;
   /** Follower: a snapshot was installed in log store and state machine. Ignored when the log already reaches it. */
   installed(meta: SnapshotMeta): void;
   /** null: nothing to do. Never hands out the same thing twice. */

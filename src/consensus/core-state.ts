@@ -212,7 +212,7 @@ export class CoreState {
   /** Log store and state machine now stand at `meta`. */
   restore(meta: SnapshotMeta): void {
     this.log.restore(meta);
-    this.configs = new ConfigHistory(meta, this.log.slice(meta.index + 1, this.log.lastIndex));
+    this.configs = new ConfigHistory(meta, []);
     this.#commit = meta.index;
     this.#handed = meta.index;
     this.#applied = meta.index;

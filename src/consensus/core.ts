@@ -10,7 +10,7 @@ import { isLoneVoter, isVoter, membersOf } from './configuration.ts';
 import type { Core, CoreInitial, CoreOptions, ProposeResult } from './core-api.ts';
 import { CoreState } from './core-state.ts';
 import { campaign, countOwnVote, mayCampaign, onVoteReply, onVoteRequest } from './election.ts';
-import { onAppend, onHeartbeat, onInstalled } from './follower.ts';
+import { fastForward, onAppend, onHeartbeat, onInstalled } from './follower.ts';
 import { invariant } from './invariant.ts';
 import {
   advanceCommit,
@@ -167,6 +167,10 @@ class RaftCore implements Core {
 
   snapshotSent(to: MemberId, ok: boolean): void {
     this.#s.leadership?.progress.get(to)?.snapshotSent(ok, this.#s.now);
+  }
+
+  fastForward(meta: SnapshotMeta): boolean {
+    return fastForward(this.#s, meta);
   }
 
   installed(meta: SnapshotMeta): void {

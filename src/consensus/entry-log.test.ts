@@ -65,11 +65,7 @@ test('compaction spares what is not durable', () => {
   assert.equal(log.term(3), 1);
 });
 
-test('a snapshot keeps entries behind it only where the log agreed, and has them written again', () => {
-  const agreeing = new EntryLog({ index: 0, term: 0 }, entries(1, 1, 2, 2));
-  agreeing.restore({ index: 2, term: 2 });
-  assert.equal(agreeing.durable, 2);
-  assert.deepEqual(agreeing.takeUnwritten(1), entries(3, 2));
+test('a snapshot takes the place of all entries', () => {
   const other = new EntryLog({ index: 0, term: 0 }, entries(1, 1, 1, 1));
   other.restore({ index: 2, term: 2 });
   assert.equal(other.lastIndex, 2);

@@ -152,14 +152,10 @@ export class EntryLog {
     this.#boundary = { index: upto, term };
   }
 
-  /**
-   * The store now holds a snapshot and nothing else. Entries behind it stay if the log agreed with it there, and are
-   * written again; all others go.
-   */
+  /** The store now holds a snapshot and nothing else. */
   restore(meta: Pick<SnapshotMeta, 'index' | 'term'>): void {
-    const keep = this.matches(meta.index, meta.term) ? this.slice(meta.index + 1, this.lastIndex) : [];
     this.#boundary = { index: meta.index, term: meta.term };
-    this.#entries = keep;
+    this.#entries = [];
     this.#handed = meta.index;
     this.#durable = meta.index;
     this.#writes = [];

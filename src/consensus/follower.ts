@@ -54,6 +54,16 @@ export function onHeartbeat(s: CoreState, m: Heartbeat): void {
   takeDuty(s, m);
 }
 
+/** A snapshot of a prefix of the log only says that this prefix is committed (thesis, figure 5.3, step 6). */
+export function fastForward(s: CoreState, meta: SnapshotMeta): boolean {
+  if (meta.index <= s.commit) return true;
+  if (!s.log.matches(meta.index, meta.term)) return false;
+  if (s.role !== 'follower') becomeFollower(s, s.term, 0);
+  s.commitTo(meta.index);
+  if (s.leader !== 0) acknowledge(s, meta.index);
+  return true;
+}
+
 /** Log store and state machine have been replaced by a snapshot. */
 export function onInstalled(s: CoreState, meta: SnapshotMeta): void {
   if (meta.index <= s.commit) return;

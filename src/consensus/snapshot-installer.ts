@@ -59,7 +59,7 @@ async function replaceLog(deps: InstallerDeps, meta: SnapshotMeta): Promise<void
   apply.resume(meta.index, meta.term);
   compactor.restored(meta);
   // If the log reached it meanwhile, it stays: the entries are the same, and those up to here are passed over.
-  if (core.status().commit < meta.index) {
+  if (!core.fastForward(meta)) {
     const { term, vote } = pipeline.hard_state;
     await log.reset(meta, { term, vote, commit: meta.index });
     if (deps.closed()) return;

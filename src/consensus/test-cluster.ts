@@ -403,14 +403,13 @@ export class TestCluster {
     const source = this.member(from);
     const target = this.member(to);
     const meta = source.snapshot;
-    if (source.up && meta.index > target.core.status().commit) {
+    if (source.up && !target.core.fastForward(meta)) {
       // As a replica: what is being written is awaited, then the store and the state machine are replaced.
       this.sync(to);
       target.snapshot = meta;
       target.applied = source.applied.filter((entry) => entry.index <= meta.index);
       target.configuration = meta.configuration;
-      const keeps = target.disk.some((entry) => entry.index === meta.index && entry.term === meta.term);
-      target.disk = keeps ? target.disk.filter((entry) => entry.index > meta.index) : [];
+      target.disk = [];
       const { term, vote } = target.hard_state;
       target.hard_state = { term, vote, commit: meta.index };
       target.core.installed(meta);
