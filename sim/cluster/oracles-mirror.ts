@@ -30,24 +30,32 @@ export class MirrorOracle {
     this.#deps = deps;
   }
 
+  /** At once: an agent may act on an entry and die before any other has applied it. */
+  applied(member: Member): void {
+    for (const { uuid, mirror } of member.state.list('disks')) if (mirror) this.#learn(member, uuid, mirror);
+  }
+
+  #learn({ state }: Member, disk: string, mirror: DiskMirror): void {
+    const best = this.#known.get(disk)?.mirror;
+    const newer =
+      best === undefined ||
+      mirror.epoch > best.epoch ||
+      (mirror.epoch === best.epoch && mirror.in_sync.length > best.in_sync.length);
+    if (!newer) return;
+    const nameOf = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
+    this.#known.set(disk, { mirror, names: mirror.in_sync.map(nameOf), nodes: mirror.nodes.map(nameOf) });
+  }
+
   /** As the replica had it that had applied most of what happened to the disk; it may be gone by now. */
   #committed(disk: string): Committed | null {
-    let best = this.#known.get(disk) ?? null;
     let exists = false;
     for (const { member } of this.#deps.members()) {
       const mirror = member.state.get('disks', disk)?.mirror;
       if (mirror === undefined) continue;
       exists = true;
-      const newer =
-        best === null ||
-        mirror.epoch > best.mirror.epoch ||
-        (mirror.epoch === best.mirror.epoch && mirror.in_sync.length > best.mirror.in_sync.length);
-      if (!newer) continue;
-      const nameOf = (uuid: string) => member.state.get('nodes', uuid)?.name ?? uuid;
-      best = { mirror, names: mirror.in_sync.map(nameOf), nodes: mirror.nodes.map(nameOf) };
+      this.#learn(member, disk, mirror);
     }
-    if (best !== null) this.#known.set(disk, best);
-    return exists ? best : null;
+    return exists ? this.#known.get(disk)! : null;
   }
 
   acknowledged(host: string, disk: string, written: number): void {

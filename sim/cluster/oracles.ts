@@ -90,7 +90,7 @@ export class Oracles {
   // ---- O2
 
   /** Set by the cluster. */
-  mirrors: Pick<MirrorOracle, 'acknowledged' | 'copyStarts' | 'takenForSame'> | null = null;
+  mirrors: Pick<MirrorOracle, 'acknowledged' | 'applied' | 'copyStarts' | 'takenForSame'> | null = null;
 
   wrote(host: string, disk: string, written: number): void {
     this.mirrors?.acknowledged(host, disk, written);
@@ -217,6 +217,7 @@ export class Oracles {
   applied(host: SimHost, member: Member): void {
     const { generation } = member.file;
     if (generation > this.#generation) this.#recovered(generation);
+    this.mirrors?.applied(member);
     const { role, term } = member.replica.status();
     if (role !== 'leader') return;
     this.leaderApplied(host, member);
