@@ -49,9 +49,11 @@ const child_options = [
   '--stack-trace-limit=0',
 ];
 
+/** Some 35 MB of each simulated hour stay in a process: it would not last a night. */
+const seeds_per_child = 20;
+
 /** Resolves to the exit status: 0 when all rules held. */
 export function runSwarm(run: SwarmRun): Promise<number> {
-  const commit = checkoutCommit();
   const known = run.resume === null ? null : readState(run.resume);
   let state: SwarmState = known ?? emptyState(run.base, run.settings);
   const wall_before_s = state.wall_s;
@@ -63,7 +65,7 @@ export function runSwarm(run: SwarmRun): Promise<number> {
   let stopping = false;
 
   run.say(
-    `base ${formatSeed(state.base)}, commit ${commit}, ${run.jobs} of ${availableParallelism()} processors, ${state.settings.minutes / 60} simulated hours a seed${known === null ? '' : `; resumed after ${known.seeds} seeds`}`,
+    `base ${formatSeed(state.base)}, commit ${checkoutCommit()}, ${run.jobs} of ${availableParallelism()} processors, ${state.settings.minutes / 60} simulated hours a seed${known === null ? '' : `; resumed after ${known.seeds} seeds`}`,
   );
 
   return new Promise((resolve) => {
@@ -99,7 +101,7 @@ export function runSwarm(run: SwarmRun): Promise<number> {
       running.set(child, found.given);
       child.send({ given: found.given, settings: state.settings } satisfies SwarmOrder);
     };
-    const take = (answer: SwarmAnswer) => {
+    const take = (answer: SwarmAnswer, commit: string) => {
       if ('done' in answer) {
         state = seedDone(state, answer.nth, commit, answer.done);
         run.say(answer.line);
@@ -110,6 +112,8 @@ export function runSwarm(run: SwarmRun): Promise<number> {
       keep();
     };
     const start = () => {
+      const commit = checkoutCommit();
+      let seeds = 0;
       const child = fork(child_path, [], {
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
         execArgv: [...process.execArgv, ...child_options],
@@ -117,8 +121,11 @@ export function runSwarm(run: SwarmRun): Promise<number> {
       children.add(child);
       child.on('message', (answer: SwarmAnswer) => {
         if (stopping) return;
-        take(answer);
-        next(child);
+        take(answer, commit);
+        if (++seeds < seeds_per_child) return next(child);
+        running.delete(child);
+        start();
+        child.disconnect();
       });
       child.on('exit', (code, signal) => {
         children.delete(child);
@@ -126,7 +133,7 @@ export function runSwarm(run: SwarmRun): Promise<number> {
         running.delete(child);
         if (lost !== undefined && !stopping) {
           const text = `seed ${formatSeed(lost.seed)}: its process ended with ${signal ?? code}`;
-          take({ nth: lost.nth, breach: text });
+          take({ nth: lost.nth, breach: text }, commit);
           if (run.keep_going) start();
         }
         if (children.size === 0) end();

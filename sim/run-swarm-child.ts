@@ -1,6 +1,6 @@
 /**
- * A child of a swarm run: takes one seed after the other from its parent and answers with what came of each. It lives
- * as long as the run, so that all seeds meet the same code, and ends with its parent. A rejection that an agent left
+ * A child of a swarm run: takes one seed after the other from its parent and answers with what came of each. It ends
+ * when its parent lets go of it. A rejection that an agent left
  * unhandled is a breach of the seed that runs.
  */
 import { runSeed } from './cluster/run-seed.ts';

@@ -22,7 +22,8 @@ export class Ambushes {
   lay(): void {
     const { knobs } = this.#scene;
     knobs.pick([
-      () => this.#takeLeaderBetweenConfigurations(),
+      // Thrice as often: it needs a host to spare, and meets its moment in few runs.
+      ...Array.from({ length: 3 }, () => () => this.#takeLeaderBetweenConfigurations()),
       () => this.#takeLeaderSendingSnapshot(),
       () => this.#cancelMigration(),
     ])();
