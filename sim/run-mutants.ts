@@ -197,19 +197,41 @@ function row(cells: readonly string[]): string {
     .join(' ');
 }
 
+function rowsSoFar(): readonly Row[] {
+  const file = values.table;
+  return file !== undefined && existsSync(file) ? rowsOf(readFileSync(file, 'utf8')) : [];
+}
+
 /** Whole or not at all, after each mutant: a run that is ended early has not been for nothing. */
 function report(now: readonly Row[]): void {
   const file = values.table;
   if (file === undefined) return;
-  const before = existsSync(file) ? rowsOf(readFileSync(file, 'utf8')) : [];
-  writeFileSync(`${file}.new`, pageOf(mutants, before, now));
+  writeFileSync(`${file}.new`, pageOf(mutants, rowsSoFar(), now));
   renameSync(`${file}.new`, file);
 }
 
+/** Runs a mutant until it is killed. Of the scenarios the one that the table names for it is played first. */
+async function hunt(mutant: Mutant, base: number): Promise<Outcome> {
+  const inOrder = () => huntAmong(mutant, base, Number(values.from), number('seeds'));
+  if (mutant.simulator !== 'scenarios') return await inOrder();
+  // Not at the top: a child must not load the agent before its mutant is in place.
+  const scenarios = (await import('./run-scenarios.ts')).scenarioNames();
+  const by = rowsSoFar().find(({ name }) => name === mutant.name)?.by;
+  const nth = scenarios.findIndex((name) => by?.endsWith(`: ${name}`));
+  const again = nth < 0 ? null : await huntAmong(mutant, base, nth, nth + 1);
+  const outcome = again === null || again.breach === null ? await inOrder() : again;
+  return { ...outcome, oracle: `${outcome.oracle}: ${scenarios[outcome.seeds - 1]}` };
+}
+
 /** Runs a mutant until a seed kills it that the real code gets through. */
-async function hunt({ name, simulator }: Mutant, base: number): Promise<Outcome> {
-  for (let from = Number(values.from); ; ) {
-    const outcome = await judge(name, simulator, base, from, number('seeds'));
+async function huntAmong(
+  { name, simulator }: Mutant,
+  base: number,
+  first: number,
+  seeds: number,
+): Promise<Outcome> {
+  for (let from = first; ; ) {
+    const outcome = await judge(name, simulator, base, from, seeds);
     if (outcome.breach === null || values['no-control']) return outcome;
     const real = await realOn(simulator, base, outcome.seeds - 1);
     if (real.breach === null) return outcome;
@@ -266,6 +288,7 @@ async function all(): Promise<boolean> {
   );
   console.log(row(['mutant', 'simulator', 'killed by', 'seeds', 'wall']));
   const seeds_to_kill: number[] = [];
+  let kills = 0;
   const survivors: Mutant[] = [];
   const errors: string[] = [];
   const used = new Map<SimulatorName, number>();
@@ -287,7 +310,8 @@ async function all(): Promise<boolean> {
       if (mutant.survives === undefined) survivors.push(mutant);
       continue;
     }
-    seeds_to_kill.push(outcome.seeds);
+    if (simulator !== 'scenarios') seeds_to_kill.push(outcome.seeds);
+    kills += 1;
     used.set(simulator, Math.max(used.get(simulator) ?? 0, outcome.seeds));
     console.log(`    ${formatSeed(outcome.seed)}: ${outcome.breach?.split('\n')[0]?.slice(0, 120)}`);
   }
@@ -295,7 +319,7 @@ async function all(): Promise<boolean> {
   seeds_to_kill.sort((a, b) => a - b);
   const median = seeds_to_kill[Math.floor(seeds_to_kill.length / 2)] ?? 0;
   console.log(
-    `\n${seeds_to_kill.length} of ${chosen.length} killed, in ${median} seeds at the median, ${seeds_to_kill.at(-1) ?? 0} at most`,
+    `\n${kills} of ${chosen.length} killed; scenarios aside, in ${median} seeds at the median, ${seeds_to_kill.at(-1) ?? 0} at most`,
   );
   for (const { name, danger } of survivors) console.log(`SURVIVED ${name}: ${danger}`);
   for (const { name, survives } of chosen)

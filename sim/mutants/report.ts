@@ -71,7 +71,7 @@ export function pageOf(mutants: readonly Mutant[], before: readonly Row[], now: 
     '    node sim/run-mutants.ts --table docs/mutants.md',
     '',
     `${mutants.length} mutants; ${rows.length} were run: ${killed.length} noticed, ${excused.length} argued to be harmless, ${rows.length - killed.length - excused.length} not noticed. *Seeds* is how many runs it`,
-    'took, from the base on; in scenes each plays all there is, in scenarios and explorations the next one. The real code gets',
+    'took, from the base on; in scenes each plays all there is; of scenarios and explorations it is their number. The real code gets',
     'through the seed of each kill; its own rows say how many others it was run on.',
     '',
     line(['mutant', 'simulator', 'noticed by', 'seeds', 'base']),
