@@ -189,3 +189,28 @@ test('any leader goes on with it, wherever the one before it died', async () => 
     assert.equal(steps.size, disks.size, `${context}: a step is begun once for each disk`);
   }
 });
+
+test('a node is barred from leases while an undoing is ended for its loss, and no longer', async () => {
+  for (const [template, node] of [
+    ['file', lost],
+    ['sharedfile', node_uuid(1)],
+  ] as const) {
+    const world = createFakeWorld();
+    const barred: string[] = [];
+    const engine = lead(world, 1, {
+      call: (seen) => {
+        if (seen.verb === 'os.create') throw new NodeCallError('failed', 'no');
+        if (seen.verb === 'disk.remove' && seen.node !== node_uuid(3))
+          throw new NodeCallError('node-lost', 'silent');
+      },
+      proposal: () => {
+        barred.push(...world.barred.keys());
+        return 'apply';
+      },
+    });
+    const [id] = world.submit([create(template)]);
+    await settle(world, () => ended(world, id!));
+    assert.deepEqual([barred, world.barred.size], [[node, node], 0], `${template}: one entry for each disk`);
+    engine.stop();
+  }
+});

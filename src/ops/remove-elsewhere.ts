@@ -96,17 +96,20 @@ async function finishTry(session: Session, open: Step): Promise<void> {
   const key = { job, op, step, undo: false };
   const { index } = session.ports.state;
   const outcome = await callUndo(session, node, key, index, verb as VerbName, args);
-  await session.propose({
-    type: 'step-end',
-    time: session.ports.wall_s(),
-    job,
-    op,
-    step,
-    begin: null,
-    status: outcome.status,
-    result: outcome.status === 'done' ? toPlain(outcome.result) : { error: outcome.why },
-    commands: [],
-  });
+  const release = outcome.status === 'node-lost' ? session.barLease(node) : undefined;
+  await session
+    .propose({
+      type: 'step-end',
+      time: session.ports.wall_s(),
+      job,
+      op,
+      step,
+      begin: null,
+      status: outcome.status,
+      result: outcome.status === 'done' ? toPlain(outcome.result) : { error: outcome.why },
+      commands: [],
+    })
+    .finally(release);
 }
 
 /** The first by name of the lost node's group (storage may be shared within one only) that is well. */

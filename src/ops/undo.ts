@@ -45,15 +45,19 @@ export async function rollBack(
   for (const step of steps) {
     const problem =
       step.undo!.verb === 'commit' ? await undoCommit(session, step) : await undoCall(session, step);
-    if (problem === null) continue;
-    const text = `"${step.name}" was not undone: ${problem}`;
-    session.ports.log('warn', text, { job, op, step: step.step });
-    const time = session.ports.wall_s();
-    await proposeAll(session, [
-      { type: 'op-log', time, job, op, kind: 'warning', text },
-      undoneCommand(session, step, { warning: problem }, []),
-    ]);
+    if (problem !== null) await giveUp(session, step, problem);
   }
+}
+
+async function giveUp(session: Session, step: Step, problem: string): Promise<void> {
+  const { job, op } = step;
+  const text = `"${step.name}" was not undone: ${problem}`;
+  session.ports.log('warn', text, { job, op, step: step.step });
+  const time = session.ports.wall_s();
+  await proposeAll(session, [
+    { type: 'op-log', time, job, op, kind: 'warning', text },
+    undoneCommand(session, step, { warning: problem }, []),
+  ]);
 }
 
 async function recordRollback(
@@ -112,6 +116,7 @@ async function undoCommit(session: Session, step: Step): Promise<string | null> 
   }
 }
 
+/** null: its end is recorded. Otherwise why it was not undone. */
 async function undoCall(session: Session, step: Step): Promise<string | null> {
   const { verb, args } = step.undo!;
   const key = { job: step.job, op: step.op, step: step.step, undo: true };
@@ -124,7 +129,13 @@ async function undoCall(session: Session, step: Step): Promise<string | null> {
   const where = nodeName(state, step.node);
   if (outcome.status === 'failed') return `${verb} failed on ${where}: ${outcome.why}`;
   const text = `${where} is lost; ${verb} was not done there`;
-  if (!canUndoElsewhere(step)) return text;
+  if (!canUndoElsewhere(step)) {
+    // In the same turn as the evidence: with a lease from before this entry the node would take a late call, and start a guest.
+    const release = session.barLease(step.node);
+    await giveUp(session, step, text).finally(release);
+    return null;
+  }
+  // No bar while others are waited for: a removal needs no lease, and a late one finds nothing.
   const problem = await removeElsewhere(session, step);
   if (problem !== null) return `${text}, nor elsewhere: ${problem}`;
   await proposeAll(session, [undoneCommand(session, step, null, [])]);
