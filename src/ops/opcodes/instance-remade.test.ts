@@ -86,3 +86,32 @@ test('a move that fails begins nothing anew on a host that was restarted: that i
   assert.deepEqual(log, []);
   assert.deepEqual([web(world).owner.node, web(world).migration], [node_uuid(1), undefined]);
 });
+
+test('an instance that is moved with its disks, or made anew, says when a node can no longer be lost', async () => {
+  async function warns(op: { OP_ID: string; target_node?: string }, memory: number): Promise<boolean> {
+    const world = led({ template: 'file' });
+    const uuid = node_uuid(1);
+    // Only n3 can take over from n2, and has 4,096 MiB.
+    world.addInstance('db', { node: node_uuid(2) });
+    for (const node of world.nodes.values()) node.guests.clear();
+    const changes = { beparams: { memory }, admission: 'refuse', ha: { autorepair: 'reinstall' } } as const;
+    world.apply({ type: 'cluster-set', time: 1, changes });
+    const is_lost = op.target_node === undefined;
+    world.apply({
+      type: 'node-set',
+      time: 1,
+      uuid,
+      changes: is_lost ? { offline: true } : { drained: true },
+    });
+    if (is_lost) {
+      world.apply({ type: 'node-word', time: 1, uuid, vouch: { boot: 1, by: 'ann', text: '' } });
+      world.apply({ type: 'node-health', time: 1, uuid, health: 'lost', reason: '', if_boot: 1 });
+      world.evidence.set(uuid, { kind: 'word', text: 'ann said so' });
+    }
+    const result = await runOp(world, { ...op, instance_name: 'web' });
+    assert.equal(world.job(1).status, 'success', String(result));
+    return /could be lost before, and not any more/.test(JSON.stringify(world.job(1).ops[0]!.log));
+  }
+  for (const op of [{ OP_ID: 'OP_INSTANCE_MOVE', target_node: 'n3' }, { OP_ID: 'OP_INSTANCE_REMAKE' }])
+    assert.deepEqual([await warns(op, 500), await warns(op, 2_500)], [false, true], op.OP_ID);
+});

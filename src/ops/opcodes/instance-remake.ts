@@ -28,7 +28,7 @@ import {
 } from './lookup.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
 import { osRefused } from './os-check.ts';
-import { needUsableNode, pickSecond, pickTargetWithDisks } from './pick-node.ts';
+import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from './pick-node.ts';
 
 const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true), unused: true } });
 
@@ -39,6 +39,8 @@ export interface NewPlace {
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
   /** uuid of the node of the second copies; null: there are none. */
   readonly second: string | null;
+  /** What becomes of N+1; '' if it is no worse. */
+  readonly warning: string;
   readonly disks: readonly NewDisk[];
   readonly memory_mib: number;
   readonly hvparams: Params;
@@ -72,6 +74,7 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
 export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolean): Promise<Owner> {
   const { facts, target, second, disks } = plan;
   ctx.foretell({ target: target.uuid });
+  if (plan.warning) await ctx.log(plan.warning, 'warning');
   await checkTarget(ctx, install ? plan : { ...plan, os: '' });
   const made = placed(facts.name, disks);
   await makeNewDisks(ctx, facts, made, target.uuid, second, null);
@@ -115,7 +118,7 @@ export async function planPlace(
   const [first = null, other] = nodes;
   const facts = instanceFacts(state, instance.uuid);
   const mirrored = facts.disks.some(({ others }) => others !== undefined);
-  const { node: target } = await pickTargetWithDisks(ctx, instance, first);
+  const { node: target, warning } = await pickTargetWithDisks(ctx, instance, first);
   const taken = [facts.owner.node, target.uuid, ...facts.disks.flatMap(({ others = [] }) => others)];
   const pick = () =>
     other === undefined
@@ -127,6 +130,7 @@ export async function planPlace(
     os: instance.os,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
     second,
+    warning: second === null ? warning : await placeWarning(ctx, instance, { node: target.uuid, second }),
     disks: planNewDisks(ctx, instance, instance.disk_template, target.uuid, second),
     ...needsOf(ctx, instance, target.uuid),
   };

@@ -256,7 +256,32 @@ export async function pickTargetWithDisks(
     },
     (node) => ({ kind: 'move', job, op, node, instance: instance.uuid }),
   );
-  return picked(ctx, answer);
+  const { node } = picked(ctx, answer);
+  // Asked apart: the search has counted it twice, where it is and where it goes.
+  return { node, warning: await placeWarning(ctx, instance, { node: node.uuid }) };
+}
+
+/** What becomes of N+1 with an instance on these nodes in place of its own; '' if it is no worse. */
+export async function placeWarning(
+  ctx: RunContext,
+  instance: Instance,
+  where: Pick<AdmitAsk, 'node' | 'second'>,
+): Promise<string> {
+  return warningOf(ctx, await tryPlace(ctx, instance, where));
+}
+
+function tryPlace(
+  ctx: RunContext,
+  instance: Instance,
+  where: Pick<AdmitAsk, 'node' | 'second'>,
+): Promise<PlacementAnswer> {
+  const { state, ports } = ctx;
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  return ports.placement.choose(
+    { type: 'admit', instance: row, ...where, ...warningOnly(ctx, instance) },
+    () => null,
+  );
 }
 
 /** Where a failover goes whose disks are mirrored: where the other copy is, if that is in sync. */
@@ -296,14 +321,7 @@ function warningOnly({ state }: RunContext, { admin_state }: Instance): Pick<Adm
 
 /** What becomes of N+1 with the second copy of an instance on that node; '' if it is no worse. */
 export async function secondWarning(ctx: RunContext, instance: Instance, second: Node): Promise<string> {
-  const { state, ports } = ctx;
-  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
-  const where = { node: instance.owner.node, second: second.uuid };
-  const answer = await ports.placement.choose(
-    { type: 'admit', instance: row, ...where, ...warningOnly(ctx, instance) },
-    () => null,
-  );
+  const answer = await tryPlace(ctx, instance, { node: instance.owner.node, second: second.uuid });
   if (!answer.refused.some(({ node }) => node === second.uuid)) return warningOf(ctx, answer);
   return `instance ${instance.name} could not be taken over there: ${explainRefusals(answer.refused)}`;
 }
