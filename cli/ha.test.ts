@@ -46,3 +46,11 @@ test('the status promises no failover where there is none', () => {
   assert.deepEqual(haLines({ ...armed, too_few: 'a single host' }), ['Armed, but:', '  a single host']);
   assert.deepEqual(haLines({ ...armed, held: 'storm brake' }), ['Armed, but:', '  storm brake']);
 });
+
+test('lifting the storm brake asks first, and says who is lost by it', async () => {
+  const answers = [['n5', 'n6'], null];
+  agent.handle('ha.lift-brake', () => ({ lost: answers.shift() ?? null }));
+  assert.equal((await runCli(agent.socket, ['ha', 'lift-brake'])).status, 13);
+  assert.match((await runCli(agent.socket, ['ha', 'lift-brake', '-f'])).out, /Declared lost: n5, n6/);
+  assert.match((await runCli(agent.socket, ['ha', 'lift-brake', '-f'])).out, /is not on/);
+});

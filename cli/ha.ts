@@ -59,6 +59,23 @@ export const register: Register = (program, wrap) => {
           );
       }),
     );
+  ha.command('lift-brake')
+    .description('lift the storm brake: guests of all hosts that fell silent together are started elsewhere')
+    .option('-f, --force', 'do not ask')
+    .action(
+      wrap(async (session, options: { readonly force?: boolean }) => {
+        const loss =
+          'Guests of all silent hosts (skein ha status) are started anew elsewhere. If only the network is gone, they would otherwise go on where they were paused.';
+        await confirm(session.terminal, loss, options.force === true);
+        const { lost } = await session.call('ha.lift-brake', {});
+        if (session.globals.json) session.printJson({ lost });
+        else if (lost === null) session.print('The storm brake is not on.');
+        else
+          session.print(
+            `Lifted. Declared lost: ${lost.join(', ') || 'none'}. What follows: skein repair status`,
+          );
+      }),
+    );
   ha.command('arm')
     .description('end a disarming now')
     .action(

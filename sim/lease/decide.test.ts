@@ -11,6 +11,7 @@ import {
   observe,
   retryDelayMs,
 } from '../../src/node/ha/decide.ts';
+import { lossesToLift } from '../../src/node/ha/lift-brake.ts';
 import type { HeardNode } from '../../src/node/ha-types.ts';
 import type { LiveNode } from '../../src/ops/types.ts';
 import { type ModelState, model_ha, toCluster, toInstances, toNodes } from './state.ts';
@@ -342,6 +343,13 @@ test('storm brake: holds horizon, not boot; declares nobody lost; lifts after a 
   assert.equal(memory.storm.on, true);
   memory = observe(memory, later(1000 + calmMs(model_ha)));
   assert.equal(memory.storm.on, false);
+});
+
+test('a person who lifts the storm brake waives no evidence', () => {
+  const lift = (n0: number) => lossesToLift(world(state({}, 7), {}, { n0, n1: T - 1, n2: T - 1 }));
+  assert.match(String(lift(T - 1)), /silence of .* proves nothing yet/);
+  const losses = lift(T);
+  assert.deepEqual(typeof losses === 'string' ? losses : losses.map(({ node }) => node), ['n0']);
 });
 
 test('nodes that fell silent long before each other are no storm', () => {

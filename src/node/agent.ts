@@ -385,6 +385,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     'ha.status',
     'ha.disarm',
     'ha.arm',
+    'ha.lift-brake',
     'events',
     'instance.console',
     'instance.why',

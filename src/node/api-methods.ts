@@ -321,6 +321,11 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
     await propose({ type: 'ha-disarm', time: env.wall_s(), id: env.uuid(), for_s });
     return null;
   });
+  on('ha.lift-brake', async () => {
+    // Not repeated: a new leader has seen no storm yet, and would say that there is none.
+    const lost = await leader.call('lead.lift-brake', {}, { timeout_ms: submit_timeout_ms, repeat: false });
+    return { lost: lost as readonly string[] | null };
+  });
   on('ha.arm', async () => {
     await readState(member, false);
     const id = state.get('meta', meta_key)?.disarmed?.id;

@@ -94,6 +94,8 @@ export interface ApiMethods {
   'ha.disarm': { params: { for_s: number }; result: null };
   /** Armed already: fine. */
   'ha.arm': { params: Record<string, never>; result: null };
+  /** `lost`: names of the nodes that are declared so by it; null: the storm brake was not on. */
+  'ha.lift-brake': { params: Record<string, never>; result: { lost: readonly string[] | null } };
   'token.revoke': { params: { id: string }; result: null };
   /**
    * Rows are plain objects: with every field, or with those of `fields` that the resource has; null where there is no value.

@@ -25,6 +25,7 @@ import {
 import type { EvidenceView } from './ha/evidence.ts';
 import { heldText } from './ha/held.ts';
 import { createJobWatch } from './ha/job-watch.ts';
+import { lossesToLift } from './ha/lift-brake.ts';
 import { awaitedPeers } from './ha/lone-voter.ts';
 import { createPowerOff, unfreeable } from './ha/power-off.ts';
 import { createPowerWatch, type SilentNode } from './ha/power-watch.ts';
@@ -46,6 +47,8 @@ export interface HaLoop {
   awaitsPeer(): boolean;
   /** What holds repair back in the whole cluster, and the way on; '': nothing. */
   held(): string;
+  /** Names of the nodes that are logged as lost by it; null: it was not on. @throws CommandRefused when it is too early */
+  liftBrake(): Promise<readonly string[] | null>;
   stop(): void;
 }
 
@@ -466,6 +469,18 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       // Asked with every read.
       if (!cluster || (!memory.storm.on && peers.length === 0)) return '';
       return heldText(sight(cluster), peers);
+    },
+    async liftBrake() {
+      const cluster = state.get('cluster', 'cluster');
+      if (!cluster || !memory.storm.on) return null;
+      const losses = lossesToLift({ ...view(cluster), failures: new Map() });
+      if (typeof losses === 'string') throw new CommandRefused('denied', losses);
+      // All at once: each is barred in the turn of its evidence.
+      await Promise.all(losses.map(act));
+      memory = { ...memory, storm: no_memory.storm };
+      const lost = losses.map(({ node }) => nodeName(node)).sort();
+      env.log('warn', 'a person lifted the storm brake', { lost });
+      return lost;
     },
     stop() {
       stopped = true;

@@ -46,6 +46,8 @@ export interface LeaderDuties {
   awaitsPeer(): boolean;
   /** {@link HaLoop.held} */
   held(): string;
+  /** {@link HaLoop.liftBrake} */
+  liftBrake(): Promise<readonly string[] | null>;
   standings(): readonly MemberStanding[];
   /** @throws CommandRefused `invalid` with nothing proposed, for a command that no replica would take */
   propose(command: Command): Promise<{ index: number; value: unknown }>;
@@ -192,6 +194,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     votersReason: () => voters.reason(),
     awaitsPeer,
     held: ha.held,
+    liftBrake: ha.liftBrake,
     standings: () => voters.standings(),
     propose,
     wake() {

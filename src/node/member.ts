@@ -571,6 +571,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     };
   });
   mesh.handle('lead.propose', (_from, params) => led().propose((params as { command: Command }).command));
+  mesh.handle('lead.lift-brake', () => led().liftBrake());
   mesh.handle('lead.vouch', async (_from, params) => {
     const { uuid, ...vouch } = params as { uuid: string; boot: number; by: string; text: string };
     await led().vouch(uuid, vouch);

@@ -6,7 +6,8 @@ import { calmMs } from './observe.ts';
 
 const most_named = 8;
 
-function named(nodes: readonly Node[]): string {
+/** The first few by name, and how many more. */
+export function named(nodes: readonly Node[]): string {
   const names = nodes.map(({ name }) => name).sort();
   const more = names.length > most_named ? ` and ${names.length - most_named} more` : '';
   return `${names.slice(0, most_named).join(', ')}${more}`;
@@ -19,5 +20,5 @@ export function heldText(view: EvidenceView, awaited: readonly Node[]): string {
   const silent = view.nodes.filter((node) => !node.offline && !isLost(node) && isSuspect(view, node.uuid));
   // Before T the brake holds nothing back, and a person could not go on either.
   if (silent.every(({ uuid }) => evidenceFor(view, uuid) === null)) return '';
-  return `storm brake: too many nodes fell silent together (silent now: ${named(silent)}), so automatic failover waits until few have been for ${calmMs(view.ha) / 1000} s; to go on now: skein instance failover NAME, or for a host that is off: skein node vouch-off NODE`;
+  return `storm brake: too many nodes fell silent together (silent now: ${named(silent)}), so automatic failover waits until few have been for ${calmMs(view.ha) / 1000} s; to go on now: skein ha lift-brake, for one guest: skein instance failover NAME, or for a host that is off: skein node vouch-off NODE`;
 }

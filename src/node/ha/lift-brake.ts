@@ -1,0 +1,24 @@
+/**
+ * A person lifts the storm brake (docs/ha.md, "Storm brake") by having the nodes declared lost that it has kept from being
+ * so. Those count for no storm, so that it holds for any later leader, and for no later storm. No evidence is waived. Pure.
+ */
+import { isLost } from '../../ops/opcodes/lookup.ts';
+import type { HaAction } from '../ha-types.ts';
+import { decide, type HaWorld, isSuspect, no_memory, stormThreshold } from './decide.ts';
+import { named } from './held.ts';
+
+type Loss = Extract<HaAction, { type: 'node-health' }>;
+
+/** What is to be logged; or why the brake would be on again at once. */
+export function lossesToLift(world: HaWorld): readonly Loss[] | string {
+  const counted = world.nodes.filter((node) => !node.offline);
+  const losses = decide({ ...world, memory: no_memory })
+    .filter((action) => action.type === 'node-health')
+    .filter(({ health }) => health === 'lost' || health === 'fenced');
+  const left = counted.filter(
+    (node) => !isLost(node) && isSuspect(world, node.uuid) && !losses.some((loss) => loss.node === node.uuid),
+  );
+  if (left.length > stormThreshold(counted.length))
+    return `the silence of ${named(left)} proves nothing yet: expected it to have lasted until their leases are surely over; try again when skein ha status names the storm brake`;
+  return losses.map((loss) => ({ ...loss, reason: `${loss.reason}; a person lifted the storm brake` }));
+}
