@@ -71,9 +71,19 @@ export interface StorageDriver {
   /** Lasts once {@link sync} has resolved. */
   write(disk: DiskSpec, offset: number, bytes: Uint8Array): Promise<void>;
   sync(disk: DiskSpec): Promise<void>;
+  /** `use` gets this driver with a {@link write} that is done by a process under the fence. Absent: no other host can get its disks. */
+  fenced?<T>(fence: WriteFence, use: (storage: StorageDriver) => Promise<T>): Promise<T>;
   /** Gone already: fine. Removes the instance's directory too when it is empty. */
   remove(disk: DiskSpec): Promise<void>;
   info(disk: DiskSpec): Promise<{ readonly exists: boolean; readonly size: number; readonly path: string }>;
+}
+
+/** Of a process that writes disks. */
+export interface WriteFence {
+  /** It does nothing until this resolves. */
+  readonly admit: (pid: number) => Promise<void>;
+  /** Ends it. */
+  readonly signal: AbortSignal;
 }
 
 // ---------------------------------------------------------------- mirrored disks

@@ -5,6 +5,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { Readable } from 'node:stream';
 import { DriverError } from '../types.ts';
 import { default_path, missingProgram } from './program-path.ts';
 
@@ -14,7 +15,7 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly cwd?: string | undefined;
   /** Written to standard input, which is empty otherwise. */
-  readonly input?: string | Uint8Array | undefined;
+  readonly input?: string | Uint8Array | Readable | undefined;
   /** Its process does nothing until this resolves. If it rejects, that is killed and the error passed on. */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
   /** Sees each line of stdout and stderr as it comes. If it throws, the program is killed and the error passed on. */
@@ -203,12 +204,13 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
     child.stdin?.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EPIPE' && error.code !== 'ECONNRESET') kill(error);
     });
-    if (admit === undefined) child.stdin?.end(input);
+    const feed = () => (input instanceof Readable ? input.pipe(child.stdin!) : child.stdin?.end(input));
+    if (admit === undefined) feed();
     else
       admit(pid).then(() => {
         if (verdict !== null || exit !== null) return;
         child.stdin?.write('\n');
-        child.stdin?.end(input);
+        feed();
       }, kill);
   });
 }

@@ -22,6 +22,7 @@ import { basename, dirname, join, normalize, relative } from 'node:path';
 import { syncDirectory } from '../process/durable-file.ts';
 import { type Capabilities, type DiskSpec, DriverError, type StorageDriver } from '../types.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
+import { withImageWriter } from './image-writer.ts';
 
 export interface ImageFileOptions {
   /** The directories under which disks may be, asked each time (the configuration may change). */
@@ -233,8 +234,18 @@ export function createImageFileDriver(
       return bytes;
     });
 
-  return {
+  const fenced: NonNullable<StorageDriver['fenced']> = (fence, use) =>
+    withImageWriter(fence, (write) =>
+      use({
+        ...driver,
+        write: (disk, offset, bytes) =>
+          withFile(disk, constants.O_RDONLY, (_handle, path) => write(path, offset, bytes)),
+      }),
+    );
+
+  const driver: StorageDriver = {
     template,
+    ...(template === 'file' ? {} : { fenced }),
 
     async capabilities(): Promise<Capabilities> {
       const dirs = options.allowedDirs();
@@ -334,4 +345,5 @@ export function createImageFileDriver(
       };
     },
   };
+  return driver;
 }

@@ -9,6 +9,7 @@ import { copyDiskHere, read_method, readRange } from '../disk-copy.ts';
 import { storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
 import { copying, specOf } from './disk.ts';
+import { withFencedStorage } from './fence-program.ts';
 import { type Actions, instanceOf } from './types.ts';
 
 const bytes_per_mib = 1 << 20;
@@ -77,15 +78,17 @@ export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx)
   const { spec: whole, template } = specOf(world, disk);
   const spec = { ...whole, size: image_mib ?? whole.size };
   const more = { name, image, size_mib: spec.size };
-  const copied_bytes = await copyDiskHere(storageOf(world.drivers, template), spec, {
-    ...copying(world, ctx, `filling disk ${spec.index}`, spec.size * bytes_per_mib),
-    ask(params) {
-      ctx.signal.throwIfAborted();
-      return from === world.node_uuid
-        ? readBackup(world.drivers.backup, { ...params, ...more })
-        : world.ask(from, backup_read_method, { ...params, ...more });
-    },
-  });
+  const copied_bytes = await withFencedStorage(world, template, ctx.signal, (storage) =>
+    copyDiskHere(storage, spec, {
+      ...copying(world, ctx, `filling disk ${spec.index}`, spec.size * bytes_per_mib),
+      ask(params) {
+        ctx.signal.throwIfAborted();
+        return from === world.node_uuid
+          ? readBackup(world.drivers.backup, { ...params, ...more })
+          : world.ask(from, backup_read_method, { ...params, ...more });
+      },
+    }),
+  );
   return { copied_bytes };
 };
 

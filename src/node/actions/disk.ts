@@ -9,6 +9,7 @@ import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
 import { compareCopies, type HashAsk, type Hasher, hash_method, hasherOf } from '../mirror/compare.ts';
 import { mirroredDisks, otherNode, resyncRate } from '../mirror/disks.ts';
+import { withFencedStorage } from './fence-program.ts';
 import type { ActionContext, Actions, ActionWorld } from './types.ts';
 
 const bytes_per_mib = 1 << 20;
@@ -62,14 +63,16 @@ export function copying(
 export const copyDisk: Actions['disk.copy'] = async (world, { disk, from }, ctx) => {
   const { spec, template } = specOf(world, disk);
   const total = spec.size * bytes_per_mib;
-  const copied_bytes = await copyDiskHere(storageOf(world.drivers, template), spec, {
-    ...copying(world, ctx, `copying disk ${spec.index}`, total),
-    ask(params) {
-      // Also before it asks again a host that does not answer.
-      ctx.signal.throwIfAborted();
-      return world.ask(from, read_method, params);
-    },
-  });
+  const copied_bytes = await withFencedStorage(world, template, ctx.signal, (storage) =>
+    copyDiskHere(storage, spec, {
+      ...copying(world, ctx, `copying disk ${spec.index}`, total),
+      ask(params) {
+        // Also before it asks again a host that does not answer.
+        ctx.signal.throwIfAborted();
+        return world.ask(from, read_method, params);
+      },
+    }),
+  );
   return { copied_bytes };
 };
 

@@ -3,6 +3,8 @@
  * the step was accepted may have a fresh lease, and not have read yet that the step was ended: so the log's word and the
  * request's leaving are one moment, as for a guest.
  */
+import type { StorageDriver } from '../../drivers/types.ts';
+import { storageOf } from '../drivers.ts';
 import type { ActionWorld } from './types.ts';
 
 const look_ms = 100;
@@ -22,4 +24,16 @@ export async function fenceProgram(
     await new Promise<void>((resolve) => void world.env.after(look_ms, resolve));
   }
   throw new Error('its program was not begun');
+}
+
+/** The storage of a template for a step that fills disks: where another host can get these, a fenced program writes them. */
+export function withFencedStorage<T>(
+  world: ActionWorld,
+  template: string,
+  signal: AbortSignal,
+  use: (storage: StorageDriver) => Promise<T>,
+): Promise<T> {
+  const storage = storageOf(world.drivers, template);
+  if (storage.fenced === undefined) return use(storage);
+  return storage.fenced({ signal, admit: (pid) => fenceProgram(world, pid, signal) }, use);
 }

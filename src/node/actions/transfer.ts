@@ -17,6 +17,7 @@ import type { TransferDisk, TransferOptions } from '../../drivers/types.ts';
 import type { ExportTarget } from '../../ops/types.ts';
 import { storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
+import { withFencedStorage } from './fence-program.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
 
 const bytes_per_mib = 1 << 20;
@@ -111,7 +112,12 @@ export const listenForImport: Actions['transfer.listen'] = async (world, args) =
 export const receiveImport: Actions['transfer.receive'] = async (world, { instance, compress }, ctx) => {
   const disks = disksOf(world, instance);
   const options = optionsOf(ctx, 'receiving disks', disks, compress);
-  return { sizes_mib: await world.drivers.transfer.receive(instance, disks, options) };
+  const { disk_template } = instanceOf(world, instance);
+  const sizes_mib = await withFencedStorage(world, disk_template, ctx.signal, (storage) => {
+    const fenced = disks.map(({ disk }) => ({ storage, disk }));
+    return world.drivers.transfer.receive(instance, fenced, options);
+  });
+  return { sizes_mib };
 };
 
 export const closeImport: Actions['transfer.close'] = async (world, { instance }) => {

@@ -1,0 +1,61 @@
+/** Steps that fill a shared disk, with a real keeper and real files. */
+import assert from 'node:assert/strict';
+import { randomBytes, randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { test } from 'node:test';
+import { createSharedFileStorageDriver } from '../../drivers/storage/sharedfile.ts';
+import type { TransferDisk } from '../../drivers/types.ts';
+import type { ReadAsk } from '../disk-copy.ts';
+import { bootTimeMs } from '../keeper/boot-clock.ts';
+import { KeeperHarness, until } from '../keeper/keeper-harness.ts';
+import { createTestEnv } from '../test-env.ts';
+import { restoreBackup } from './backup.ts';
+import { copyDisk } from './disk.ts';
+import { receiveImport } from './transfer.ts';
+import type { ActionWorld } from './types.ts';
+
+test('a step fills a shared disk only under the lease that its keeper knows, whatever its agent believes', async (t) => {
+  const harness = await KeeperHarness.start();
+  t.after(() => harness.close());
+  const { client } = await harness.agent();
+  const storage = createSharedFileStorageDriver({ allowedDirs: () => [harness.dir] });
+  const named = { uuid: randomUUID(), instance_name: 'web', index: 0 };
+  const spec = { ...named, size: 3, mode: 'rw', logical_id: storage.plan(harness.dir, named) } as const;
+  await storage.create(spec);
+  const rows = {
+    disks: { ...spec, dev_type: 'sharedfile', instance: 'web' },
+    instances: { name: 'web', disk_template: 'sharedfile', disks: [spec.uuid] },
+  };
+  const noneKept = () => until('no writer is left', async () => (await client.list()).length === 0);
+  let source: () => Promise<Buffer>;
+  const receive = async (_id: string, [to]: readonly TransferDisk[]) =>
+    to!.storage.write(to!.disk, 0, await source());
+  const world = {
+    env: createTestEnv(),
+    state: { get: (table: keyof typeof rows) => rows[table] },
+    drivers: { storage: new Map([['sharedfile', storage]]), transfer: { receive } },
+    mayStart: () => null,
+    adopt: (pid: number) => client.adopt(pid),
+    ask: async (_node: string, _method: string, { offset, length }: ReadAsk) =>
+      (await source()).subarray(offset, offset + length),
+  } as unknown as ActionWorld;
+  const ctx = { signal: t.signal, progress: () => undefined };
+  const args = { disk: spec.uuid, from: 'n2', name: 'web', image: 'disk0', instance: 'web', compress: false };
+
+  for (const step of [copyDisk, restoreBackup, receiveImport]) {
+    const bytes = randomBytes(spec.size << 20);
+    source = async () => bytes;
+    await assert.rejects(step(world, args, ctx), /lease/);
+    client.setLease(bootTimeMs() + 120_000, 100, true);
+    await step(world, args, ctx);
+    await noneKept();
+
+    source = async () => {
+      client.setLease(bootTimeMs(), 100, true);
+      await noneKept();
+      return Buffer.alloc(bytes.length, 1);
+    };
+    await assert.rejects(step(world, args, ctx), /its writer was ended by SIGKILL/);
+    assert.ok(bytes.equals(await readFile(String(spec.logical_id[1]))), step.name);
+  }
+});
