@@ -142,6 +142,12 @@ export function tooFewHosts(nodes: readonly Pick<Node, 'master_capable'>[]): str
   return 'fewer than three hosts may vote: no guest of a silent host is started elsewhere by itself, and the loss of the only voter takes skein cluster recover, which may lose its last changes; a witness is a third: skein node add --vm-capable no';
 }
 
+/** The same of a cluster that has hosts enough, and lets too few of them vote; '' when it lets enough. */
+export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_pool_size'>): string {
+  if (candidate_pool_size >= least_voting_nodes) return '';
+  return `one host votes alone, since candidate_pool_size is ${candidate_pool_size}: when it is lost, guarded guests of all hosts stand still until it is back or skein cluster recover is run; for three voters: skein cluster modify --candidate-pool-size 3`;
+}
+
 /** Whether a guest that is started now, under a new epoch, is to be guarded ({@link Instance.guarded}). `time` in seconds. */
 export function isToBeGuarded(
   cluster: Pick<Cluster, 'tags' | 'ha'>,

@@ -10,7 +10,7 @@ import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../config/fencing.t
 import { horizonMs } from '../config/horizon.ts';
 import { jobKey, meta_key } from '../config/keys.ts';
 import type { Instance, Job, Node } from '../config/model.ts';
-import { tooFewHosts } from '../config/protected.ts';
+import { tooFewHosts, tooSmallPool } from '../config/protected.ts';
 import { shownJob } from '../config/secrets.ts';
 import { checkId } from '../config/validate.ts';
 import { diskTroubles } from '../ops/disk-troubles.ts';
@@ -306,7 +306,7 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
       .list('nodes')
       .toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
     return {
-      too_few: tooFewHosts(nodes),
+      too_few: tooFewHosts(nodes) || tooSmallPool(state.get('cluster', 'cluster')!),
       held: member.repairHeld(),
       disarmed: disarmed ? { left_s: disarmedLeft_s(disarmed, env.wall_s()) } : null,
       unconfirmed: nodes.filter((node) => node.disarmed !== undefined).map(({ name }) => name),
