@@ -504,7 +504,8 @@ export interface HypervisorDriver {
    * by itself: QEMU does that to one which stands still for the end of a migration, when the migration fails.
    */
   pause(name: string, timeout_ms: number): Promise<boolean>;
-  resume(name: string): Promise<void>;
+  /** @param onWarning is told, in place of the host's log, what a guest that came from another host runs without */
+  resume(name: string, onWarning?: (text: string) => void): Promise<void>;
   /** Has a guest with `full_disks` write again what found no room. Nothing for any other, or after a {@link pause}. */
   tryAgain(name: string): Promise<void>;
   /** What a guest was started with, the defaults of this host filled in, so that a copy elsewhere can be its equal. */

@@ -199,7 +199,10 @@ export interface NodeVerbs {
     result: null;
   };
   /** A copy that has its state goes on, if the instance was given to it. `disks_ms`: for how long it waited for its disks. */
-  'instance.arrive': { args: { instance: string; epoch: number }; result: { disks_ms: number } };
+  'instance.arrive': {
+    args: { instance: string; epoch: number };
+    result: { disks_ms: number; warnings?: readonly string[] };
+  };
   'node.check': {
     args: {
       hypervisor: string;

@@ -37,11 +37,17 @@ await inNamespaces(import.meta.url, guest_programs, () => {
       assert.ok(!(await said(`ip ${what}`)).includes(tapName(nic.uuid)), what);
   });
 
-  test('a guest that migrates here is routed here only once it runs here', async (t) => {
+  test('a guest that migrates here is routed here only once it runs here; a NIC that cannot be is a warning', async (t) => {
     await said('ip link set lo up');
-    const { source, target, guest, copy } = await setUp(t, 'tick', true, [nic]);
+    const second = { ...nic, index: 1, uuid: 'second', mac: 'aa:00:00:00:07:07' };
+    const { source, target, guest, copy } = await setUp(t, 'tick', true, [nic, second]);
     // Both hosts are this one: the copy needs a tap and an address of its own.
-    const nics = copy.nics.map((there) => ({ ...there, uuid: 'copy', link: '', ip: '192.0.2.7' }));
+    const nics = copy.nics.map((there, at) => ({
+      ...there,
+      uuid: `copy${at}`,
+      link: at === 0 ? 'gone' : '',
+      ip: '192.0.2.7',
+    }));
     await target.driver.receive({ ...copy, nics }, false, '127.0.0.1', 0);
     const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities: [] };
     await source.driver.send(
@@ -53,7 +59,10 @@ await inNamespaces(import.meta.url, guest_programs, () => {
     );
     await target.driver.arrive(guest.name, 10_000, new Map());
     assert.equal(await said('ip route show table all 192.0.2.7'), '');
-    await target.driver.resume(guest.name);
+    const warnings: string[] = [];
+    await target.driver.resume(guest.name, (text) => warnings.push(text));
+    assert.match(warnings.join(), /runs, but may not be reached by NIC 0: .*gone/);
+    assert.equal((await target.driver.list())[0]?.state, 'running');
     assert.match(await said('ip route show 192.0.2.7'), /dev sk/);
   });
 });

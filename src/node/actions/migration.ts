@@ -229,6 +229,7 @@ export const arriveInstance: Actions['instance.arrive'] = async (world, { instan
   const disks_ms = Math.round(world.env.now_ms() - begun_ms);
   // The wait may have outlived the lease, or the epoch.
   check();
-  await driver.resume(instance.name);
-  return { disks_ms };
+  const warnings: string[] = [];
+  await driver.resume(instance.name, (text) => warnings.push(text));
+  return warnings.length === 0 ? { disks_ms } : { disks_ms, warnings };
 };

@@ -368,15 +368,20 @@ async function checkTarget(
  */
 async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner): Promise<number | null> {
   const { uuid, name: instance_name, hypervisor } = facts;
-  try {
-    return (await ctx.step('arrive', target.uuid, 'instance.arrive', { instance: uuid, epoch })).disks_ms;
-  } catch (error) {
-    if (!(error instanceof OpError)) throw error;
-    await ctx.log(
-      `instance ${instance_name} did not go on, and is started anew: ${error.message}`,
-      'warning',
-    );
+  const arrived = await ctx
+    .step('arrive', target.uuid, 'instance.arrive', { instance: uuid, epoch })
+    .catch((error: unknown) => {
+      if (error instanceof OpError) return error;
+      throw error;
+    });
+  if (!(arrived instanceof OpError)) {
+    for (const text of arrived.warnings ?? []) await ctx.log(text, 'warning');
+    return arrived.disks_ms;
   }
+  await ctx.log(
+    `instance ${instance_name} did not go on, and is started anew: ${arrived.message}`,
+    'warning',
+  );
   await ctx.step('restart-clear', target.uuid, 'instance.cleanup', {
     ...{ instance: uuid, name: instance_name, hypervisor },
   });

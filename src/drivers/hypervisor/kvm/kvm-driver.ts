@@ -330,13 +330,22 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   }
 
   /** It came from another host and runs: from here on a guest like any other. Switches learn where its addresses are. */
-  async function settle(client: QmpClient, files: GuestFiles): Promise<void> {
+  async function settle(client: QmpClient, files: GuestFiles, tell = onWarning): Promise<void> {
     // The rest of its memory may still be on its way, and that connection be made anew.
     if (!isPostcopy(await query(client))) await forgetKey(files);
     const record = await readGuestRecord(files);
     if (record?.incoming !== true) return;
     const { name, nics, tags } = record.guest;
-    for (const nic of nics) if (networkOf(nic.mode).prepare) await networkOf(nic.mode).up(name, nic, tags);
+    for (const nic of nics.filter(({ mode }) => networkOf(mode).prepare)) {
+      // It runs: who took this for a failure would end it, and its next start would fail on the same.
+      await networkOf(nic.mode)
+        .up(name, nic, tags)
+        .catch((error: Error) =>
+          tell(
+            `${name} runs, but may not be reached by NIC ${nic.index}: ${error.message}; its routes are set anew when it moves or starts: skein instance migrate ${name}`,
+          ),
+        );
+    }
     await announce(client, command_timeout_ms);
     const { incoming: _came, ...own } = record;
     await writeGuestRecord(files, { ...own, paused: false });
@@ -587,13 +596,13 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
         return !goesOnByItself(now);
       }),
 
-    resume: (name) =>
+    resume: (name, tell) =>
       onGuest(name, command_timeout_ms, async (client, files) => {
         await client.execute('cont', undefined, command_timeout_ms);
         const now = await queryStatus(client, command_timeout_ms);
         last_state.set(name, guestState(now, false));
         if (now === 'running' || now === io_error) may_run.add(name);
-        if (now === 'running') return await settle(client, files);
+        if (now === 'running') return await settle(client, files, tell);
         // Its disk is still full: that is another matter (`tryAgain`).
         if (now === io_error) return;
         const hint = `look at ${join(files.directory, 'qemu.log')}`;
