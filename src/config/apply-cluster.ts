@@ -6,7 +6,7 @@ import type { Command } from './commands.ts';
 import { type Draft, table_names, touched } from './draft.ts';
 import { checkIPolicy, fillIPolicy } from './ipolicy.ts';
 import { cluster_key, meta_key } from './keys.ts';
-import { checkLowerLevel } from './levels.ts';
+import { checkLowerLevel, forgetAbove } from './levels.ts';
 import type { Cluster, NodeGroup } from './model.ts';
 import { cluster as clusterShape } from './object-schemas.ts';
 import { withoutMemoryAlias } from './params.ts';
@@ -52,7 +52,10 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
   }
   if (before.secrets_key !== undefined && after.secrets_key !== before.secrets_key)
     refuse('stale', 'the cluster has a key for its secrets: with another one nobody could read them');
-  if (after.feature_level < before.feature_level) checkLowerLevel(draft, after.feature_level);
+  if (after.feature_level < before.feature_level) {
+    checkLowerLevel(draft, after.feature_level);
+    forgetAbove(draft, after.feature_level);
+  }
   for (const instance of draft.values('instances')) {
     if (!after.enabled_hypervisors.includes(instance.hypervisor)) {
       refuse(

@@ -164,6 +164,18 @@ export function applyNodeAiling(draft: Draft, { uuid, text, time, clock_off }: O
   return null;
 }
 
+/** Value: null. A note that was overtaken, or comes twice, is dropped. Nobody has modified the node: its serial number stays. */
+export function applyNodesNoted(draft: Draft, { notes, time }: Of<'nodes-noted'>): null {
+  for (const { uuid, condition, reason } of notes) {
+    const node = draft.get('nodes', uuid);
+    if (!node || node.noted?.condition === condition || isAway(node) !== (condition === 'repaired')) continue;
+    const suspect_count = (node.noted?.suspect_count ?? 0) + Number(condition === 'suspect');
+    const repaired_count = (node.noted?.repaired_count ?? 0) + Number(condition === 'repaired');
+    draft.put('nodes', uuid, { ...node, noted: { condition, reason, time, suspect_count, repaired_count } });
+  }
+  return null;
+}
+
 /** Value: null. The last word is the one that counts. */
 export function applyNodeVouch(draft: Draft, { uuid, vouch, time }: Of<'node-word'>): null {
   const node = draft.node(uuid);

@@ -61,6 +61,7 @@ import {
   applyNodeRemove,
   applyNodeRenew,
   applyNodeSet,
+  applyNodesNoted,
   applyNodeVouch,
   applyNodeWordDrop,
 } from './apply-node.ts';
@@ -153,6 +154,8 @@ function dispatch(
       return applyNodeHealth(draft, command);
     case 'node-power-off':
       return applyNodePowerOff(draft, command);
+    case 'nodes-noted':
+      return applyNodesNoted(draft, command);
     case 'node-ailing':
       return applyNodeAiling(draft, command);
     case 'network-add':

@@ -210,6 +210,11 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     state: is.powerOffState,
     text: is.text,
   }),
+  'nodes-noted': z.strictObject({
+    type: z.literal('nodes-noted'),
+    ...at,
+    notes: z.array(z.strictObject({ uuid: is.id, condition: is.nodeCondition, reason: is.text })),
+  }),
   'node-ailing': z.strictObject({
     type: z.literal('node-ailing'),
     ...at,

@@ -19,6 +19,7 @@ import type {
   Node,
   NodeGroup,
   NodeHealth,
+  NodeNote,
   NodeWatchdog,
   OpInput,
   OpStatus,
@@ -223,6 +224,8 @@ export type Command =
       readonly state: PowerOff['state'];
       readonly text: string;
     }
+  /** Value: null. */
+  | { readonly type: 'nodes-noted'; readonly time: number; readonly notes: readonly NodeNote[] }
   /** What is wrong with the host; '': nothing any more. Value: null. */
   | {
       readonly type: 'node-ailing';

@@ -31,6 +31,7 @@ const since: { readonly [type in Command['type']]?: number } = {
   'network-disconnect': 2,
   'api-token-add': 2,
   'api-token-remove': 2,
+  'nodes-noted': 2,
 };
 
 /** Tables that are empty below a level. */
@@ -75,4 +76,15 @@ export function checkLowerLevel(draft: Draft, level: number): void {
     for (const _ of draft.values(table))
       refuse('in-use', `feature level ${level} has no ${what}: remove those that there are`);
   }
+}
+
+/** Whether a cluster at this level takes the command. */
+export function levelHas(level: number, type: Command['type']): boolean {
+  return (since[type] ?? 1) <= level;
+}
+
+/** Drops what a lower level does not know, and nobody could be asked to remove. */
+export function forgetAbove(draft: Draft, level: number): void {
+  if (levelHas(level, 'nodes-noted')) return;
+  for (const { noted, ...node } of [...draft.values('nodes')]) if (noted) draft.put('nodes', node.uuid, node);
 }

@@ -218,6 +218,8 @@ export interface Node extends Item, Tagged, StaticState {
   readonly returns?: 'drained' | 'undrained';
   /** What the host reports to be wrong with itself, or a leader finds. Absent: nothing. */
   readonly ailing?: Ailing;
+  /** Absent: it was never suspect or repaired. */
+  readonly noted?: Noted;
   /** When it was lost, within an hour of the last time and since it was last undrained. Absent: never. */
   readonly losses?: readonly number[];
   /** Operations for which it has hook scripts, such as `instance-add-pre` (docs/hooks.md). Absent: none. */
@@ -247,6 +249,20 @@ export interface PowerOff {
   readonly reason: string;
   /** What came of it; '' while it is begun. */
   readonly result: string;
+}
+
+/** What a leader says of a node beside its health; `heard` ends the other two. Nothing is decided by it. */
+export interface NodeNote {
+  readonly uuid: string;
+  readonly condition: 'suspect' | 'repaired' | 'heard';
+  readonly reason: string;
+}
+
+/** The last {@link NodeNote}, and how many there were. */
+export interface Noted extends Omit<NodeNote, 'uuid'> {
+  readonly time: number;
+  readonly suspect_count: number;
+  readonly repaired_count: number;
 }
 
 /** A host that runs and says that it will not for long: memory, disks, whatever its operator has it look at. Or its clock is wrong. */

@@ -237,6 +237,8 @@ export const returns = z.enum(['drained', 'undrained']);
 
 export const word: z.ZodType<Word> = z.strictObject({ boot: count, by: name, time, text });
 
+export const nodeCondition = z.enum(['suspect', 'repaired', 'heard']);
+
 export const node: z.ZodType<Node> = z.strictObject({
   ...item,
   tags,
@@ -269,6 +271,15 @@ export const node: z.ZodType<Node> = z.strictObject({
   word: z.exactOptional(word),
   returns: z.exactOptional(returns),
   ailing: z.exactOptional(z.strictObject({ since: time, text, clock_off: z.exactOptional(z.number()) })),
+  noted: z.exactOptional(
+    z.strictObject({
+      condition: nodeCondition,
+      reason: text,
+      time,
+      suspect_count: count,
+      repaired_count: count,
+    }),
+  ),
   hooks: z.exactOptional(hookNames),
   watchdog: z.exactOptional(watchdog),
   disarmed: z.exactOptional(id),

@@ -157,6 +157,8 @@ export function createEventLog(nodeName: (uuid: string) => string, known: KnownO
         const before = remember(last.nodes, change.key, node);
         const text = node ? describeNode(node, before) : 'removed';
         if (text) note(index, time, 'node', (node ?? before)?.name ?? change.key, text);
+        if (node?.noted && node.noted.condition !== before?.noted?.condition)
+          note(index, time, 'node', node.name, `${node.noted.condition}: ${node.noted.reason}`);
       } else if (change.table === 'instances') {
         const instance = change.value as Instance | null;
         const before = remember(last.instances, change.key, instance);

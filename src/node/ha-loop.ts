@@ -27,6 +27,7 @@ import { heldText } from './ha/held.ts';
 import { createJobWatch } from './ha/job-watch.ts';
 import { lossesToLift } from './ha/lift-brake.ts';
 import { awaitedPeers } from './ha/lone-voter.ts';
+import { createNodeNotes } from './ha/node-notes.ts';
 import { createPowerOff, unfreeable } from './ha/power-off.ts';
 import { createPowerWatch, type SilentNode } from './ha/power-watch.ts';
 import { type CopyAttempts, copiesToReplace, tendCopyAttempts } from './ha/second-copies.ts';
@@ -111,6 +112,12 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     },
     ran: (node_uuid) => power.askSoon(node_uuid),
   });
+
+  const noteNodes = createNodeNotes((command) =>
+    attempt('notes on nodes', async () => {
+      await deps.propose(command);
+    }),
+  );
 
   const at_election = new Set(state.list('nodes').map(({ uuid }) => uuid));
   const joined_ms = new Map<string, number>();
@@ -431,6 +438,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     await tendReturned(seen);
     await tendAiling({ ...seen, memory, busy: jobs.busy() });
     await replaceCopies({ ...seen, memory, busy: jobs.busy() });
+    if (!stopped) noteNodes(seen);
   }
 
   let cancel: () => void = () => undefined;

@@ -262,6 +262,28 @@ const skeins_own: readonly Field<NodeRow>[] = [
   ),
   field('health_reason', 'HealthReason', 'text', 'Why', (row) => ailing(row)?.text ?? row.node.health_reason),
   field(
+    'noted',
+    'Noted',
+    'text',
+    'The last of suspect, repaired and heard in the log: when, and why',
+    ({ node: { noted } }) =>
+      noted ? `${new Date(noted.time * 1000).toISOString()} ${noted.condition}: ${noted.reason}` : '',
+  ),
+  field(
+    'suspect_cnt',
+    'Suspect',
+    'number',
+    'How often it was logged as suspect',
+    ({ node }) => node.noted?.suspect_count ?? 0,
+  ),
+  field(
+    'repaired_cnt',
+    'Repaired',
+    'number',
+    'How often its loss was repaired',
+    ({ node }) => node.noted?.repaired_count ?? 0,
+  ),
+  field(
     'hooks',
     'Hooks',
     'other',
