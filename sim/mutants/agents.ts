@@ -406,7 +406,7 @@ export const agent_mutants: readonly Mutant[] = [
   {
     name: 'agent-reads-without-a-round',
     danger: 'A leader that was deposed unawares says up to where it is enough to have read.',
-    simulator: 'cluster',
+    simulator: 'scenarios',
     edits: [
       {
         file: 'src/node/member.ts',
