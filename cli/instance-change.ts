@@ -11,12 +11,13 @@ import { addOsParameterOptions, type OsParameterOptions, osParametersOf } from '
 import { parseBackendParams, typeHypervisorParams } from './param-types.ts';
 import type { Wrap } from './register.ts';
 import type { Session } from './session.ts';
-import { parseDuration } from './sizes.ts';
+import { parseDuration, parseSize } from './sizes.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
 
 interface ModifyOptions extends SubmitOptions, OsParameterOptions {
   readonly backendParameters?: string;
   readonly hypervisorParameters?: string;
+  readonly runtimeMemory?: string;
   readonly osType?: string;
   readonly forceVariant?: boolean;
   readonly force?: boolean;
@@ -44,6 +45,7 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.hypervisorParameters !== undefined) {
     op.hvparams = typeHypervisorParams(parseHypervisorParams(options.hypervisorParameters, '-H').values);
   }
+  if (options.runtimeMemory !== undefined) op.runtime_mem = parseSize(options.runtimeMemory, '-m');
   Object.assign(op, osParametersOf(options));
   if (options.osType !== undefined) op.os_name = options.osType;
   if (options.disk !== undefined) op.disks = parseDeviceChanges(options.disk, '--disk');
@@ -163,6 +165,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .argument('<instance>')
     .option('-B, --backend-parameters <params>', 'memory=512m,vcpus=2,…; `default` resets')
     .option('-H, --hypervisor-parameters <params>', 'key=value,…; `default` resets')
+    .option('-m, --runtime-memory <size>', 'memory of the running guest, from minmem to maxmem')
     .option('-o, --os-type <os>', 'another OS definition, without installing it')
     .option('--force-variant', 'take an OS variant that is not listed')
     .option('-t, --disk-template <template>', 'convert its disks to file, sharedfile or mirror')

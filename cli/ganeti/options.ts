@@ -13,7 +13,6 @@ import {
   parseYesNo,
 } from '../key-values.ts';
 import { diskParams, parseBackendParams } from '../param-types.ts';
-import { parseSize } from '../sizes.ts';
 import type { GanetiNoun } from './program.ts';
 
 /** What an option does: sets a parameter; nothing, since it holds anyway; or nothing can be done for it. */
@@ -204,7 +203,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       '--no-runtime-changes': flag('allow_runtime_changes', false),
     },
     modify: {
-      '-m, --runtime-memory <size>': { param: 'runtime_mem', read: parseSize },
       '--new-primary <node>': text('pnode'),
       '-c, --communication <yes|no>': yesNo('instance_communication'),
       '-e, --ext-params <params>': pairs('ext_params'),

@@ -399,6 +399,8 @@ export interface GuestSpec {
   readonly name: string;
   readonly epoch: number;
   readonly memory_mib: number;
+  /** It can be asked to give some of that back while it runs. */
+  readonly balloon?: true;
   readonly vcpus: number;
   readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
   readonly disks: readonly GuestDisk[];
@@ -414,6 +416,7 @@ export interface GuestInfo {
   readonly uuid: string;
   readonly epoch: number;
   readonly state: 'running' | 'paused' | 'starting' | 'shutdown';
+  /** Without what it has given back. */
   readonly memory_mib: number;
   readonly vcpus: number;
   readonly pid: number;
@@ -578,6 +581,8 @@ export interface HypervisorDriver {
   unplug(name: string, uuids: readonly string[], signal: AbortSignal): Promise<void>;
   /** Pulls the cables of NICs that a guest keeps, which it sees, until {@link plug}. */
   disconnect(name: string, nics: readonly string[]): Promise<void>;
+  /** Asks a guest to do with so much memory, and waits a little. Resolves with what it has then: it may follow later, or never. */
+  balloon(name: string, memory_mib: number): Promise<number>;
   /** A guest sees its disk, and the image becomes, so large. As large already, or larger: fine. Not for mirrored ones. */
   growDisk(name: string, disk: string, size_bytes: number): Promise<void>;
   /** Of a guest with mirrored disks, in order; of one that does not run: none. */

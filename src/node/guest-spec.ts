@@ -74,6 +74,7 @@ export function guestSpec(
     name: instance.name,
     epoch: instance.owner.epoch,
     memory_mib: Number(backend['maxmem']),
+    ...(backend.minmem < backend.maxmem ? { balloon: true } : {}),
     vcpus: Number(backend['vcpus']),
     hvparams: { ...fillHvParams(cluster, instance), ...hvparams },
     disks: diskSpecs(state, instance).map((disk, index) => {

@@ -274,6 +274,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       case 'instance.unplug':
         for (const uuid_of_device of args.devices as string[]) node.plugged.delete(uuid_of_device);
         return null;
+      case 'instance.balloon':
+        return { memory_mib: args.memory_mib };
       case 'disk.compare':
         return { compared_bytes: 1, differing: [], differing_bytes: 0, restless_bytes: 0 };
       case 'disk.grow':

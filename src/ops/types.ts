@@ -122,6 +122,11 @@ export interface NodeVerbs {
     };
     result: null;
   };
+  /** Asks its guest to do with so much memory; answers what it has a little later. */
+  'instance.balloon': {
+    args: { instance: string; epoch: number; memory_mib: number };
+    result: { memory_mib: number };
+  };
   /** Starts what the node's own applied state says, if it names this node, its boot and `epoch`. */
   'instance.start': {
     args: {

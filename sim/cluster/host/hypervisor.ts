@@ -315,6 +315,8 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     plug: (name) => Promise.reject(new DriverError('unsupported', `${name}: ${no_slots}`)),
     unplug: (name) => Promise.reject(new DriverError('unsupported', `${name}: ${no_slots}`)),
     disconnect: (name) => Promise.reject(new DriverError('unsupported', `${name}: ${no_slots}`)),
+    balloon: (name) =>
+      Promise.reject(new DriverError('unsupported', `${name} is simulated: it has no balloon`)),
     growDisk: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
     renewMirror: (name, disk, epoch) =>
       turns.take(name, () =>

@@ -1,5 +1,5 @@
 /**
- * Verbs for disks and NICs that come to a guest, or go from it, while it runs. What a guest gets is what this node's own applied
+ * Verbs for disks, NICs and memory that come to a guest, or go from it, while it runs. What a guest gets is what this node's own applied
  * state says that it has. One that does not run here under the epoch of the call has nothing to get or to lose: whoever starts it
  * looks at the log.
  */
@@ -47,4 +47,11 @@ export const unplugDevices: Actions['instance.unplug'] = async (world, args, { s
   if (args.devices.length > 0) await driver.unplug(instance.name, args.devices, signal);
   if (args.cables !== undefined) await driver.disconnect(instance.name, args.cables);
   return null;
+};
+
+export const balloonInstance: Actions['instance.balloon'] = async (world, args) => {
+  const instance = ours(world, args.instance, args.epoch);
+  if (instance === null) throw new Error('its guest was moved or started anew meanwhile: try again');
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  return { memory_mib: await driver.balloon(instance.name, args.memory_mib) };
 };

@@ -19,7 +19,7 @@ import { awaitCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';
 import { discardDisks, makeDisk } from './disk-change.ts';
 import { runHooks } from './hooks.ts';
-import { mayPlug, plugDevices, unplugDevices } from './hotplug.ts';
+import { balloonInstance, mayPlug, plugDevices, unplugDevices } from './hotplug.ts';
 import {
   cleanupInstance,
   createOs,
@@ -79,6 +79,7 @@ const actions: Actions = {
   'instance.may-plug': mayPlug,
   'instance.plug': plugDevices,
   'instance.unplug': unplugDevices,
+  'instance.balloon': balloonInstance,
   'instance.start': startInstance,
   'instance.stop': stopInstance,
   'instance.reset': resetInstance,

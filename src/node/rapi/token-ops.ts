@@ -37,7 +37,7 @@ const rules: Readonly<Record<string, Rule>> = {
   OP_INSTANCE_STARTUP: ['instance', 'power', 'force no_remember'],
   OP_INSTANCE_SHUTDOWN: ['instance', 'power', 'timeout no_remember'],
   OP_INSTANCE_REBOOT: ['instance', 'power', 'reboot_type ignore_secondaries'],
-  OP_INSTANCE_SET_PARAMS: ['instance', 'modify', `${shape} os_name hotplug hotplug_if_possible`],
+  OP_INSTANCE_SET_PARAMS: ['instance', 'modify', `${shape} os_name runtime_mem hotplug hotplug_if_possible`],
   OP_INSTANCE_RENAME: ['instance', 'modify', `new_name ${checks}`],
   OP_INSTANCE_REINSTALL: ['instance', 'modify', `os_type ${os}`],
   OP_INSTANCE_GROW_DISK: ['instance', 'modify', 'disk amount absolute wait_for_sync'],

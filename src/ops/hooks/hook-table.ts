@@ -189,6 +189,8 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
     ...{ ...of_instance, hook: 'instance-modify' },
     env: ({ input }) => {
       const template = text(input['disk_template']);
+      const memory_mib = input['runtime_mem'];
+      if (typeof memory_mib === 'number') return { RUNTIME_MEMORY: String(memory_mib) };
       return template === null ? {} : { NEW_DISK_TEMPLATE: template };
     },
   },

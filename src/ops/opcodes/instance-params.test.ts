@@ -94,6 +94,23 @@ test('one start may take less than the instance has, never more', async () => {
   assert.deepEqual(instance('web').beparams, { maxmem: 300 });
 });
 
+test('the memory of a guest that runs is set between minmem and maxmem, and is no configuration', async () => {
+  const { run, create, instance, asked } = setUp();
+  const beparams = { minmem: 200, maxmem: 300 };
+  await create('web', { beparams });
+  const set = (runtime_mem: number) => run('INSTANCE_SET_PARAMS', 'web', { runtime_mem });
+  assert.match(await set(250), /web is down/);
+  await run('INSTANCE_STARTUP', 'web');
+  for (const beyond of [199, 301]) assert.match(await set(beyond), /from minmem, 200, to maxmem, 300/);
+  await run('INSTANCE_SET_PARAMS', 'web', { runtime_mem: 250, dry_run: true });
+  assert.equal(await set(200), 'runtime_memory,200');
+  assert.deepEqual(
+    asked('instance.balloon').map(({ memory_mib }) => memory_mib),
+    [200],
+  );
+  assert.deepEqual(instance('web').beparams, beparams);
+});
+
 test('the cleanup of a failover moves nothing', async () => {
   const { world, run, instance } = setUp();
   world.addInstance('web');

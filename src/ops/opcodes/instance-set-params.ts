@@ -7,7 +7,18 @@ import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../config/params.ts';
 import { redactedParams } from '../../config/secrets.ts';
 import type { RunContext } from '../op-context.ts';
-import { flag, name, nullable, oneOf, only, optional, params, parser, wrongInput } from '../params.ts';
+import {
+  flag,
+  integer,
+  name,
+  nullable,
+  oneOf,
+  only,
+  optional,
+  params,
+  parser,
+  wrongInput,
+} from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
 import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
@@ -36,6 +47,7 @@ import {
 import { neededOs } from './os-check.ts';
 import { changedParams, checkBeParams, checkCpuMask, checkHvParams, mergeParams } from './param-check.ts';
 import { admitGrowth, built_in_allocator } from './pick-node.ts';
+import { planMemory, setMemory } from './runtime-memory.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -45,7 +57,7 @@ const parse = parser({
   nics: nic_changes,
   disks: disk_changes,
   beparams: optional(params, {}),
-  runtime_mem: only(null),
+  runtime_mem: nullable(integer(1, 2 ** 31)),
   hvparams: optional(params, {}),
   disk_template: {
     ...nullable(oneOf(...convertible)),
@@ -73,6 +85,7 @@ const parse = parser({
 interface SetParams extends DeviceChanges, PlugWish {
   readonly instance: string;
   readonly beparams: Params;
+  readonly runtime_mem: number | null;
   readonly hvparams: Params;
   readonly osparams: Params;
   /** Sealed. */
@@ -119,10 +132,11 @@ export const instanceSetParams: Opcode<SetParams> = {
       (set) => Object.keys(set).length === 0,
     );
     const no_device = given.disks.length + given.nics.length === 0;
-    const no_set = nothing && no_device && given.os_name === null && given.offline === null;
+    const no_set =
+      nothing && no_device && given.runtime_mem === null && given.os_name === null && given.offline === null;
     if (no_set && given.conversion === null) {
       throw wrongInput(
-        'OP_INSTANCE_SET_PARAMS: nothing to change: expected at least one of beparams, hvparams, osparams, os_name, offline, disks, nics, disk_template',
+        'OP_INSTANCE_SET_PARAMS: nothing to change: expected at least one of beparams, hvparams, osparams, os_name, offline, disks, nics, disk_template, runtime_mem',
       );
     }
     if (!no_set && given.conversion !== null)
@@ -153,6 +167,9 @@ export const instanceSetParams: Opcode<SetParams> = {
         uuid: instance.uuid,
         changes,
         devices,
+        ...(given.runtime_mem === null
+          ? {}
+          : { memory: planMemory(clusterOf(ctx.state), { ...instance, ...changes }, given.runtime_mem) }),
         ignored: checkPolicy(ctx.state, instance, changes, devices, given.ignore_ipolicy),
         hvparams,
         start: {
@@ -174,6 +191,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     const asks = Object.keys(start.hvparams).length + start.nics.length > 0 || start.os !== '';
     if (asks) await checkStart(ctx, start);
     if (devices !== null) await prepareDevices(ctx, devices);
+    if (plan.memory) await setMemory(ctx, start.node, plan.memory);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     const { uuid, changes } = plan;
     // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of it.
@@ -195,6 +213,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     if (devices !== null) await clearDevices(ctx, devices);
     if (given.wait_for_sync) await waitForSync(ctx, uuid);
     return [
+      ...(given.runtime_mem === null ? [] : [['runtime_memory', given.runtime_mem]]),
       ...(devices?.report ?? []),
       ...changedParams('be', given.beparams),
       ...changedParams('hv', plan.hvparams),

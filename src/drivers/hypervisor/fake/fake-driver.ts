@@ -177,6 +177,10 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
       await write({ ...record, guest: { ...guest, ...left } });
     },
     disconnect: async () => undefined,
+    async balloon(name, memory_mib) {
+      await change(name, (record) => ({ ...record, guest: { ...record.guest, memory_mib } }));
+      return memory_mib;
+    },
     growDisk: async () => undefined,
     mirrors: async () => [],
     renewMirror: async (name) => {

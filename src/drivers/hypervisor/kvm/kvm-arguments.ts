@@ -145,7 +145,7 @@ function channels({ guest, files }: KvmArguments): readonly string[] {
   ];
 }
 
-/** QEMU's argument list for a guest whose parameters were validated. `kvm_extra` is split at white space, last. */
+/** QEMU's argument list for a guest whose parameters were validated. `kvm_extra` is split at white space. */
 export function kvmArguments(input: KvmArguments): readonly string[] {
   const { qemu, guest } = input;
   const extra = str(guest.hvparams, 'kvm_extra');
@@ -164,5 +164,9 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
     ...(extra === '' ? [] : extra.trim().split(/\s+/)),
+    // Last, so that it moves no other device to another slot. QEMU takes only one.
+    ...(guest.balloon && !extra.includes('virtio-balloon')
+      ? ['-device', 'virtio-balloon-pci,id=balloon0']
+      : []),
   ];
 }

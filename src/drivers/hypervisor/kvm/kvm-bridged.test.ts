@@ -16,7 +16,7 @@ import { createKvmDriver } from './kvm-driver.ts';
 const make_initrd = new URL('../../os/definitions/skein-busybox/make-initrd', import.meta.url).pathname;
 
 await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'busybox', 'cpio', 'ping'], () => {
-  test('a guest on a bridge is reached by the network; its tap goes with it', async (t) => {
+  test('a guest on a bridge is reached by the network, and gives memory back; its tap goes with it', async (t) => {
     const dir = await mkdtemp(join(tmpdir(), 'br-'));
     const keeper = createLocalProcessKeeper();
     t.after(async () => {
@@ -38,7 +38,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'busybox', 'cpio', 'p
       kernel_args: 'quiet skein.ip=192.0.2.9/24',
       root_path: '',
     };
-    const guest = guestSpec({ name: 'web1', memory_mib: 128, nics: [nic], hvparams });
+    const guest = guestSpec({ name: 'web1', memory_mib: 128, balloon: true, nics: [nic], hvparams });
     await driver.start(guest, { paused: false });
     await waitFor(
       'an answer to ping',
@@ -49,6 +49,16 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'busybox', 'cpio', 'p
 
     const console_log = join(dir, 'run', 'web1', 'console.log');
     await waitFor('it to count', 40_000, async () => /COUNT/.test(await readFile(console_log, 'latin1')));
+
+    for (const memory_mib of [120, 128]) {
+      await driver.balloon('web1', memory_mib);
+      await waitFor(
+        `${memory_mib} MiB`,
+        20_000,
+        async () => (await driver.list())[0]?.memory_mib === memory_mib,
+      );
+    }
+    await assert.rejects(driver.balloon('web1', 129), /at most the 128/);
 
     // A crash: the process is gone without our doing, the tap is still there, and cleanup finds it by the record.
     process.kill((await keeper.list())[0]?.pid as number, 'SIGKILL');

@@ -22,6 +22,7 @@ import {
   type NetworkDriver,
   type ProcessKeeper,
 } from '../../types.ts';
+import { balloon, memoryOf } from './balloon.ts';
 import { checkNamedCpus, createCpuBinding } from './cpu-binding.ts';
 import { fullDisks, io_error } from './full-disks.ts';
 import { growDisk } from './grow-disk.ts';
@@ -157,6 +158,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto');
   const turns = createTurns();
   const last_state = new Map<string, GuestInfo['state']>();
+  /** What else their monitors said last. */
+  const last_seen = new Map<string, Pick<GuestInfo, 'memory_mib'>>();
   /** Of guests that stand still because of them. */
   const full_disks = new Map<string, readonly number[]>();
   const failed_disks = new Map<string, readonly string[]>();
@@ -274,6 +277,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       throw new DriverError('exists', message, 'stop that one first');
     }
     failed_disks.delete(guest.name);
+    last_seen.delete(guest.name);
     checkSize(guest);
     await checkFiles(guest);
     for (const nic of guest.nics) networkOf(nic.mode);
@@ -490,6 +494,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       if (after !== undefined && timeout_ms === 0) await keeper.kill(after.name, kill_timeout_ms);
       else if (after !== undefined) return; // Started anew meanwhile: not the one that was to be stopped.
       last_state.delete(name);
+      last_seen.delete(name);
       full_disks.delete(name);
       failed_disks.delete(name);
       may_run.delete(name);
@@ -504,8 +509,9 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     name: string,
     files: GuestFiles,
     started_paused: boolean,
-    disks: GuestSpec['disks'] = [],
+    guest?: GuestSpec,
   ): Promise<GuestInfo['state']> {
+    const disks = guest?.disks ?? [];
     // While somebody talks to its monitor, which serves one at a time, the last answer has to do.
     if (turns.busy(name)) return last_state.get(name) ?? 'starting';
     try {
@@ -517,6 +523,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
           else full_disks.delete(name);
           const failed = await failedDisks(client, disks, query_timeout_ms);
           if (failed.length > 0) failed_disks.set(name, failed);
+          if (guest) last_seen.set(name, { memory_mib: await memoryOf(client, guest, query_timeout_ms) });
           return guestState(now, started_paused);
         }),
       );
@@ -536,7 +543,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     }
     const state = process.frozen
       ? 'paused'
-      : await currentState(name, files, record?.paused ?? false, record?.guest.disks);
+      : await currentState(name, files, record?.paused ?? false, record?.guest);
     if (!process.frozen) last_state.set(name, state);
     if (state === 'running') await hotplug.giveBack(name, record).catch(warn);
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
@@ -547,7 +554,16 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       ...(failed && { failed_disks: failed }),
       ...(process.held && { held: true }),
     };
-    return { name, ...parseTag(process.tag), state, memory_mib, vcpus, pid: process.pid, ...why };
+    return {
+      name,
+      ...parseTag(process.tag),
+      state,
+      memory_mib,
+      vcpus,
+      pid: process.pid,
+      ...last_seen.get(name),
+      ...why,
+    };
   }
 
   return {
@@ -676,6 +692,13 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     unplug: hotplug.unplug,
     disconnect: hotplug.disconnect,
 
+    async balloon(name, memory_mib) {
+      const record = await readGuestRecord(guestFiles(run_dir, name));
+      if ((await kept(name)) === undefined || record === null)
+        throw new DriverError('not-found', `instance ${name} does not run on this host`);
+      return await balloon(talkTo(name), record.guest, memory_mib);
+    },
+
     async mirrors(name) {
       const files = guestFiles(run_dir, name);
       const disks = (await readGuestRecord(files))?.guest.disks ?? [];
@@ -715,6 +738,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       for (const name of [...console_checked_ms.keys(), ...last_state.keys(), ...may_run]) {
         if (known.has(name)) continue;
         console_checked_ms.delete(name);
+        last_seen.delete(name);
         last_state.delete(name);
         full_disks.delete(name);
         failed_disks.delete(name);
