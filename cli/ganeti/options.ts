@@ -125,12 +125,20 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
         'put it into the data directory as rapi.pem, then gnt-cluster copyfile /var/lib/skein/rapi.pem',
       ),
       ...Object.fromEntries(
+        ['--new-spice-certificate', '--spice-certificate <file>', '--spice-ca-certificate <file>'].map(
+          (option) => [
+            option,
+            refused(
+              'the cluster makes and keeps no certificate for SPICE',
+              'put spice.pem and spice-ca.pem into the data directory, then gnt-cluster copyfile',
+            ),
+          ],
+        ),
+      ),
+      ...Object.fromEntries(
         [
           '--new-cluster-certificate',
           '--new-confd-hmac-key',
-          '--new-spice-certificate',
-          '--spice-certificate <file>',
-          '--spice-ca-certificate <file>',
           '--new-node-certificates',
           '--new-ssh-keys',
         ].map((option) => [option, own_keys]),

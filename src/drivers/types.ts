@@ -297,6 +297,8 @@ export interface NicSpec {
   readonly slot?: number;
   /** Where it is to be at the next start, if the guest's bus has slots. */
   readonly wanted_slot?: number;
+  /** Of its tap. Absent: one. */
+  readonly queues?: number;
 }
 
 /** What a NIC is connected to. */
@@ -355,6 +357,8 @@ export interface ProcessSpec {
   readonly protected: boolean;
   /** It may send its listening sockets to the keeper: the next one of its name is given them, as `--fd N=PATH`. */
   readonly holds_sockets?: boolean;
+  /** It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one could not find it. */
+  readonly untied?: boolean;
 }
 
 export interface KeptProcess {
@@ -420,6 +424,8 @@ export interface GuestInfo {
   readonly memory_mib: number;
   readonly vcpus: number;
   readonly pid: number;
+  /** Where VNC or SPICE listens. */
+  readonly screen_port?: number;
   /** Disks, by index, that are full: it stands still with a write that found no room ({@link HypervisorDriver.tryAgain}). */
   readonly full_disks?: readonly number[];
   /** Mirrored disks, by uuid, with {@link MirrorJob.own_failed}. */

@@ -55,7 +55,9 @@ test('everything keeps its UUID, serial number and times; guests stay down, and 
 
   const { cluster, groups, nodes, instances, disks, networks } = presentIn(world.state);
   assert.deepEqual([cluster.mac_prefix, cluster.tags], ['aa:00:07', ['prod']]);
-  assert.deepEqual(cluster.hvparams, { kvm: { kernel_path: '/boot/vmlinuz-3-kvmU', disk_cache: 'none' } });
+  assert.deepEqual(cluster.hvparams, {
+    kvm: { kernel_path: '/boot/vmlinuz-3-kvmU', disk_cache: 'none', soundhw: 'ac97' },
+  });
   assert.equal(cluster.ipolicy?.['vcpu-ratio'], 8);
   assert.deepEqual(
     groups.map(({ uuid, name, serial_no, ipolicy }) => [uuid, name, serial_no, ipolicy]),
@@ -118,6 +120,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   document.disks[at(1).disks[0]].dev_type = 'rbd';
   at(3).forthcoming = true;
   at(4).nics[0].ip = '10.99.0.1';
+  document.cluster.hvparams.kvm.security_model = 'pool';
   at(6).name = 'Not_A_Host';
   const planned = plan(world, document);
   const named = (...indices: readonly number[]) => indices.map((index) => `instance ${instanceName(index)}`);
@@ -127,7 +130,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   assert.deepEqual(noteOf(planned, /reserved only/), named(3));
   assert.deepEqual(noteOf(planned, /10.99.0.1 is not in network lan/), named(4));
   assert.deepEqual(noteOf(planned, /"Not_A_Host" is no host name/), ['instance Not_A_Host']);
-  assert.deepEqual(noteOf(planned, /soundhw="ac97" is left out/), ['the cluster']);
+  assert.deepEqual(noteOf(planned, /security_model="pool" is left out/), ['the cluster']);
   assert.deepEqual(planned.fates.instances, { taken: 1, there: 0, left_out: 8 });
   await carryOut(world, planned);
   // Addresses of those that are not here are nobody's to give.
@@ -191,4 +194,24 @@ test('200 nodes with 4,000 instances come in jobs of a bounded size', () => {
   const sizes = planned.steps.map(({ ops }) => JSON.stringify(ops).length);
   assert.ok(Math.max(...sizes) < 300_000, `the largest has ${Math.max(...sizes)} characters`);
   assert.ok(planned.steps.length < 120, `${planned.steps.length} jobs`);
+});
+
+test('confinement is switched off, by name, for instances whose disks do not allow it', async () => {
+  const document = ganetiDocument(3, 8);
+  Object.assign(document.cluster.hvparams.kvm, {
+    use_chroot: true,
+    security_model: 'user',
+    security_domain: 'kvm',
+  });
+  const world = worldOf(3, document);
+  const planned = plan(world, document);
+  await carryOut(world, planned);
+  const named = noteOf(planned, /use_chroot=true.*switched off/);
+  assert.ok(named.length > 0);
+  for (const { name, disks, hvparams } of world.state.list('instances')) {
+    const { dev_type } = document.disks[disks[0]!];
+    assert.equal(hvparams['security_model'], ['file', 'plain'].includes(dev_type) ? undefined : 'none');
+    assert.equal(hvparams['use_chroot'], dev_type === 'drbd' ? false : undefined);
+    assert.equal(named.includes(`instance ${name}`), dev_type === 'drbd');
+  }
 });

@@ -6,9 +6,10 @@ import {
   default_nicparams,
 } from '../config/defaults.ts';
 import { most_secret_bytes } from '../config/limits.ts';
-import type { Params } from '../config/model.ts';
+import type { Instance, Params } from '../config/model.ts';
+import { fillHvParams } from '../config/params.ts';
 import { redacted } from '../config/secrets.ts';
-import { kvm_rules } from '../drivers/hypervisor/kvm/kvm-parameters.ts';
+import { kvm_rules, kvmConflicts } from '../drivers/hypervisor/kvm/kvm-parameters.ts';
 import type { GanetiCluster } from './document.ts';
 import type { Notes } from './notes.ts';
 
@@ -40,6 +41,21 @@ export function takeHvParams(hypervisor: string, given: Params, about: string, n
     notes.add(about, `${what} is left out: possible is ${rule.expected}`);
     return false;
   });
+}
+
+/** An instance's own, and the default for each that it has or inherits and could not be started with. */
+export function withoutConflicts(
+  cluster: GanetiCluster,
+  instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
+  about: string,
+  notes: Notes,
+): Params {
+  if (instance.hypervisor !== 'kvm') return instance.hvparams;
+  const [conflict] = kvmConflicts(fillHvParams(cluster, instance), instance.disk_template);
+  if (conflict === undefined) return instance.hvparams;
+  notes.add(about, `${conflict.text}; it is switched off`);
+  const hvparams = { ...instance.hvparams, [conflict.name]: default_hvparams['kvm']![conflict.name]! };
+  return withoutConflicts(cluster, { ...instance, hvparams }, about, notes);
 }
 
 export function takeBeParams(given: Params, about: string, notes: Notes): Params {

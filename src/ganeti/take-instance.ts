@@ -3,7 +3,7 @@ import type { Nic, Node, Params } from '../config/model.ts';
 import type { TakenDisks } from './disks.ts';
 import type { GanetiDocument, GanetiInstance } from './document.ts';
 import type { Notes } from './notes.ts';
-import { takeBeParams, takeHvParams, takeNicParams } from './parameters.ts';
+import { takeBeParams, takeHvParams, takeNicParams, withoutConflicts } from './parameters.ts';
 import type { Addition, InstanceAddition } from './trial.ts';
 
 interface Aged {
@@ -36,10 +36,18 @@ export function takeInstance(
   document: GanetiDocument,
   given: GanetiInstance,
   node: Pick<Node, 'uuid'>,
-  { disk_template, disks }: Pick<TakenDisks, 'disk_template' | 'disks'>,
+  { disk_template, disks, was_mirrored }: Pick<TakenDisks, 'disk_template' | 'disks' | 'was_mirrored'>,
   notes: Notes,
 ): InstanceAddition {
   const about = `instance ${given.name}`;
+  const hvparams = takeHvParams(given.hypervisor, given.hvparams, about, notes);
+  // The last step of its takeover mirrors it again.
+  const own = {
+    hypervisor: given.hypervisor,
+    os: given.os ?? '',
+    hvparams,
+    disk_template: was_mirrored ? 'mirror' : disk_template,
+  };
   return {
     type: 'instance-add',
     instance: {
@@ -49,7 +57,7 @@ export function takeInstance(
       primary_node: node.uuid,
       os: given.os ?? '',
       hypervisor: given.hypervisor,
-      hvparams: takeHvParams(given.hypervisor, given.hvparams, about, notes),
+      hvparams: withoutConflicts(document.cluster, own, about, notes),
       beparams: takeBeParams(given.beparams, about, notes),
       osparams: given.osparams,
       // Its guest may run under Ganeti still.

@@ -70,6 +70,7 @@ export function createFacts(
           state: guest.state,
           memory_mib: guest.memory_mib,
           vcpus: guest.vcpus,
+          ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
           ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),
         })),
       };

@@ -38,7 +38,8 @@ export function instanceData(
     disk_template: instance.disk_template,
     disks: disks.map((disk) => diskData(instance, disk, live)),
     hypervisor: instance.hypervisor,
-    network_port: null,
+    network_port:
+      live?.(instance.owner.node)?.guests.find(({ uuid }) => uuid === instance.uuid)?.screen_port ?? null,
     hv_instance: instance.hvparams,
     hv_actual: fillHvParams(cluster, instance),
     be_instance: instance.beparams,

@@ -406,6 +406,8 @@ export interface LiveNode {
     readonly state: string;
     readonly memory_mib: number;
     readonly vcpus: number;
+    /** Where VNC or SPICE listens. */
+    readonly screen_port?: number;
     /** Disks, by index, that are full: it stands still until there is room. */
     readonly full_disks?: readonly number[];
   }[];

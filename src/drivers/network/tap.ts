@@ -64,7 +64,8 @@ async function exists(tap: string): Promise<boolean> {
 
 async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
   const tap = tapName(nic.uuid);
-  if (!(await exists(tap))) await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap');
+  const queues = nic.queues === undefined ? [] : ['multi_queue'];
+  if (!(await exists(tap))) await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap', ...queues);
   const alias = `skein ${instance_name} nic ${nic.index}`;
   await run('ip', 'link', 'set', 'dev', tap, 'address', tapMac(nic.uuid), 'alias', alias);
   // A guest on a switch must not reach the host through a link-local address on the tap.

@@ -73,6 +73,13 @@ test(
     }),
 );
 
+test('nothing protected starts that will change its user', () =>
+  withKeeper(async (harness) => {
+    const { client } = await harness.agent();
+    client.setLease(bootTimeMs() + long_ms, 1000, false);
+    await assert.rejects(client.spawn(harness.spec('web', { untied: true })), /changes its user/);
+  }));
+
 test('nothing protected starts without a lease; unprotected may', () =>
   withKeeper(async (harness) => {
     const { client } = await harness.agent();

@@ -115,6 +115,7 @@ function processSpec(value: unknown): ProcessSpec {
     cwd: string(fields, 'cwd'),
     log_file: string(fields, 'log_file'),
     protected: boolean(fields, 'protected'),
+    ...(fields.untied === undefined ? {} : { untied: boolean(fields, 'untied') }),
     holds_sockets: fields.holds_sockets !== undefined && boolean(fields, 'holds_sockets'),
   };
 }

@@ -24,7 +24,7 @@ export interface ProcessExit {
 }
 
 interface Entry {
-  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file'>;
+  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file' | 'untied'>;
   readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;
@@ -120,6 +120,8 @@ export class ProcessTable {
   #refusal(spec: Entry['spec']): string {
     if (this.#entries.size >= max_processes)
       return `${max_processes} processes run already: the most a keeper takes`;
+    if (spec.untied && (spec.protected || this.#options.freezer.kind === 'signals'))
+      return `${spec.name} would outlive the keeper, since it changes its user: expected one that is not guarded, on a host with cgroups`;
     return spec.protected ? this.#options.refusal() : '';
   }
 

@@ -66,7 +66,8 @@ const identity: readonly Field<InstanceRow>[] = [
     'Network_port',
     'other',
     'Instance network port if available (e.g. for VNC console)',
-    () => null,
+    (row) => (row.runs ? row.ofGuest(({ screen_port }) => screen_port ?? null) : null),
+    live,
   ),
   field('os', 'OS', 'text', 'Operating system', ({ instance }) => instance.os),
 ];

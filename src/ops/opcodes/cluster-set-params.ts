@@ -35,6 +35,7 @@ import { cluster_params, cluster_shared, clusterOf } from './lookup.ts';
 import {
   checkBeParams,
   checkDiskParamSets,
+  checkHvConflicts,
   checkHvParamSets,
   checkNdParams,
   checkNicParams,
@@ -173,7 +174,11 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       if (given.admission_loss !== null) needLoss(ctx.state, given.admission_loss);
       for (const field of ['file_storage_dir', 'shared_file_storage_dir'] as const)
         if (given[field] !== null) needNoDisksIn(ctx.state, field, given[field]);
-      return changesOf(clusterOf(ctx.state), given);
+      const wanted = changesOf(clusterOf(ctx.state), given);
+      const defaults = { ...clusterOf(ctx.state), ...wanted };
+      if (given.hvparams || given.os_hvp)
+        for (const instance of ctx.state.list('instances')) checkHvConflicts(defaults, instance);
+      return wanted;
     });
     if (Object.keys(changes).length === 0) return null;
     const cluster = clusterOf(ctx.state);

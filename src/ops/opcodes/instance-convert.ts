@@ -26,6 +26,7 @@ import {
   needNode,
 } from './lookup.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
+import { checkHvConflicts } from './param-check.ts';
 import { admissionOf, needUsableNode, pickSecond, warningOf } from './pick-node.ts';
 
 /** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
@@ -97,6 +98,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   if (sound !== null)
     refuse(`has a disk that has failed on its node: expected a failover to ${sound.name} first`);
   const changed = { ...instance, disk_template };
+  checkHvConflicts(clusterOf(state), changed);
   const ignored = checkPolicy(state, instance, changed, given.ignore_ipolicy);
   const second = disk_template === mirror_template ? await secondFor(ctx, changed, wanted) : null;
   const was_movable = facts.disk_template !== 'file';

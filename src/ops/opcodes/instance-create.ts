@@ -65,7 +65,13 @@ import {
 import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { checkNics } from './nic-check.ts';
 import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
-import { checkBeParams, checkCpuMask, checkHvParams, known_hypervisors } from './param-check.ts';
+import {
+  checkBeParams,
+  checkCpuMask,
+  checkHvConflicts,
+  checkHvParams,
+  known_hypervisors,
+} from './param-check.ts';
 import { built_in_allocator, pickNamed, pickNode } from './pick-node.ts';
 import { sub_directory } from './sub-directory.ts';
 import { compression, signedText } from './transfer-params.ts';
@@ -359,6 +365,7 @@ async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const own = { hypervisor, os, hvparams, beparams: given.beparams };
   const be = fillBeParams(cluster, own);
   checkCpuMask(cluster, own);
+  checkHvConflicts(cluster, { ...own, name: given.name, disk_template });
   if (be.minmem > be.maxmem) throw wrongInput(`minmem ${be.minmem} is more than maxmem ${be.maxmem}`);
 
   const group =

@@ -111,6 +111,25 @@ test('the memory of a guest that runs is set between minmem and maxmem, and is n
   assert.deepEqual(instance('web').beparams, beparams);
 });
 
+test('a QEMU that changes its user is for file disks only, whichever way it would come to others', async () => {
+  const { world, run, create } = setUp();
+  const cluster = async (more: Dict) =>
+    String(await runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...more }));
+  await cluster({ enabled_hypervisors: ['kvm', 'fake'] });
+  const hvparams = { security_model: 'user', security_domain: 'nobody' };
+  const shared = { disk_template: 'sharedfile' };
+  assert.equal(await create('own', { hvparams }), 'n1');
+  assert.equal(await create('web', shared), 'n1');
+  for (const said of [
+    await create('db', { ...shared, hvparams }),
+    await run('INSTANCE_SET_PARAMS', 'own', shared),
+    await run('INSTANCE_SET_PARAMS', 'web', { hvparams }),
+    await run('INSTANCE_STARTUP', 'web', { hvparams }),
+    await cluster({ hvparams: { kvm: hvparams } }),
+  ])
+    assert.match(said, /expected disk template file with it, not sharedfile/);
+});
+
 test('the cleanup of a failover moves nothing', async () => {
   const { world, run, instance } = setUp();
   world.addInstance('web');

@@ -17,6 +17,7 @@ import {
 } from './lookup.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
+import { checkHvConflicts } from './param-check.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -61,7 +62,10 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
         );
       if (wanted === '')
         throw wrongInput(`instance ${found.name} has no OS definition: expected one in os_type`);
-      if (wanted !== had) refuseBlacklisted(clusterOf(ctx.state), wanted);
+      if (wanted !== had) {
+        refuseBlacklisted(clusterOf(ctx.state), wanted);
+        checkHvConflicts(clusterOf(ctx.state), { ...needInstance(ctx.state, found.uuid), os: wanted });
+      }
       return { ...found, os: wanted, changes_os: wanted !== had };
     });
     await awaitDown(ctx, facts);

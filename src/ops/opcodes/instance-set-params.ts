@@ -45,7 +45,14 @@ import {
   refuseBlacklisted,
 } from './lookup.ts';
 import { neededOs } from './os-check.ts';
-import { changedParams, checkBeParams, checkCpuMask, checkHvParams, mergeParams } from './param-check.ts';
+import {
+  changedParams,
+  checkBeParams,
+  checkCpuMask,
+  checkHvConflicts,
+  checkHvParams,
+  mergeParams,
+} from './param-check.ts';
 import { admitGrowth, built_in_allocator } from './pick-node.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
 
@@ -160,6 +167,8 @@ export const instanceSetParams: Opcode<SetParams> = {
       const changes = changesOf(instance, given, hvparams);
       if (changes.os !== undefined && changes.os !== instance.os)
         refuseBlacklisted(clusterOf(ctx.state), changes.os);
+      if (changes.hvparams !== undefined || changes.os !== undefined)
+        checkHvConflicts(clusterOf(ctx.state), { ...instance, ...changes });
       const devices = planDevices(ctx, instance, given, when);
       if (changes.hvparams !== undefined || changes.beparams !== undefined)
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });

@@ -18,7 +18,7 @@ import {
   needNode,
   refOf,
 } from './lookup.ts';
-import { checkBeParams, checkCpuMask } from './param-check.ts';
+import { checkBeParams, checkCpuMask, checkHvConflicts } from './param-check.ts';
 import { admitStart } from './pick-node.ts';
 
 const parse = parser({
@@ -108,9 +108,11 @@ export const instanceStartup: Opcode<StartupParams> = {
 
 /** Room is kept, here and for a failover, for what the configuration says: one start may take less, never more. */
 function checkForOnce({ state }: RunContext, uuid: string, { beparams, hvparams }: StartupParams): void {
-  if (Object.keys(beparams).length === 0) return;
+  if (Object.keys({ ...beparams, ...hvparams }).length === 0) return;
   const cluster = clusterOf(state);
   const instance = needInstance(state, uuid);
+  checkHvConflicts(cluster, { ...instance, hvparams: { ...instance.hvparams, ...hvparams } });
+  if (Object.keys(beparams).length === 0) return;
   const own = fillBeParams(cluster, instance);
   for (const key of ['maxmem', 'vcpus'] as const) {
     const { [key]: value = own[key] } = beparams;

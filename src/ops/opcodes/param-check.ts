@@ -14,7 +14,7 @@ import {
 import type { Cluster, Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../config/params.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../drivers/cpu-mask.ts';
-import { kvmValueProblem } from '../../drivers/hypervisor/kvm/kvm-parameters.ts';
+import { kvmConflicts, kvmValueProblem } from '../../drivers/hypervisor/kvm/kvm-parameters.ts';
 import { parseVlans, vlan_grammar } from '../../drivers/vlan.ts';
 import { shorten, wrongInput } from '../params.ts';
 
@@ -112,6 +112,17 @@ export function checkCpuMask(
   const { cpu_mask } = fillHvParams(cluster, instance);
   const problem = cpuMaskProblem(cpu_mask, fillBeParams(cluster, instance).vcpus);
   if (problem !== null) throw wrongInput(`${instance.hypervisor} hypervisor parameter ${problem}`);
+}
+
+/** Now, rather than when its guest is to be started after a failure. @throws OpError `wrong_input` */
+export function checkHvConflicts(
+  cluster: Pick<Cluster, 'hvparams' | 'os_hvp'>,
+  instance: Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
+): void {
+  if (instance.hypervisor !== 'kvm') return;
+  const [conflict] = kvmConflicts(fillHvParams(cluster, instance), instance.disk_template);
+  if (conflict !== undefined)
+    throw wrongInput(`instance ${instance.name}: ${conflict.text}; give it another value with -H`);
 }
 
 /** `memory` stays as it is: it stands for both. Sizes become MiB. */

@@ -2,7 +2,7 @@
  * The disks and NICs of a guest as QEMU is told of them, on its command line as well as over QMP while it runs: what comes to
  * a running guest is what its copy on another host is started with. Pure.
  */
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec, NicSpec } from '../../types.ts';
 import { numberOf } from './pci-slots.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -16,10 +16,17 @@ export const flag = (params: Params, name: string, fallback: boolean): boolean =
   return typeof value === 'boolean' ? value : fallback;
 };
 
+/** QEMU splits options at commas; a doubled one is a comma. */
+export const escaped = (value: string): string => value.replaceAll(',', ',,');
+
 type Options = Readonly<Record<string, unknown>>;
 
 /** The first device kind in boot_order boots first; with a kernel given, QEMU boots that before any device. */
-export function bootIndex(params: Params, kind: 'disk' | 'cdrom' | 'network', index: number): number | null {
+export function bootIndex(
+  params: Params,
+  kind: 'disk' | 'cdrom' | 'floppy' | 'network',
+  index: number,
+): number | null {
   const place = str(params, 'boot_order', 'disk').split(',').indexOf(kind);
   return place === -1 ? null : 1 + place * 16 + index;
 }
@@ -95,6 +102,13 @@ export function diskParts(
   return { file, node: diskNode(guest, index), device };
 }
 
+/** A NIC as its tap is to be made: QEMU opens none that was made for one queue with several, nor the other way round. */
+export function withQueues(hvparams: Params, nic: NicSpec): NicSpec {
+  const queues = Number(hvparams['virtio_net_queues'] ?? 1);
+  const is_virtio = str(hvparams, 'nic_type', 'paravirtual') === 'paravirtual';
+  return queues > 1 && is_virtio && nic.mode !== 'user' ? { ...nic, queues } : nic;
+}
+
 /**
  * Of one NIC: what QEMU sends its packets to, and the device that the guest sees.
  * @param tap null for QEMU's own user-mode network
@@ -111,18 +125,21 @@ export function nicParts(
   const type = str(hvparams, 'nic_type', 'paravirtual');
   const boot = bootIndex(hvparams, 'network', index);
   const id = netName(nics, index);
+  const { queues } = withQueues(hvparams, nic);
   const vhost = accel === 'kvm' && type === 'paravirtual' && flag(hvparams, 'vhost_net', false);
   const device = {
     driver: type === 'paravirtual' ? 'virtio-net-pci' : type,
     id: deviceId(id),
     netdev: id,
     mac: nic.mac,
+    // An interrupt for each way of each queue, one for control and one for configuration.
+    ...(queues && { mq: true, vectors: 2 * queues + 2 }),
     ...addressOf(nic),
     ...(boot === null ? {} : { bootindex: boot }),
     // The boot ROM is only wanted by guests that boot from the network. (The ISA card has none.)
     ...(boot === null && type !== 'ne2k_isa' ? { romfile: '' } : {}),
   };
   if (tap === null) return { netdev: { type: 'user', id }, device };
-  const netdev = { type: 'tap', id, ifname: tap, script: 'no', downscript: 'no' };
+  const netdev = { type: 'tap', id, ifname: tap, script: 'no', downscript: 'no', ...(queues && { queues }) };
   return { netdev: vhost ? { ...netdev, vhost } : netdev, device };
 }

@@ -12,6 +12,11 @@ export interface GuestFiles {
   readonly directory: string;
   readonly qmp: string;
   readonly serial: string;
+  readonly guest_agent: string;
+  /** Of VNC or SPICE, as QEMU takes it. */
+  readonly password: string;
+  /** Working directory of a QEMU that is confined; there for no other. */
+  readonly jail: string;
   readonly console_log: string;
   readonly qemu_log: string;
   readonly record: string;
@@ -61,6 +66,9 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
     directory,
     qmp: join(directory, 'qmp.sock'),
     serial: join(directory, 'serial.sock'),
+    guest_agent: join(directory, 'qga.sock'),
+    password: join(directory, 'password'),
+    jail: join(directory, 'jail'),
     console_log: join(directory, 'console.log'),
     qemu_log: join(directory, 'qemu.log'),
     record: join(directory, 'spec.json'),
@@ -112,7 +120,7 @@ export async function readGuestRecord(files: GuestFiles): Promise<GuestRecord | 
 
 /** Sockets of a process that is gone would make the next one fail to listen. */
 export async function removeSockets(files: GuestFiles): Promise<void> {
-  await Promise.all([rm(files.qmp, { force: true }), rm(files.serial, { force: true })]);
+  await Promise.all([files.qmp, files.serial, files.guest_agent].map((path) => rm(path, { force: true })));
 }
 
 /**

@@ -11,7 +11,7 @@ import {
   type NetworkDriver,
   type NicSpec,
 } from '../../types.ts';
-import { deviceId, diskName, diskParts, netName, nicParts } from './guest-devices.ts';
+import { deviceId, diskName, diskParts, netName, nicParts, withQueues } from './guest-devices.ts';
 import { type GuestFiles, type GuestRecord, readGuestRecord, writeGuestRecord } from './guest-directory.ts';
 import { announce, pause } from './guest-monitor.ts';
 import { freeSlots, plugProblem } from './pci-slots.ts';
@@ -133,7 +133,7 @@ export function createHotplug({ onGuest, networkOf, timeout_ms }: HotplugDeps) {
       await attach(device);
       return true;
     }
-    const nic = guest.nics[index]!;
+    const nic = withQueues(guest.hvparams, guest.nics[index]!);
     await clear(client, record, place);
     const { ifname } = await networkOf(nic.mode).up(guest.name, nic, guest.tags);
     const { netdev, device } = nicParts(guest, index, ifname, accel);

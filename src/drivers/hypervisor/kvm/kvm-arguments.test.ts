@@ -4,7 +4,12 @@ import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import type { GuestSpec } from '../../types.ts';
 import { kvmArguments } from './kvm-arguments.ts';
 
-const files = { qmp: '/run/a/qmp.sock', serial: '/run/a/serial.sock', console_log: '/run/a/console.log' };
+const files = {
+  qmp: '/run/a/qmp.sock',
+  serial: '/run/a/serial.sock',
+  console_log: '/run/a/console.log',
+  guest_agent: '/run/a/qga.sock',
+};
 const disk = { path: '/srv/a,b/x.img', mode: 'rw', uuid: '11111111-2222-3333-4444-555555555555' } as const;
 
 function argv(
@@ -47,9 +52,6 @@ const table: readonly (readonly [string, GuestSpec['hvparams'], string, readonly
   ['no serial console', { serial_console: false }, '-serial', ['none']],
   ['local time', { use_localtime: true }, '-rtc', ['base=localtime']],
   ['vga', { vga: 'cirrus' }, '-vga', ['cirrus']],
-  ['vnc on an address', { vnc_bind_address: '127.0.0.1' }, '-vnc', ['127.0.0.1:0,to=9999']],
-  ['vnc on an IPv6 address', { vnc_bind_address: '::1' }, '-vnc', ['[::1]:0,to=9999']],
-  ['vnc on a socket', { vnc_bind_address: '/run/vnc' }, '-vnc', ['unix:/run/vnc/web1.example.org.vnc']],
   ['vnc needs a display', { vnc_bind_address: '127.0.0.1' }, '-vga', ['std']],
   [
     'kernel',

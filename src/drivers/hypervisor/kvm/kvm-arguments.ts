@@ -2,16 +2,16 @@
  * From the description of a guest to QEMU's command line: a pure function. Every guest starts with its CPUs stopped
  * (`-S`) so that its start is confirmed over QMP, never detaches, and has no device that it was not given.
  */
-import { join } from 'node:path';
 import type { GuestSpec } from '../../types.ts';
-import { bootIndex, diskParts, flag, nicParts, str } from './guest-devices.ts';
+import { bootIndex, diskParts, escaped, flag, nicParts, str } from './guest-devices.ts';
 import type { GuestFiles } from './guest-directory.ts';
+import { peripherals } from './peripherals.ts';
 
 export interface KvmArguments {
   readonly qemu: string;
   readonly accel: 'kvm' | 'tcg';
   readonly guest: GuestSpec;
-  readonly files: Pick<GuestFiles, 'qmp' | 'serial' | 'console_log'>;
+  readonly files: Pick<GuestFiles, 'qmp' | 'serial' | 'console_log' | 'guest_agent'>;
   /** Tap of each NIC in order; null for QEMU's own user-mode network. */
   readonly taps: readonly (string | null)[];
   /** It is sent its state instead of booting. */
@@ -22,9 +22,6 @@ export interface KvmArguments {
 const tcg_buffer_mib = 32;
 
 type Params = GuestSpec['hvparams'];
-
-/** QEMU splits options at commas; a doubled one is a comma. */
-const escaped = (value: string): string => value.replaceAll(',', ',,');
 
 function machine(params: Params): readonly string[] {
   const type = str(params, 'machine_version', 'pc');
@@ -50,7 +47,9 @@ function processor({ accel, guest }: KvmArguments): readonly string[] {
 function disks({ guest }: KvmArguments): readonly string[] {
   const controller = str(guest.hvparams, 'scsi_controller_type', 'lsi');
   const driver = controller === 'lsi' ? 'lsi53c895a' : controller;
-  const on_scsi = guest.disks.length > 0 && str(guest.hvparams, 'disk_type').startsWith('scsi');
+  const on_scsi =
+    (guest.disks.length > 0 && str(guest.hvparams, 'disk_type').startsWith('scsi')) ||
+    str(guest.hvparams, 'cdrom_disk_type').startsWith('scsi');
   return [
     ...(on_scsi ? ['-device', JSON.stringify({ driver, id: 'scsi0' })] : []),
     ...guest.disks.flatMap((_disk, index) => {
@@ -63,6 +62,7 @@ function disks({ guest }: KvmArguments): readonly string[] {
 
 function cdroms({ guest }: KvmArguments): readonly string[] {
   const argv: string[] = [];
+  const type = str(guest.hvparams, 'cdrom_disk_type', 'ide');
   for (const [index, name] of ['cdrom_image_path', 'cdrom2_image_path'].entries()) {
     const path = str(guest.hvparams, name);
     if (path === '') continue;
@@ -75,7 +75,7 @@ function cdroms({ guest }: KvmArguments): readonly string[] {
     argv.push(
       '-device',
       JSON.stringify({
-        driver: 'ide-cd',
+        driver: type === 'ide' ? 'ide-cd' : type === 'paravirtual' ? 'virtio-blk-pci' : 'scsi-cd',
         id: `dev-${node}`,
         drive: node,
         ...(boot === null ? {} : { bootindex: boot }),
@@ -107,23 +107,10 @@ function kernel({ guest }: KvmArguments): readonly string[] {
   return ['-kernel', path, ...(initrd === '' ? [] : ['-initrd', initrd]), '-append', words.join(' ')];
 }
 
-function display({ guest }: KvmArguments): readonly string[] {
-  const { hvparams, name } = guest;
-  const bind = str(hvparams, 'vnc_bind_address');
-  const vga = str(hvparams, 'vga', bind === '' ? 'none' : 'std');
-  const mouse = str(hvparams, 'usb_mouse');
-  const keymap = str(hvparams, 'keymap');
-  const password = str(hvparams, 'vnc_password_file');
-  const address = bind.startsWith('/')
-    ? `unix:${escaped(join(bind, `${name}.vnc`))}`
-    : `${bind.includes(':') ? `[${bind}]` : bind}:0,to=9999`;
-  return [
-    ...['-display', 'none', '-vga', vga],
-    ...(mouse === '' ? [] : ['-device', 'qemu-xhci,id=usb0', '-device', `usb-${mouse}`]),
-    ...(keymap === '' ? [] : ['-k', keymap]),
-    ...(bind === '' || password === '' ? [] : ['-object', `secret,id=vncpw,file=${escaped(password)}`]),
-    ...(bind === '' ? [] : ['-vnc', `${address}${password === '' ? '' : ',password-secret=vncpw'}`]),
-  ];
+function display(params: Params): readonly string[] {
+  const usual = params['spice_bind'] ? 'qxl' : params['vnc_bind_address'] ? 'std' : 'none';
+  const keymap = str(params, 'keymap');
+  return ['-display', 'none', '-vga', str(params, 'vga', usual), ...(keymap === '' ? [] : ['-k', keymap])];
 }
 
 function channels({ guest, files }: KvmArguments): readonly string[] {
@@ -160,7 +147,8 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...disks(input),
     ...cdroms(input),
     ...guest.nics.flatMap((_spec, index) => nic(input, index)),
-    ...display(input),
+    ...display(guest.hvparams),
+    ...peripherals(guest.hvparams, input.files.guest_agent),
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
     ...(extra === '' ? [] : extra.trim().split(/\s+/)),

@@ -23,10 +23,11 @@ import {
   type ProcessKeeper,
 } from '../../types.ts';
 import { balloon, memoryOf } from './balloon.ts';
+import { changesUser, confine, isConfined } from './confinement.ts';
 import { checkNamedCpus, createCpuBinding } from './cpu-binding.ts';
 import { fullDisks, io_error } from './full-disks.ts';
 import { growDisk } from './grow-disk.ts';
-import { diskNames } from './guest-devices.ts';
+import { diskNames, withQueues } from './guest-devices.ts';
 import {
   boundConsoleLog,
   type GuestFiles,
@@ -63,10 +64,13 @@ import {
   standStill,
   withRenewed,
 } from './replica-disks.ts';
+import { prepareScreen, screenAddress, screenPort } from './screen.ts';
 
 export interface KvmDriverOptions {
   /** Sockets, console logs and records of the guests of this host; made if missing. */
   readonly run_dir: string;
+  /** Has `spice.pem` and `spice-ca.pem`. Absent: `run_dir`. */
+  readonly spice_dir?: string;
   readonly keeper: ProcessKeeper;
   /** By NIC mode. */
   readonly network: ReadonlyMap<string, NetworkDriver>;
@@ -135,6 +139,7 @@ async function checkFiles(guest: GuestSpec): Promise<void> {
     'initrd_path',
     'cdrom_image_path',
     'cdrom2_image_path',
+    'floppy_image_path',
     'vnc_password_file',
   ];
   const wanted = [
@@ -159,7 +164,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   const turns = createTurns();
   const last_state = new Map<string, GuestInfo['state']>();
   /** What else their monitors said last. */
-  const last_seen = new Map<string, Pick<GuestInfo, 'memory_mib'>>();
+  const last_seen = new Map<string, Pick<GuestInfo, 'memory_mib' | 'screen_port'>>();
   /** Of guests that stand still because of them. */
   const full_disks = new Map<string, readonly number[]>();
   const failed_disks = new Map<string, readonly string[]>();
@@ -296,19 +301,27 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       starting.add(guest.name);
       const bound = await cpus.claim(guest);
       const taps: (string | null)[] = [];
-      for (const nic of guest.nics) {
+      for (const nic of guest.nics.map((each) => withQueues(guest.hvparams, each))) {
         const driver = networkOf(nic.mode);
         const prepared = incoming === null ? undefined : await driver.prepare?.(guest.name, nic);
         taps.push((prepared ?? (await driver.up(guest.name, nic, guest.tags))).ifname);
       }
+      const confined = await confine(qemu, guest.hvparams, files);
+      const screen = await prepareScreen(guest, files, options.spice_dir ?? run_dir);
       await keeper.spawn({
         name: `${name_prefix}${guest.name}`,
         tag: `${guest.uuid}:${guest.epoch}`,
-        argv: [...bound, ...kvmArguments({ qemu, accel, guest, files, taps, incoming: incoming !== null })],
+        argv: [
+          ...bound,
+          ...kvmArguments({ qemu, accel, guest, files, taps, incoming: incoming !== null }),
+          ...screen,
+          ...confined,
+        ],
         env: { PATH: default_path, LC_ALL: 'C' },
-        cwd: '/',
+        cwd: isConfined(guest.hvparams) ? files.jail : '/',
         log_file: files.qemu_log,
         protected: guest.protected,
+        untied: changesUser(guest.hvparams),
       });
       return await begun();
     } catch (error) {
@@ -523,7 +536,11 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
           else full_disks.delete(name);
           const failed = await failedDisks(client, disks, query_timeout_ms);
           if (failed.length > 0) failed_disks.set(name, failed);
-          if (guest) last_seen.set(name, { memory_mib: await memoryOf(client, guest, query_timeout_ms) });
+          if (guest) {
+            const memory_mib = await memoryOf(client, guest, query_timeout_ms);
+            const screen_port = await screenPort(client, guest.hvparams, query_timeout_ms);
+            last_seen.set(name, { memory_mib, ...(screen_port && { screen_port }) });
+          }
           return guestState(now, started_paused);
         }),
       );
@@ -586,6 +603,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
 
     validate(hvparams) {
       validateKvmParameters(hvparams);
+      screenAddress(hvparams);
       checkNamedCpus(hvparams, readCpuTopology());
     },
     start: (guest, { paused, here = false }) =>

@@ -1,12 +1,13 @@
 /**
  * The KVM hypervisor's parameters: Ganeti's names, what this driver accepts for each, and what it does not do yet. One
- * table gives both the check and its error text. A parameter that we would have to ignore is refused unless it has
- * the value that asks for nothing.
+ * table gives both the check and its error text. A value that we would have to ignore is refused.
  */
 import { isIP } from 'node:net';
 import { cpu_mask_grammar, parseCpuMask } from '../../cpu-mask.ts';
 import { DriverError, type GuestSpec } from '../../types.ts';
+import { changesUser, isConfined } from './confinement.ts';
 import { send_capabilities } from './migration.ts';
+import { sound_cards, usbDevices } from './peripherals.ts';
 
 type Value = string | number | boolean | null;
 
@@ -32,11 +33,11 @@ const count = (min: number, max: number): Rule => ({
   expected: `a whole number from ${min} to ${max}`,
   accepts: (value) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max,
 });
-/** Ganeti has it, we do not yet: only the values that ask for nothing pass. */
-const unsupported = (...neutral: readonly Value[]): Rule => ({
-  expected: `${neutral.map((value) => JSON.stringify(value)).join(' or ')} (anything else is not supported yet)`,
-  accepts: (value) => neutral.includes(value),
-});
+const address: Rule = {
+  expected: 'an IP address, the name of an interface, or ""',
+  accepts: (value) =>
+    typeof value === 'string' && (isIP(value) !== 0 || /^([a-z][\w.-]{0,14})?$/i.test(value)),
+};
 
 const boot_devices = ['disk', 'network', 'cdrom', 'floppy'];
 /** Options that would take the process out of its keeper's hands, or change what its start means. With two dashes too. */
@@ -65,8 +66,8 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
   root_path: text,
   cdrom_image_path: path,
   cdrom2_image_path: path,
-  floppy_image_path: unsupported('', null),
-  cdrom_disk_type: unsupported('', 'ide', null),
+  floppy_image_path: path,
+  cdrom_disk_type: oneOf('', 'ide', 'paravirtual', 'scsi', 'scsi-cd'),
   cpu_cores: count(0, 256),
   cpu_sockets: count(0, 256),
   cpu_threads: count(0, 256),
@@ -92,7 +93,7 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
     'e1000',
   ),
   vhost_net: bool,
-  virtio_net_queues: unsupported(1, null),
+  virtio_net_queues: count(1, 32),
   vnet_hdr: bool,
   kvm_flag: oneOf('', 'enabled', 'disabled'),
   kvm_path: path,
@@ -125,27 +126,48 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
   migration_mode: oneOf('live', 'non-live'),
   migration_port: count(0, 65_535),
   reboot_behavior: oneOf('reboot', 'exit'),
-  security_model: oneOf('none'),
-  security_domain: unsupported('', null),
+  security_model: oneOf('none', 'user'),
+  security_domain: {
+    expected: 'the name of a user, or ""',
+    accepts: (value) => typeof value === 'string' && /^([a-z_][\w.-]{0,31})?$/i.test(value),
+  },
   serial_console: bool,
-  serial_speed: oneOf('9600', '19200', '38400', '57600', '115200'),
-  soundhw: unsupported('', null),
-  spice_bind: unsupported('', null),
-  usb_devices: unsupported('', null),
+  serial_speed: oneOf(
+    ...'75 110 300 600 1200 1800 2400 4800 9600 14400 19200 28800 38400 57600 115200 230400 345600 460800'.split(
+      ' ',
+    ),
+  ),
+  soundhw: oneOf('', ...Object.keys(sound_cards)),
+  spice_bind: address,
+  spice_ip_version: { expected: '0, 4 or 6', accepts: (value) => value === 0 || value === 4 || value === 6 },
+  spice_password_file: path,
+  spice_image_compression: oneOf('', 'auto_glz', 'auto_lz', 'quic', 'glz', 'lz', 'off'),
+  spice_jpeg_wan_compression: oneOf('', 'auto', 'never', 'always'),
+  spice_zlib_glz_wan_compression: oneOf('', 'auto', 'never', 'always'),
+  spice_streaming_video: oneOf('', 'off', 'all', 'filter'),
+  spice_playback_compression: bool,
+  spice_use_vdagent: bool,
+  spice_use_tls: bool,
+  spice_tls_ciphers: text,
+  usb_devices: {
+    expected: 'a list of host:VENDOR:PRODUCT, host:BUS.ADDRESS, mouse, tablet, keyboard, wacom-tablet',
+    accepts: (value) => typeof value === 'string' && !usbDevices(value).includes(null),
+  },
   usb_mouse: oneOf('', 'mouse', 'tablet'),
-  use_chroot: unsupported(false, null),
-  use_guest_agent: unsupported(false, null),
+  use_chroot: bool,
+  use_guest_agent: bool,
   use_localtime: bool,
   user_shutdown: bool,
   vga: oneOf('', 'std', 'cirrus', 'vmware', 'qxl', 'virtio', 'none'),
   vnc_bind_address: {
-    expected: 'an IP address, the absolute path of a directory for the socket, or ""',
-    accepts: (value) => path.accepts(value) || (typeof value === 'string' && isIP(value) !== 0),
+    expected:
+      'an IP address, the name of an interface, the absolute path of a directory for the socket, or ""',
+    accepts: (value) => path.accepts(value) || address.accepts(value),
   },
   vnc_password_file: path,
-  vnc_tls: unsupported(false, null),
-  vnc_x509_path: unsupported('', null),
-  vnc_x509_verify: unsupported(false, null),
+  vnc_tls: bool,
+  vnc_x509_path: path,
+  vnc_x509_verify: bool,
 };
 
 /** Numbers that Ganeti has always taken as text, too. */
@@ -160,11 +182,64 @@ export function kvmValueProblem(name: string, value: Value): string | null {
   return `hypervisor parameter ${name}=${JSON.stringify(value)}: expected ${rule.expected}`;
 }
 
+/** Of filled parameters: which one cannot have its effect beside the others, and what it needs; null: none. */
+function conflictOf(params: GuestSpec['hvparams']): readonly [name: string, expected: string] | null {
+  const { spice_bind, spice_ip_version, vnc_bind_address: vnc, vnc_tls, vnc_x509_path } = params;
+  if (spice_bind && vnc) return ['spice_bind', 'no vnc_bind_address'];
+  if (spice_ip_version && ![0, spice_ip_version].includes(isIP(String(spice_bind))))
+    return ['spice_ip_version', 'a spice_bind of that version'];
+  if (vnc && params['vnc_x509_verify'] && !(vnc_tls && vnc_x509_path))
+    return ['vnc_x509_verify', 'vnc_tls and vnc_x509_path'];
+  if (changesUser(params) && !params['security_domain']) return ['security_model', 'security_domain'];
+  // QEMU opens them whenever they appear.
+  if (
+    isConfined(params) &&
+    usbDevices(String(params['usb_devices'] ?? '')).some((one) => one?.startsWith('usb-host'))
+  )
+    return ['usb_devices', 'neither use_chroot nor security_model'];
+  return null;
+}
+
+/** A parameter that an instance cannot have as it is. */
+export interface KvmConflict {
+  readonly name: string;
+  readonly text: string;
+}
+
+function conflictsAmong(params: GuestSpec['hvparams']): readonly KvmConflict[] {
+  const found = conflictOf(params);
+  if (found === null) return [];
+  const [name, expected] = found;
+  return [
+    {
+      name,
+      text: `hypervisor parameter ${name}=${JSON.stringify(params[name])}: expected ${expected} with it`,
+    },
+  ];
+}
+
+/** Those of an instance's filled parameters that do not go with its disk template, or with the others. */
+export function kvmConflicts(params: GuestSpec['hvparams'], disk_template: string): readonly KvmConflict[] {
+  const found: KvmConflict[] = [];
+  // Not by whether it is guarded now: a tag, or a third host, changes that.
+  if (changesUser(params) && disk_template !== 'file')
+    found.push({
+      name: 'security_model',
+      text: `hypervisor parameter security_model="user": expected disk template file with it, not ${disk_template}: a QEMU that changes its user does not die with its keeper, and could run on after a failover`,
+    });
+  if (params['use_chroot'] === true && disk_template === 'mirror')
+    found.push({
+      name: 'use_chroot',
+      text: 'hypervisor parameter use_chroot=true: expected another disk template than mirror with it: QEMU could not reach the second copy',
+    });
+  return [...found, ...conflictsAmong(params)];
+}
+
 /** Throws `invalid` naming the parameter, its value and what was expected. Missing and null mean: the default. */
 export function validateKvmParameters(hvparams: GuestSpec['hvparams']): void {
   for (const [name, value] of Object.entries(hvparams)) {
     // What belongs to SPICE alone means nothing while SPICE is off, which its address decides.
-    if (name.startsWith('spice_') && name !== 'spice_bind') continue;
+    if (name.startsWith('spice_') && !hvparams['spice_bind']) continue;
     const rule = kvm_rules[name];
     if (rule === undefined) {
       throw new DriverError(
@@ -176,6 +251,8 @@ export function validateKvmParameters(hvparams: GuestSpec['hvparams']): void {
     const problem = kvmValueProblem(name, value);
     if (problem !== null) throw new DriverError('invalid', problem);
   }
+  const [conflict] = conflictsAmong(hvparams);
+  if (conflict !== undefined) throw new DriverError('invalid', conflict.text);
   const get = (name: string): Value => hvparams[name] ?? null;
   if (get('disk_aio') === 'native' && get('disk_cache') !== 'none') {
     throw new DriverError(

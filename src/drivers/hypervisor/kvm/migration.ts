@@ -19,6 +19,7 @@ import {
   type Sent,
   type SentSoFar,
 } from '../../types.ts';
+import { handIn, takeBack } from './confinement.ts';
 import { dh_params } from './dh-params.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { pause, queryStatus } from './guest-monitor.ts';
@@ -107,8 +108,10 @@ async function readKey(files: GuestFiles): Promise<string | null> {
 }
 
 /** Once a migration is over, one way or the other. */
-export const forgetKey = (files: GuestFiles): Promise<void> =>
-  rm(files.migration_key, { recursive: true, force: true });
+export async function forgetKey(files: GuestFiles): Promise<void> {
+  await takeBack(files);
+  await rm(files.migration_key, { recursive: true, force: true });
+}
 
 /** Gives QEMU the key, from a file of its own that nobody else may read. */
 async function useKey(
@@ -131,7 +134,7 @@ async function useKey(
       'qom-type': 'tls-creds-psk',
       id: credentials,
       endpoint,
-      dir: files.migration_key,
+      dir: await handIn(files, files.migration_key, ['keys.psk', 'dh-params.pem']),
       ...(endpoint === 'client' ? { username: user } : {}),
     },
     command_timeout_ms,

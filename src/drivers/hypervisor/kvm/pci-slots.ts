@@ -5,6 +5,7 @@
  * come or go. Those that came from Ganeti stay where they were there. Pure.
  */
 import type { GuestSpec, PlugChange } from '../../types.ts';
+import { isConfined } from './confinement.ts';
 
 type Params = GuestSpec['hvparams'];
 type Devices = Pick<GuestSpec, 'disks' | 'nics'>;
@@ -20,8 +21,23 @@ const nicsHaveSlots = (params: Params): boolean => kindOf(params, 'nic_type') !=
 const busHasSlots = (params: Params): boolean =>
   /^pc(-i440fx-.*|-\d.*)?$/.test(String(params['machine_version'] || 'pc'));
 
+/** Slots that QEMU gives out itself, from the first on, at most. Among those of disks they would be others in a copy. */
+function ownSlots(params: Params): number {
+  const chipset_and_balloon = 3;
+  const cdrom = params['cdrom_disk_type'];
+  const others = [
+    params['vga'] || params['vnc_bind_address'] || params['spice_bind'],
+    [params['disk_type'], cdrom].some((type) => String(type).startsWith('scsi')),
+    params['usb_mouse'] || params['usb_devices'],
+    params['use_guest_agent'] || params['spice_bind'],
+    params['soundhw'],
+    ...(cdrom === 'paravirtual' ? [params['cdrom_image_path'], params['cdrom2_image_path']] : []),
+  ];
+  return chipset_and_balloon + others.filter(Boolean).length;
+}
+
 function firstSlot(params: Params): number {
-  return Math.max(least_reserved, Number(params['kvm_pci_reservations'] ?? 12));
+  return Math.max(least_reserved, ownSlots(params), Number(params['kvm_pci_reservations'] ?? 12));
 }
 
 /** Numbers a device in the names that QEMU knows it by. Without slots nothing comes or goes, and its place among the others does. */
@@ -68,6 +84,8 @@ export function plugProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change
   const { hvparams, disks, nics } = guest;
   if (!busHasSlots(hvparams))
     return `machine_version is ${String(hvparams['machine_version'])}: expected pc, the default`;
+  if (isConfined(hvparams))
+    return 'with use_chroot or security_model its QEMU can open no more files or taps';
   if (hvparams['acpi'] === false) return 'acpi is off: the guest would not hear of it';
   if (change.disks && !disksHaveSlots(hvparams))
     return `disk_type is ${String(hvparams['disk_type'])}: expected paravirtual`;

@@ -1,0 +1,68 @@
+/**
+ * A QEMU that opens what it needs as root, and then gives up its view of the host's files (`use_chroot`), its user
+ * (`security_model`), or both. What it must read later is put into its working directory, where it can write nothing as that user.
+ */
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { runCommand } from '../../process/run-command.ts';
+import type { GuestSpec } from '../../types.ts';
+import type { GuestFiles } from './guest-directory.ts';
+
+type Params = GuestSpec['hvparams'];
+
+const help_timeout_ms = 10_000;
+
+/** That clears its parent-death signal. */
+export const changesUser = (params: Params): boolean => params['security_model'] === 'user';
+
+/** It opens nothing of the host's once it has begun. */
+export const isConfined = (params: Params): boolean => changesUser(params) || params['use_chroot'] === true;
+
+/** Makes the directory that QEMU is to be started in, and answers its arguments. */
+export async function confine(
+  qemu: string,
+  params: Params,
+  { jail }: GuestFiles,
+): Promise<readonly string[]> {
+  await rm(jail, { recursive: true, force: true });
+  if (!isConfined(params)) return [];
+  await mkdir(jail);
+  // Others are kept out by the directory above.
+  await chmod(jail, 0o755);
+  // Later versions of QEMU have `-run-with` for both.
+  const { stdout } = await runCommand([qemu, '-help'], { timeout_ms: help_timeout_ms });
+  const option = (old: string, key: string, value: string) =>
+    stdout.includes(`\n${old} `) ? [old, value] : ['-run-with', `${key}=${value}`];
+  return [
+    ...(params['use_chroot'] === true ? option('-chroot', 'chroot', '.') : []),
+    ...(changesUser(params) ? option('-runas', 'user', String(params['security_domain'])) : []),
+  ];
+}
+
+/** Lets QEMU read these files of a directory; answers where it finds them. */
+export async function handIn(
+  { jail }: GuestFiles,
+  directory: string,
+  names: readonly string[],
+): Promise<string> {
+  if (!existsSync(jail)) return directory;
+  // Never through a link: a QEMU that is still root may have left one.
+  await takeBack({ jail });
+  for (const name of names) {
+    const handle = await open(join(jail, name), 'wx');
+    try {
+      await handle.writeFile(await readFile(join(directory, name)));
+      await handle.chmod(0o644);
+    } finally {
+      await handle.close();
+    }
+  }
+  return '.';
+}
+
+/** Removes all that was handed in. */
+export async function takeBack({ jail }: Pick<GuestFiles, 'jail'>): Promise<void> {
+  if (!existsSync(jail)) return;
+  for (const name of await readdir(jail)) await rm(join(jail, name), { force: true });
+}
