@@ -60,6 +60,7 @@ export const groups: readonly Group[] = [
     summary: 'reboot hosts group after group',
     load: async () => (await import('./maintenance.ts')).register,
   },
+  { name: 'disk', summary: 'disks, attached or not', load: async () => (await import('./disk.ts')).register },
   {
     name: 'network',
     summary: 'networks and their addresses',

@@ -12,6 +12,7 @@ const default_fields = {
   node: ['name', 'dtotal', 'dfree', 'mtotal', 'mnode', 'mfree', 'pinst_cnt', 'sinst_cnt'],
   group: ['name', 'node_cnt', 'pinst_cnt', 'alloc_policy', 'ndparams'],
   network: ['name', 'network', 'gateway', 'mac_prefix', 'group_list', 'tags'],
+  disk: ['uuid', 'name', 'dev_type', 'size', 'instance.name', 'node'],
   job: ['id', 'status', 'summary'],
   filter: ['uuid', 'watermark', 'priority', 'predicates', 'action', 'reason_trail'],
   export: ['node', 'export'],

@@ -173,7 +173,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('-I, --iallocator <name>', 'with -t mirror: hail chooses that node, the default')
     .option(
       '--disk <change>',
-      'add:size=1g, 0:remove or 0:mode=ro; 0 is an index (-1: the last), a name or a UUID; repeat for more',
+      'add:size=1g, 0:remove, 0:mode=ro, 0:detach, attach:name=data or attach:uuid=…; 0 is an index (-1: the last), a name or a UUID; repeat for more',
       collect,
     )
     .option('--net <change>', 'add:network=net1,ip=pool, 0:remove or 0:link=br1; repeat for more', collect)

@@ -117,7 +117,8 @@ export function leftOver(cluster: SimCluster): string | null {
     const path = String(disk.logical_id[1]);
     if (disk.dev_type === 'sharedfile') shared.add(path);
     else {
-      const owner = nameOf(cluster, instances.get(disk.instance)!);
+      const owner =
+        state.get('nodes', disk.detached?.node ?? '')?.name ?? nameOf(cluster, instances.get(disk.instance)!);
       const copies = disk.mirror?.nodes.map((uuid) => state.get('nodes', uuid)?.name ?? '?') ?? [owner];
       for (const name of copies) own.set(name, (own.get(name) ?? new Set()).add(path));
     }

@@ -1,6 +1,8 @@
 /**
  * Commands on the cluster as a whole: its birth, its parameters, its end.
  */
+
+import { detachedInTheWay } from './apply-detached.ts';
 import { checkShape } from './command-schemas.ts';
 import type { Command } from './commands.ts';
 import { type Draft, table_names, touched } from './draft.ts';
@@ -95,6 +97,8 @@ export function applyClusterDestroy(draft: Draft): null {
   for (const instance of draft.values('instances')) {
     refuse('in-use', `the cluster still has the instance ${instance.name}: expected none`);
   }
+  for (const disk of draft.values('disks'))
+    refuse('in-use', `the cluster still has ${detachedInTheWay(disk)}`);
   for (const table of table_names) {
     if (table === 'meta') continue;
     for (const key of draft.keysUnder(table, '')) draft.delete(table, key);

@@ -1,4 +1,6 @@
-/** Which disks an instance has. A disk belongs to one instance, and is entered before anything of it is made. */
+/** Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it is made. */
+
+import { attachDisk, detachDisk } from './apply-detached.ts';
 import { checkEpoch, checkNewDisks } from './apply-instance.ts';
 import { mirror_template } from './apply-mirror.ts';
 import type { Command } from './commands.ts';
@@ -8,7 +10,7 @@ import { refuse } from './refused.ts';
 
 /** Value: null. */
 export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'disks-set' }>): null {
-  const { uuid, if_epoch, disks, time } = command;
+  const { uuid, if_epoch, disks, attach = [], detach = [], time } = command;
   const instance = draft.instance(uuid);
   const { name, disk_template } = instance;
   checkEpoch(instance, if_epoch);
@@ -17,7 +19,12 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
     refuse('invalid', `instance ${name} is to have no disks: expected at least one with ${disk_template}`);
   const uuids = disks.map((disk) => disk.uuid);
   if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same uuid`);
-  const added = disks.filter((disk) => !instance.disks.includes(disk.uuid));
+  const attached = attach.map((disk) => disk.uuid);
+  if (attached.some((id) => !uuids.includes(id)) || detach.some((id) => uuids.includes(id)))
+    refuse('invalid', `the disks of ${name} lack one that is attached, or have one that is detached`);
+  for (const seen of attach) attachDisk(draft, instance, seen);
+  for (const id of detach) detachDisk(draft, instance, id, time);
+  const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !attached.includes(disk.uuid));
   checkNewDisks(draft, { instance: { ...instance, disks: added.map((disk) => disk.uuid) }, disks: added });
   for (const [index, given] of disks.entries()) {
     const disk = { ...given, iv_name: `disk/${index}` };
@@ -25,7 +32,8 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
     if (had !== undefined) changeDisk(draft, had, disk, time);
     else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
   }
-  for (const gone of instance.disks) if (!uuids.includes(gone)) draft.delete('disks', gone);
+  for (const gone of instance.disks)
+    if (!uuids.includes(gone) && !detach.includes(gone)) draft.delete('disks', gone);
   draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
   return null;
 }

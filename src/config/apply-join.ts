@@ -51,6 +51,10 @@ export function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
   if (former !== null) {
     forgetUnseen(draft, former.uuid);
     draft.delete('nodes', former.uuid);
+    // It is the same host, under another uuid.
+    for (const disk of [...draft.values('disks')])
+      if (disk.detached?.node === former.uuid)
+        draft.put('disks', disk.uuid, { ...disk, detached: { ...disk.detached, node: command.uuid } });
   }
   const master_candidate = token.master_capable && poolIsShort(draft);
   if (former?.master_candidate === true && !master_candidate) refuseIfLastCandidate(draft, former);

@@ -2,6 +2,8 @@
  * Commands on nodes: what they are allowed, how they go (how they come: apply-join.ts). Nothing here judges whether a node is alive;
  * that is decided by the leader and arrives as a command.
  */
+
+import { detachedInTheWay } from './apply-detached.ts';
 import { copiesOn } from './apply-mirror.ts';
 import { refuseUnreached } from './apply-network.ts';
 import { forgetUnseen } from './apply-recover.ts';
@@ -200,6 +202,9 @@ function refuseIfItOwns(draft: Draft, node: Node, what: string): void {
       refuse('in-use', `node ${node.name} ${what}: it owns instance ${instance.name}`);
     }
   }
+  for (const kept of draft.values('disks'))
+    if (kept.detached?.node === node.uuid)
+      refuse('in-use', `node ${node.name} ${what}: it has ${detachedInTheWay(kept)}`);
   const [disk] = copiesOn(draft, node.uuid);
   if (disk === undefined) return;
   const name = draft.get('instances', disk.instance)?.name ?? disk.instance;

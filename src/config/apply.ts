@@ -6,6 +6,7 @@
  */
 import { applyApiTokenAdd, applyApiTokenRemove } from './api-token.ts';
 import { applyClusterDestroy, applyClusterInit, applyClusterSet } from './apply-cluster.ts';
+import { applyDiskRemove } from './apply-detached.ts';
 import { applyDiskGrow } from './apply-disk.ts';
 import { applyDisksSet } from './apply-disks.ts';
 import {
@@ -178,6 +179,8 @@ function dispatch(
       return applyInstanceRename(draft, command);
     case 'disks-set':
       return applyDisksSet(draft, command);
+    case 'disk-remove':
+      return applyDiskRemove(draft, command);
     case 'instance-nics':
       return applyInstanceNics(draft, command);
     case 'instance-owner':

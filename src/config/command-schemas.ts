@@ -302,7 +302,12 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     uuid: is.id,
     if_epoch: is.ordinal,
     disks: z.array(is.newDisk).max(limits.disks_per_instance),
+    attach: maybe(
+      z.array(z.strictObject({ uuid: is.id, if_serial: is.count })).max(limits.disks_per_instance),
+    ),
+    detach: maybe(z.array(is.id).max(limits.disks_per_instance)),
   }),
+  'disk-remove': z.strictObject({ type: z.literal('disk-remove'), ...at, uuid: is.id, if_serial: is.count }),
   'instance-nics': z.strictObject({
     type: z.literal('instance-nics'),
     ...at,

@@ -337,7 +337,13 @@ export type Command =
       readonly uuid: string;
       readonly if_epoch: number;
       readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
+      /** Those among them that are detached until now, and have not changed since they had that serial number. */
+      readonly attach?: readonly { readonly uuid: string; readonly if_serial: number }[];
+      /** uuids of those left out that are kept, detached. */
+      readonly detach?: readonly string[];
     }
+  /** Forgets a detached disk, unless it has changed since it had that serial number. Value: null. */
+  | { readonly type: 'disk-remove'; readonly time: number; readonly uuid: string; readonly if_serial: number }
   /** The NICs that it has from here on, their addresses as in `instance-add`. Value: the {@link Nic}s. */
   | {
       readonly type: 'instance-nics';

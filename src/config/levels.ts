@@ -22,8 +22,11 @@ export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 /** What this version can be part of. */
 export const known_levels: KnownLevels = { oldest: 1, newest: 2 };
 
-/** Commands that the first level did not have. */
-const since: { readonly [type in Command['type']]?: number } = {
+/** A command, or what a field of one asks for. */
+type Feature = Command['type'] | 'a detached disk';
+
+/** What the first level did not have. */
+const since: { readonly [type in Feature]?: number } = {
   'network-add': 2,
   'network-set': 2,
   'network-remove': 2,
@@ -32,12 +35,15 @@ const since: { readonly [type in Command['type']]?: number } = {
   'api-token-add': 2,
   'api-token-remove': 2,
   'nodes-noted': 2,
+  'disk-remove': 2,
+  'a detached disk': 2,
 };
 
-/** Tables that are empty below a level. */
-const tables_since: readonly (readonly [table: TableName, level: number, what: string])[] = [
+/** Tables that are empty below a level, or have no object with that field. */
+const tables_since: readonly (readonly [table: TableName, level: number, what: string, field?: string])[] = [
   ['networks', 2, 'networks'],
   ['api_tokens', 2, 'API tokens'],
+  ['disks', 2, 'detached disks', 'detached'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */
@@ -60,7 +66,7 @@ export function needKnownLevel(level: number | undefined, known: KnownLevels = k
 }
 
 /** Refuses a command that the cluster's level does not have yet. */
-export function checkLevel(type: Command['type'], level: number): void {
+export function checkLevel(type: Feature, level: number): void {
   const needed = since[type] ?? 1;
   if (needed <= level) return;
   refuse(
@@ -71,10 +77,11 @@ export function checkLevel(type: Command['type'], level: number): void {
 
 /** Refuses a level below which something in the state does not exist. */
 export function checkLowerLevel(draft: Draft, level: number): void {
-  for (const [table, needed, what] of tables_since) {
+  for (const [table, needed, what, field] of tables_since) {
     if (level >= needed) continue;
-    for (const _ of draft.values(table))
-      refuse('in-use', `feature level ${level} has no ${what}: remove those that there are`);
+    for (const object of draft.values(table))
+      if (field === undefined || field in object)
+        refuse('in-use', `feature level ${level} has no ${what}: remove those that there are`);
   }
 }
 

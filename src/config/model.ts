@@ -440,7 +440,15 @@ export interface Disk extends Item {
   /** file and sharedfile: [driver, absolute path]. */
   readonly logical_id: readonly (string | number)[];
   readonly iv_name: string;
+  /** uuid; '', like `iv_name`, while it is detached. */
   readonly instance: string;
+  /** Absent: an instance has it. */
+  readonly detached?: {
+    /** uuid of the node that has its data; null: all reach it. */
+    readonly node: string | null;
+    /** uuid of the instance that had it last, which may be gone. */
+    readonly from: string;
+  };
   /** Of template `mirror`, and of no other. */
   readonly mirror?: DiskMirror;
 }

@@ -227,7 +227,7 @@ function instanceThere(
 }
 
 function diskThere({ instances }: Present, disk: Disk): object {
-  const node = instances.find(({ uuid }) => uuid === disk.instance)?.primary_node;
+  const node = disk.detached?.node ?? instances.find(({ uuid }) => uuid === disk.instance)?.primary_node;
   return {
     ...aged(disk),
     dev_type: templateThere(disk.dev_type),

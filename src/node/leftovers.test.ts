@@ -220,3 +220,29 @@ test('of a mirrored disk that goes, its gate knows nothing any more', async () =
   await settled();
   assert.deepEqual([forgotten, removed], [['new1'], ['new1']]);
 });
+
+test('a detached disk stays, whatever a job would take back', async () => {
+  const { state, removed, start, endJob } = await rig();
+  const { serial_no: _serial, ctime: _born, mtime: _changed, ...known } = state.list('disks')[0]!;
+  const disks = [{ ...known, uuid: 'other', logical_id: ['loop', '/other'] }];
+  accept(state, {
+    type: 'disks-set',
+    time: now,
+    uuid: known.instance,
+    if_epoch: 1,
+    disks,
+    detach: [known.uuid],
+  });
+  const spec = specOf(known.uuid, String(known.logical_id[1]));
+  const args = { template: 'file', disk: spec, disks: [{ template: 'file', spec }] };
+  const undos = ['disk.remove', 'disk.discard', 'instance.unreceive'].map((verb) =>
+    undoOf(spec, { verb, args }),
+  );
+  const { journal, leftovers } = await start();
+  for (const [step, undo] of [...undos, undoOf(specOf('new1'))].entries())
+    await journal.once({ ...key, step }, 'disk.make', async () => ({ ok: true, value: null }), undo);
+  endJob();
+  leftovers.tidy();
+  await settled();
+  assert.deepEqual(removed, ['new1']);
+});

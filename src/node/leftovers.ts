@@ -38,7 +38,7 @@ export interface Leftovers {
   stop(): void;
 }
 
-/** Whether an instance has it, or another one in its place. */
+/** Whether the configuration has it, detached or not, or another one in its place. */
 export function isKnownDisk(
   state: Pick<StateView, 'list'>,
   { uuid, logical_id }: Pick<DiskSpec, 'uuid' | 'logical_id'>,
@@ -96,12 +96,14 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     }
   }
 
-  /** Its instance is another node's, and does not come here. */
+  /** It is another node's, and does not come here. */
   function belongsElsewhere(disk: string): boolean {
-    const instance = state.get('instances', state.get('disks', disk)?.instance ?? '');
-    if (!instance) return false;
+    const known = state.get('disks', disk);
+    const instance = state.get('instances', known?.instance ?? '');
+    const holder = instance?.owner.node ?? known?.detached?.node;
+    if (!holder) return false;
     if (!deps.isCurrent()) throw new NotYet();
-    return instance.owner.node !== deps.node_uuid && instance.migration?.node !== deps.node_uuid;
+    return holder !== deps.node_uuid && instance?.migration?.node !== deps.node_uuid;
   }
 
   async function remove(template: string, disk: DiskSpec): Promise<void> {

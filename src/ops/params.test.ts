@@ -83,8 +83,8 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_INSTANCE_SET_PARAMS', { instance_name: 'web' }, /nothing to change/],
   [
     'OP_INSTANCE_SET_PARAMS',
-    { instance_name: 'web', disks: [['detach', 0, {}]] },
-    /disks is .*attach and detach are not known: a disk belongs/,
+    { instance_name: 'web', nics: [['detach', 0, {}]] },
+    /nics is .*the verbs are add, modify, remove$/,
   ],
   ['OP_INSTANCE_SET_PARAMS', { instance_name: 'web', nics: [['add', -2, {}]] }, /nics is .*expected a list/],
   [

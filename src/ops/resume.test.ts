@@ -51,6 +51,20 @@ const otherGroup = (world: FakeWorld) => {
   world.apply({ type: 'group-add', time: 1, group: { ...group, uuid: 'group-2', name: 'other' } });
   world.apply({ type: 'node-set', time: 1, uuid: node_uuid(3), changes: { group: 'group-2' } });
 };
+/** Beside web; of an instance that is gone. */
+const withDetached = (world: FakeWorld) => {
+  world.addInstance('web', { template: 'file' });
+  const uuid = world.addInstance('old', { template: 'file', up: false });
+  const {
+    serial_no: _serial,
+    ctime: _born,
+    mtime: _changed,
+    ...disk
+  } = world.state.get('disks', 'disk-old')!;
+  const disks = [{ ...disk, uuid: 'other' }];
+  world.apply({ type: 'disks-set', time: 1, uuid, if_epoch: 1, disks, detach: ['disk-old'] });
+  world.apply({ type: 'instance-remove', time: 1, uuid, if_epoch: 1 });
+};
 const create: OpInput = {
   OP_ID: 'OP_INSTANCE_CREATE',
   instance_name: 'web',
@@ -522,6 +536,28 @@ const scenarios: readonly Scenario[] = [
     op: { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web', beparams: { memory: '256m', vcpus: 2 } },
     prepare: withWeb(),
     check: (w) => assert.deepEqual(web(w)?.beparams, { maxmem: 256, minmem: 256, vcpus: 2 }),
+  },
+  {
+    name: 'a running guest gets a detached disk, and its own is detached',
+    op: {
+      OP_ID: 'OP_INSTANCE_SET_PARAMS',
+      instance_name: 'web',
+      disks: [
+        ['attach', -1, { uuid: 'disk-old' }],
+        ['detach', 0, {}],
+      ],
+    },
+    prepare: withDetached,
+    check: (w) => {
+      const { plugged, disks } = w.nodes.get(node_uuid(1))!;
+      assert.deepEqual([web(w)?.disks, [...plugged], disks.size], [['disk-old'], ['disk-old'], 2]);
+    },
+  },
+  {
+    name: 'a detached disk is removed',
+    op: { OP_ID: 'OP_DISK_REMOVE', disk: 'disk-old' },
+    prepare: withDetached,
+    check: (w) => assert.deepEqual([...w.nodes.get(node_uuid(1))!.disks], ['disk-web']),
   },
   {
     name: 'a running guest gets a disk and a NIC, and loses the disk that it had',

@@ -31,6 +31,10 @@ export function specOf(
   uuid: string,
 ): { readonly spec: DiskSpec; readonly template: string } {
   const disk = world.state.get('disks', uuid);
+  if (disk?.detached !== undefined) {
+    const { size, mode, logical_id } = disk;
+    return { spec: { uuid, instance_name: '', index: 0, size, mode, logical_id }, template: disk.dev_type };
+  }
   const instance = disk && world.state.get('instances', disk.instance);
   const spec = instance && diskSpecs(world.state, instance).find((one) => one.uuid === uuid);
   if (!spec) throw new Error(`disk ${uuid} does not exist in the configuration`);

@@ -20,6 +20,23 @@ export const disk_fields: readonly Field<DiskRow>[] = [
     'Its instance',
     ({ context, disk }) => context.state.get('instances', disk.instance)?.name,
   ),
+  field(
+    'detached',
+    'Detached',
+    'bool',
+    'Whether no instance has it',
+    ({ disk }) => disk.detached !== undefined,
+  ),
+  field(
+    'node',
+    'Node',
+    'text',
+    'Node of its instance, or that has it while it is detached',
+    ({ context: { state }, disk }) => {
+      const node = disk.detached?.node ?? state.get('instances', disk.instance)?.owner.node;
+      return state.get('nodes', node ?? '')?.name;
+    },
+  ),
   field('iv_name', 'IvName', 'text', 'Its place in its instance', ({ disk }) => disk.iv_name),
   field('dev_type', 'Type', 'text', 'Disk template', ({ disk }) => disk.dev_type),
   field('size', 'Size', 'unit', 'Disk size', ({ disk }) => disk.size),

@@ -4,8 +4,10 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
-import type { ApiToken, OpInput } from '../../config/model.ts';
+import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
 import { findNamed } from '../../ops/full-names.ts';
+import { findDetached } from '../../ops/opcodes/detached-disks.ts';
+import { disk_changes } from '../../ops/opcodes/instance-devices.ts';
 import { findNetwork } from '../../ops/opcodes/lookup.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { paramsOf } from '../../ops/params.ts';
@@ -128,6 +130,40 @@ function needNics(who: Bearer, nics: unknown): void {
   }
 }
 
+/**
+ * A detached disk is its last instance's: to give it to another one is to change that one and to carry its data off.
+ * Answers the changes with each disk as it was judged. One that is not there is refused as another's is.
+ */
+function pinnedDisks(who: Bearer, op: OpInput): unknown {
+  const changes = disk_changes.read(op['disks']);
+  if (!changes?.some(({ verb }) => verb === 'attach')) return op['disks'];
+  const verbs = ['modify', 'export'] as const;
+  if (verbs.every((verb) => mayAll(who, 'instance', verb))) return op['disks'];
+  const target = find(who, 'instance', String(op['instance_name']));
+  function isOwn({ detached }: Disk): boolean {
+    const last = who.state.get('instances', detached?.from ?? '');
+    if (last === undefined) return false;
+    return (
+      last.uuid === target?.uuid ||
+      verbs.every((verb) => isAmong(last.name, namesAllowed(who.token.rights, 'instance', verb)))
+    );
+  }
+  return changes.map(({ verb, which, fields }) => {
+    if (verb !== 'attach') return [verb, which, fields];
+    const ref = fields['uuid'] ?? fields['name'];
+    const [disk, another] = typeof ref === 'string' ? findDetached(who.state, ref).filter(isOwn) : [];
+    if (!disk)
+      throw lacks(
+        who,
+        'instance',
+        'export',
+        `the last instance of disk ${shortened(ref)}, or instance:modify`,
+      );
+    if (another) throw new HttpError(400, `several disks are called ${shortened(ref)}: expected a uuid`);
+    return [verb, which, { ...fields, uuid: disk.uuid, skein_from: disk.detached?.from }];
+  });
+}
+
 /** Those that name their objects in ways of their own, and those that nobody has judged. */
 function permitOther(who: Bearer, op: OpInput): OpInput {
   const read = (kind: Kind, words: unknown) =>
@@ -168,6 +204,8 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
     pinned(who, kind, 'remove', op[key]);
     needName(who, kind, 'create', op['new_name']);
   }
+  if (op.OP_ID === 'OP_INSTANCE_SET_PARAMS' && 'disks' in op)
+    return { ...op, [key]: pinned(who, kind, verb, op[key]), disks: pinnedDisks(who, op) };
   if (verb !== 'create') return { ...op, [key]: pinned(who, kind, verb, op[key]) };
   needName(who, kind, verb, op[key]);
   if (!isEmpty(op['tags'])) needName(who, kind, 'tag', op[key]);

@@ -1,5 +1,6 @@
 /** Ends the cluster: only when it has no instances and only one node. The job that does it goes with it. */
 
+import { detachedInTheWay } from '../../config/apply-detached.ts';
 import type { RunContext } from '../op-context.ts';
 import { parser } from '../params.ts';
 import { summary } from '../summary.ts';
@@ -19,6 +20,8 @@ export const clusterDestroy: Opcode<Record<never, never>> = {
     const instances = ctx.state.list('instances').map((instance) => instance.name);
     if (instances.length > 0)
       throw refused(`the cluster still has ${instances.length} instances: ${some(instances)}`);
+    const [disk] = ctx.state.list('disks');
+    if (disk !== undefined) throw refused(`the cluster still has ${detachedInTheWay(disk)}`);
     const nodes = ctx.state
       .list('nodes')
       .map((node) => node.name)

@@ -262,7 +262,7 @@ function needNoDisksIn(state: StateView, field: keyof typeof disks_in, wanted: s
     .filter(
       ({ dev_type, logical_id: [, path] }) => types.includes(dev_type) && String(path).startsWith(`${now}/`),
     )
-    .map(({ instance }) => state.get('instances', instance)?.name ?? instance);
+    .map(({ instance, uuid }) => state.get('instances', instance)?.name ?? `detached disk ${uuid}`);
   if (held.length === 0) return;
   const names = [...new Set(held)];
   const more = names.length > 5 ? ` and ${names.length - 5} more` : '';

@@ -5,7 +5,7 @@
 import type { Params } from '../../config/model.ts';
 import { isObject, type Param, wrongInput } from '../params.ts';
 
-type Verb = 'add' | 'modify' | 'remove';
+type Verb = 'add' | 'modify' | 'remove' | 'attach' | 'detach';
 type Fields = Readonly<Record<string, unknown>>;
 
 export interface DeviceChange {
@@ -25,10 +25,14 @@ interface Changed<T> {
   readonly report: readonly (readonly [string, unknown])[];
 }
 
-const verbs: readonly unknown[] = ['add', 'modify', 'remove'] satisfies Verb[];
 const most_changes = 32;
 
-function readChange(value: unknown): DeviceChange | undefined {
+/** Whether the instance has one more by it. */
+export const gives = ({ verb }: DeviceChange): boolean => verb === 'add' || verb === 'attach';
+/** Whether it has one less. */
+export const takes = ({ verb }: DeviceChange): boolean => verb === 'remove' || verb === 'detach';
+
+function readChange(value: unknown, verbs: readonly unknown[]): DeviceChange | undefined {
   if (!Array.isArray(value) || value.length < 2 || value.length > 3) return undefined;
   const [first, second, third] = value as readonly unknown[];
   const [verb, which, fields] =
@@ -44,16 +48,17 @@ function readChange(value: unknown): DeviceChange | undefined {
   return { verb: verb as Verb, which: index as number | string, fields };
 }
 
-/** Absent: none. `why`: what else there is to know. */
-export function deviceChanges(why: string): Param<readonly DeviceChange[]> {
+/** Absent: none. `more`: verbs beside add, modify and remove. */
+export function deviceChanges(...more: readonly Verb[]): Param<readonly DeviceChange[]> {
+  const verbs = ['add', 'modify', 'remove', ...more];
   return {
-    expected: `a list of at most ${most_changes} changes such as ["add", -1, {…}], ["modify", 0, {…}] or ["remove", 0, {}]${why}`,
+    expected: `a list of at most ${most_changes} changes such as ["add", -1, {…}], ["modify", 0, {…}] or ["remove", 0, {}]; the verbs are ${verbs.join(', ')}`,
     required: false,
     fallback: [],
     schema: { type: 'array', maxItems: most_changes, items: { type: 'array', minItems: 2, maxItems: 3 } },
     read(value) {
       if (!Array.isArray(value) || value.length > most_changes) return undefined;
-      const changes = value.map(readChange);
+      const changes = value.map((each) => readChange(each, verbs));
       return changes.every((change) => change !== undefined) ? changes : undefined;
     },
   };
@@ -70,28 +75,36 @@ export function changeDevices<T extends Device>(
   most: number,
   changes: readonly DeviceChange[],
   make: {
-    add(fields: Fields, index: number): { readonly device: T; readonly shown: Params };
+    take?(device: T, verb: Verb): void;
+    add(fields: Fields, index: number, verb: Verb): { readonly device: T; readonly shown: Params };
     modify(device: T, fields: Fields, index: number): { readonly device: T; readonly shown: Params };
   },
 ): Changed<T> {
   const after = [...had];
   const report: (readonly [string, unknown])[] = [];
-  for (const { verb, which, fields } of changes) {
-    if (verb === 'add') {
+  for (const change of changes) {
+    const { verb, which, fields } = change;
+    if (gives(change)) {
       const index = which === -1 ? after.length : which;
       if (typeof index !== 'number' || index > after.length)
         throw wrongInput(
           `${kind} ${which} cannot be added: expected an index from 0 to ${after.length}, or -1`,
         );
-      const { device, shown } = make.add(fields, index);
+      const { device, shown } = make.add(fields, index, verb);
       after.splice(index, 0, device);
-      report.push([`${kind}/${index}`, `add:${textOf(shown)}`]);
+      report.push([`${kind}/${index}`, `${verb}:${textOf(shown)}`]);
       continue;
     }
     const index = indexOf(kind, after, which);
-    if (verb === 'remove') {
+    if (takes(change)) {
+      // Or `detach:name=data` would take the last one.
+      if (verb === 'detach' && Object.keys(fields).length > 0)
+        throw wrongInput(
+          `${kind} ${which}: detach is given with fields: expected none, as in --disk NAME:detach`,
+        );
+      make.take?.(after[index]!, verb);
       after.splice(index, 1);
-      report.push([`${kind}/${index}`, 'remove']);
+      report.push([`${kind}/${index}`, verb]);
       continue;
     }
     const { device, shown } = make.modify(after[index]!, fields, index);

@@ -6,7 +6,7 @@
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { RunContext } from '../op-context.ts';
 import { type NodeVerbs, OpError } from '../types.ts';
-import type { DeviceChange } from './device-changes.ts';
+import { type DeviceChange, gives, takes } from './device-changes.ts';
 import { type InstanceFacts, instanceFacts } from './lookup.ts';
 
 export interface PlugWish {
@@ -40,11 +40,11 @@ export const areNamesOnly = ({ disks, nics }: Changes): boolean => [...disks, ..
 
 /** Of a disk that stays, the mode may change: that waits for the next start. */
 function changeOf({ disks, nics }: Changes): PlugChange {
-  const count = (verb: string): number => [...disks, ...nics].filter((change) => change.verb === verb).length;
+  const all = [...disks, ...nics];
   return {
     disks: disks.some(({ verb }) => verb !== 'modify'),
     nics: nics.some((change) => !names_only(change)),
-    more: Math.max(0, count('add') - count('remove')),
+    more: Math.max(0, all.filter(gives).length - all.filter(takes).length),
   };
 }
 
@@ -67,7 +67,7 @@ export async function whenToPlug(
   if (!change.disks && !change.nics) return later;
   const mirrored = change.disks && facts.disk_template === mirror_template;
   // Its mirror would have to end under the guest, which may keep the disk all the same, and write on.
-  if (mirrored && given.disks.some(({ verb }) => verb === 'remove'))
+  if (mirrored && given.disks.some(takes))
     throw refusal(facts, 'a mirrored disk is not taken from a guest that runs');
   const { hotplug, hotplug_if_possible } = given;
   const must = hotplug ?? !hotplug_if_possible;
@@ -75,8 +75,8 @@ export async function whenToPlug(
     must || hotplug_if_possible ? await askHost(ctx, facts, change) : { problem: 'hotplug is not wanted' };
   const too_old = mirrored && problem === null && !able.includes('mirrored');
   if (problem === null && !too_old) return { when: 'now', reconnects: able.includes('reconnect') };
-  const takes = [...given.disks, ...given.nics].some(({ verb }) => verb === 'remove');
-  if (takes || given.nics.some((each) => each.verb === 'modify' && !names_only(each)))
+  const loses = [...given.disks, ...given.nics].some(takes);
+  if (loses || given.nics.some((each) => each.verb === 'modify' && !names_only(each)))
     throw refusal(facts, `what its guest has cannot be taken from it or changed now (${problem})`);
   // The log would wait for copies that nobody makes.
   if (mirrored)

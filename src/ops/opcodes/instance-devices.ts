@@ -14,6 +14,7 @@ import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import { shorten, wrongInput } from '../params.ts';
 import { OpError, type PlacedDisk } from '../types.ts';
+import { diskToAttach, refuseEarly } from './detached-disks.ts';
 import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
 import { areNamesOnly, type Plugging, plug, unplug } from './device-plug.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
@@ -24,10 +25,8 @@ import { makeNewDisks, type NewDisk, placed } from './new-disks.ts';
 import { checkNics } from './nic-check.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
-export const disk_changes = deviceChanges(
-  ' (attach and detach are not known: a disk belongs to one instance, from its making to its end)',
-);
-export const nic_changes = deviceChanges('');
+export const disk_changes = deviceChanges('attach', 'detach');
+export const nic_changes = deviceChanges();
 
 export interface DeviceChanges {
   readonly disks: readonly DeviceChange[];
@@ -44,6 +43,8 @@ export interface DevicePlan {
   /** Those that are to be made, and those that go. */
   readonly made: readonly NewDisk[];
   readonly removed: readonly PlacedDisk[];
+  /** Those that come and go with their data. Absent: none. */
+  readonly handed?: Required<Pick<Extract<Command, { type: 'disks-set' }>, 'attach' | 'detach'>>;
   /** uuid of the node of the second copies; null: there are none. */
   readonly second: string | null;
   /** What its host is to be asked for, of the NICs that are new or changed. */
@@ -76,8 +77,11 @@ export function planDevices(
   const group = groupOfNode(ctx.state, node);
   checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
   const kept = new Set(disks?.after.map(({ uuid }) => uuid));
-  const made = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
-  const removed = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
+  const { attach = [], detach = [] } = disks ?? {};
+  const gained = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
+  const made = gained.filter(({ uuid }) => !attach.some((each) => each.uuid === uuid));
+  const lost = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
+  const removed = lost.filter(({ spec }) => !detach.includes(spec.uuid));
   const lost_nics = nics === null ? [] : instance.nics.filter((nic) => !hasAsIs(nics.after, nic));
   const modeOf = (nic: Nic): string => fillNicParams(clusterOf(ctx.state), nic, group).mode;
   /** Whether the guest may keep it: to it, only what is at the other end of the cable is another. */
@@ -88,7 +92,7 @@ export function planDevices(
   };
   const uuids = (...devices: readonly { readonly uuid: string }[]): readonly string[] =>
     when === 'now' ? devices.map(({ uuid }) => uuid) : [];
-  return {
+  const plan: DevicePlan = {
     facts,
     disks: disks?.after ?? null,
     nics: nics?.after ?? null,
@@ -98,10 +102,14 @@ export function planDevices(
     links: new_nics.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)),
     report: [...(disks?.report ?? []), ...(nics?.report ?? [])],
     when,
-    leaving: uuids(...removed.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
+    leaving: uuids(...lost.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
     cables: uuids(...lost_nics.filter(stays)),
-    coming: uuids(...made, ...new_nics),
+    coming: uuids(...gained, ...new_nics),
   };
+  if (attach.length + detach.length === 0) return plan;
+  const handing = { ...plan, handed: { attach, detach } };
+  for (const command of deviceCommands(ctx, handing)) refuseEarly(ctx, command);
+  return handing;
 }
 
 /** Whether `nic` is among them, and a guest would see no difference. */
@@ -131,8 +139,19 @@ function changeDisks(
       `instance ${instance.name} has disk template diskless: expected another one for it to have disks`,
       'wrong_state',
     );
+  const attach: { uuid: string; if_serial: number }[] = [];
+  const detach: string[] = [];
   const changed = changeDevices('disk', had, max_disks, changes, {
-    add(fields, index) {
+    take({ uuid }, verb) {
+      if (verb === 'detach') detach.push(uuid);
+    },
+    add(fields, index, verb) {
+      if (verb === 'attach') {
+        const { detached: _until_now, ...disk } = diskToAttach(ctx.state, fields);
+        attach.push({ uuid: disk.uuid, if_serial: disk.serial_no });
+        const device = { ...withoutBirth(disk), instance: instance.uuid, iv_name: `disk/${index}` };
+        return { device, shown: { size: disk.size, mode: disk.mode } };
+      }
       const request = readDisk(fields, index);
       check(request);
       const nodes = second === null ? null : [instance.owner.node, second];
@@ -160,7 +179,7 @@ function changeDisks(
     throw wrongInput(
       `instance ${instance.name} would have no disks: expected at least one with the disk template ${disk_template}`,
     );
-  return changed;
+  return { ...changed, attach, detach };
 }
 
 function changeNics(ctx: RunContext, instance: Instance, changes: readonly DeviceChange[]) {
@@ -210,8 +229,17 @@ function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<strin
 export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
   const { facts, made, removed, second } = plan;
   if (plan.disks === null && plan.nics === null) return;
-  const changes = made.length + removed.length > 0 || plan.links.length > 0;
+  const changes = made.length + removed.length > 0 || plan.links.length > 0 || plan.handed !== undefined;
   if (changes && plan.when === 'down') await awaitDown(ctx, facts);
+  for (const { uuid } of plan.handed?.attach ?? []) {
+    const { exists, path } = await ctx.step(`find-${uuid}`, facts.owner.node, 'disk.info', { disk: uuid });
+    if (!exists)
+      throw new OpError(
+        'OpPrereqError',
+        `node ${facts.node_name} does not have disk ${uuid}: expected the file ${path}`,
+        'environment_error',
+      );
+  }
   if (made.length > 0)
     await makeNewDisks(ctx, facts, placed(facts.name, made), facts.owner.node, second, null);
   if (removed.length > 0) await announceRemoval(ctx, removed, holders(plan));
@@ -223,11 +251,16 @@ function holders({ facts, second }: DevicePlan): readonly string[] {
   return [...new Set([facts.owner.node, ...others, ...(second === null ? [] : [second])])];
 }
 
-export function deviceCommands(ctx: RunContext, { facts, disks, nics }: DevicePlan): readonly Command[] {
+export function deviceCommands(
+  ctx: RunContext,
+  { facts, disks, nics, handed }: DevicePlan,
+): readonly Command[] {
   const { uuid, owner } = facts;
   const time = ctx.wall();
   return [
-    ...(disks === null ? [] : [{ type: 'disks-set', time, uuid, if_epoch: owner.epoch, disks } as const]),
+    ...(disks === null
+      ? []
+      : [{ type: 'disks-set', time, uuid, if_epoch: owner.epoch, disks, ...handed } as const]),
     ...(nics === null ? [] : [{ type: 'instance-nics', time, uuid, nics } as const]),
   ];
 }
@@ -238,6 +271,8 @@ export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<v
     const [owner, ...others] = holders(plan);
     await removeFormer(ctx, plan.removed, owner!, others);
   }
+  for (const uuid of plan.handed?.detach ?? [])
+    await ctx.log(`disk ${uuid} is detached, and keeps its data (skein disk list)`);
   if (plan.when === 'next-start')
     await ctx.log('the running guest has it so after its next start (reboot type full)', 'warning');
   await plug(ctx, plan.facts, plan.coming);

@@ -2,6 +2,8 @@
  * Removes a node: first from the Raft group, so that it neither votes nor counts, then from the configuration, so
  * that the mesh lets it in no more. Never while it owns an instance, and never a silent node before it is proven lost.
  */
+
+import { detachedInTheWay } from '../../config/apply-detached.ts';
 import { loggedLease } from '../../config/fencing.ts';
 import { horizonMs } from '../../config/horizon.ts';
 import type { RunContext } from '../op-context.ts';
@@ -70,6 +72,8 @@ function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number 
     refuse(
       `has second copies of instances (${[...new Set(kept)].slice(0, 5).join(', ')}); replace them first: skein node evacuate --secondary-only ${node.name}`,
     );
+  const detached = ctx.state.list('disks').find((disk) => disk.detached?.node === node.uuid);
+  if (detached !== undefined) refuse(`has ${detachedInTheWay(detached)}`);
   const others = ctx.state.list('nodes').filter((each) => each.uuid !== node.uuid);
   if (others.length === 0) refuse('is the only node; to end the cluster: skein cluster destroy');
   if (node.master_candidate && !others.some((each) => each.master_candidate)) {

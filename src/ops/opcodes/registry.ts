@@ -15,6 +15,7 @@ import { clusterRepairDiskSizes } from './cluster-repair-disk-sizes.ts';
 import { clusterSetParams } from './cluster-set-params.ts';
 import { clusterUpgrade } from './cluster-upgrade.ts';
 import { clusterVerify, clusterVerifyConfig, clusterVerifyGroup } from './cluster-verify.ts';
+import { diskRemove } from './disk-remove.ts';
 import { fenceTest } from './fence-test.ts';
 import { groupAdd } from './group-add.ts';
 import { groupAssignNodes } from './group-assign-nodes.ts';
@@ -94,6 +95,7 @@ const all: readonly Opcode<unknown>[] = [
   erased(clusterVerifyDisks),
   erased(clusterVerifyGroup),
   erased(clusterUpgrade),
+  erased(diskRemove),
   erased(fenceTest),
   erased(groupAdd),
   erased(groupAssignNodes),

@@ -85,7 +85,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
     }
   }
   for (const disk of state.list('disks')) {
-    if (!disks.has(disk.uuid))
+    if (!disks.has(disk.uuid) && disk.detached === undefined)
       found.push([
         'ERROR',
         'ECLUSTERDANGLINGDISKS',
