@@ -30,6 +30,8 @@ export interface InstanceAddOptions extends SubmitOptions, OsParameterOptions {
   readonly fileStorageDir?: string;
   readonly ignoreIpolicy?: boolean;
   readonly tags?: string;
+  readonly forthcoming?: boolean;
+  readonly commit?: boolean;
 }
 
 function diskParams(values: KeyValues, index: number): Record<string, unknown> {
@@ -42,7 +44,7 @@ function diskParams(values: KeyValues, index: number): Record<string, unknown> {
 
 /** The parameter `disks` of --disk or -s. */
 export function disksOf(
-  options: Pick<InstanceAddOptions, 'disk' | 'osSize' | 'diskTemplate'>,
+  options: Pick<InstanceAddOptions, 'disk' | 'osSize' | 'diskTemplate' | 'commit'>,
 ): readonly Record<string, unknown>[] {
   const { disk = [], osSize, diskTemplate } = options;
   if (disk.length > 0 && osSize !== undefined)
@@ -54,7 +56,8 @@ export function disksOf(
     return [];
   }
   if (osSize !== undefined) return [{ size: parseSize(osSize, '-s') }];
-  if (disk.length === 0) throw usageError('no disk was given', '-s 1g, --disk 0:size=1g, or -t diskless');
+  if (disk.length === 0 && !options.commit)
+    throw usageError('no disk was given', '-s 1g, --disk 0:size=1g, or -t diskless');
   return parseIndexed(disk, '--disk').map(diskParams);
 }
 
@@ -62,7 +65,7 @@ function nicsOf(options: InstanceAddOptions): readonly KeyValues[] {
   const { net = [], nics } = options;
   if (!nics && net.length > 0) throw usageError('--net and --no-nics exclude each other', 'one of them');
   if (!nics) return [];
-  if (net.length === 0) return [{}];
+  if (net.length === 0) return options.commit ? [] : [{}];
   return parseIndexed(net, '--net').map((values) =>
     Object.fromEntries(Object.entries(values).map(([key, value]) => [key, value === 'none' ? null : value])),
   );
@@ -91,7 +94,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   set('group_name', options.nodeGroup);
   set('os_type', options.osType);
   if (!options.install) op.no_install = true;
-  else if (options.osType === undefined)
+  else if (options.osType === undefined && !options.forthcoming && !options.commit)
     throw usageError('no operating system was given', '-o OS (skein os list), or --no-install');
   if (options.backendParameters !== undefined) op.beparams = parseBackendParams(options.backendParameters);
   if (options.hypervisorParameters !== undefined) {
@@ -104,6 +107,9 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   if (options.ignoreIpolicy) op.ignore_ipolicy = true;
   if (options.waitForSync !== undefined) op.wait_for_sync = options.waitForSync;
   if (!options.conflictsCheck) op.conflicts_check = false;
+  set('forthcoming', options.forthcoming);
+  set('commit', options.commit);
+  if (options.commit && !options.nics) op.skein_no_nics = true;
   set('file_driver', options.fileDriver);
   set('file_storage_dir', options.fileStorageDir);
   if (options.tags !== undefined) op.tags = options.tags.split(',').filter((tag) => tag !== '');
@@ -128,6 +134,8 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('--no-nics', 'no network interface')
     .option('-B, --backend-parameters <params>', 'memory=256m,vcpus=1,…')
     .option('-H, --hypervisor-parameters <params>', 'kvm:key=value,… or key=value,…')
+    .option('--forthcoming', 'only reserve its name, addresses and room')
+    .option('--commit', 'make the forthcoming instance of that name, as it was reserved')
     .option('--no-start', 'do not start it')
     .option('--no-install', 'do not run the OS definition (and do not start)')
     .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date')

@@ -9,6 +9,7 @@ import type { Command, OwnerResult } from './commands.ts';
 import { born, type Draft, touched } from './draft.ts';
 import { isActive } from './job-status.ts';
 import { jobKey } from './keys.ts';
+import { checkLevel } from './levels.ts';
 import { limits } from './limits.ts';
 import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from './model.ts';
 import { fillBeParams, withoutMemoryAlias } from './params.ts';
@@ -35,7 +36,10 @@ export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Own
   checkNewNames(draft, instance);
   checkNewDisks(draft, command);
 
-  const node = ownerNode(draft, instance.primary_node, command.boot, instance);
+  if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
+  // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
+  const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
+  const node = ownerNode(draft, instance.primary_node, boot, instance);
   const owner: Owner = { node: node.uuid, boot: node.boot, epoch: 1 };
   const first: OwnerChange = {
     ...owner,
@@ -69,6 +73,8 @@ export function applyInstanceSet(draft: Draft, command: Of<'instance-set'>): nul
   const after: Instance = { ...rest, ...changes, ...(home === null ? {} : { home }) };
   const beparams = withoutMemoryAlias(after.beparams);
   if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
+  if (after.forthcoming && after.admin_state !== 'down')
+    refuse('invalid', `instance ${before.name} is forthcoming: expected it to stay down`);
   if (after.admin_state === 'offline' && before.admin_state === 'up') {
     refuse('invalid', `instance ${before.name} is up: expected it down before it is marked offline`);
   }

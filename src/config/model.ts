@@ -367,6 +367,8 @@ export interface Instance extends Item, Tagged {
   readonly osparams: Params;
   /** Values sealed. Absent: none. */
   readonly osparams_private?: Params;
+  /** Only reserved: no host has anything of it, nor of its disks, and it is never up. Absent: it is real. */
+  readonly forthcoming?: true;
   readonly admin_state: AdminState;
   readonly admin_state_source: 'admin' | 'user';
   readonly disk_template: string;

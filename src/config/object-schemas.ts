@@ -343,6 +343,7 @@ export const newInstance = z.strictObject({
   beparams: params,
   osparams: params,
   osparams_private: z.exactOptional(sealedParams),
+  forthcoming: z.exactOptional(z.literal(true)),
   admin_state: adminState,
   admin_state_source: adminStateSource,
   disk_template: name,

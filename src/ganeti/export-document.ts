@@ -208,6 +208,7 @@ function instanceThere(
     admin_state: instance.admin_state,
     admin_state_source: instance.admin_state_source,
     disks: instance.disks,
+    ...(instance.forthcoming && { forthcoming: true }),
     disks_active: instance.admin_state === 'up',
     nics: instance.nics.map(({ uuid, name, mac, ip, network, nicparams, more_ips = [] }) => {
       if (more_ips.length > 0) notes.add(about, `its NIC has ${ip} alone there: Ganeti's have one address`);
@@ -227,9 +228,11 @@ function instanceThere(
 }
 
 function diskThere({ instances }: Present, disk: Disk): object {
-  const node = disk.detached?.node ?? instances.find(({ uuid }) => uuid === disk.instance)?.primary_node;
+  const instance = instances.find(({ uuid }) => uuid === disk.instance);
+  const node = disk.detached?.node ?? instance?.primary_node;
   return {
     ...aged(disk),
+    ...(instance?.forthcoming && { forthcoming: true }),
     dev_type: templateThere(disk.dev_type),
     size: disk.size,
     mode: disk.mode,

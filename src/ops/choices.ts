@@ -16,6 +16,7 @@ export type ChosenInstance = Pick<
   | 'disk_template'
   | 'beparams'
   | 'tags'
+  | 'forthcoming'
   | 'admin_state'
   | 'admin_state_source'
 > & { readonly nics?: readonly Pick<Nic, 'network'>[] };
@@ -102,7 +103,7 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
     case 'OP_INSTANCE_CREATE': {
       const { instance, disks } = plan;
       if (instance === undefined) return [];
-      const starts = input['start'] !== false;
+      const starts = input['start'] !== false && !instance.forthcoming;
       if (state.get('instances', instance.uuid) === undefined) {
         const made = { kind: 'new', job, op, node: instance.primary_node, instance, starts } as const;
         const second = disks?.[0]?.mirror?.nodes[1];

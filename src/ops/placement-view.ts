@@ -112,7 +112,8 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         instance_rows.push(entry.row);
         if (status === 'running')
           promised_mib[primary]! += Math.max(0, entry.row.memory_mib - (used_mib ?? 0));
-        if (!local_templates.has(instance.disk_template)) return;
+        // Placement takes off what is reserved by itself.
+        if (instance.forthcoming || !local_templates.has(instance.disk_template)) return;
         promised_disk_mib[primary]! += unmade_mib;
         if (secondary >= 0) promised_disk_mib[secondary]! += unmade_mib;
       };
@@ -299,7 +300,7 @@ export function wantedInstance(
     template: disk_template as DiskTemplate,
     tags,
     spindle_use,
-    forthcoming: false,
+    forthcoming: instance.forthcoming === true,
     nic_count: nics.length,
     networks: nics.flatMap(({ network }) => network ?? []),
     utilisation: one_each,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../config/model.ts';
+import { instanceAdd } from '../config/test-fixtures.ts';
 import {
   createFakeWorld,
   type FakeWorld,
@@ -552,6 +553,21 @@ const scenarios: readonly Scenario[] = [
       const { plugged, disks } = w.nodes.get(node_uuid(1))!;
       assert.deepEqual([web(w)?.disks, [...plugged], disks.size], [['disk-old'], ['disk-old'], 2]);
     },
+  },
+  {
+    name: 'a forthcoming instance is made',
+    op: { ...create, commit: true, disks: [], nics: [], disk_template: 'diskless' },
+    prepare: (w) => {
+      const { instance } = instanceAdd('web', 'diskless');
+      const own = {
+        primary_node: node_uuid(2),
+        hypervisor: 'fake',
+        admin_state: 'down',
+        forthcoming: true,
+      } as const;
+      w.apply({ type: 'instance-add', time: 1, boot: 1, disks: [], instance: { ...instance, ...own } });
+    },
+    check: (w) => assert.deepEqual([web(w)?.forthcoming, runsOn(w)], [undefined, [node_uuid(2)]]),
   },
   {
     name: 'a detached disk is removed',

@@ -23,7 +23,13 @@ import type {
   RelocateAsk,
   WantedInstance,
 } from './placement-ask.ts';
-import { memoryRefusal, nodeRefusals, type Search, secondRefusal } from './placement-refusals.ts';
+import {
+  memoryRefusal,
+  nodeRefusals,
+  reservedRefusal,
+  type Search,
+  secondRefusal,
+} from './placement-refusals.ts';
 import { isRedundant, openRedundancy, type Redundancy, type RedundancyOptions } from './redundancy.ts';
 import { moveOut } from './residents.ts';
 import { ruleFailures } from './rule-failures.ts';
@@ -254,6 +260,16 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
     const refusal = secondRefusal(table, second, node, wanted);
     if (refusal !== null)
       return refusedBy([{ node: ask.second, name: cluster.nodes[second]!.name, ...refusal }]);
+  }
+  // To name a node is no way past its reservations; they give way to what is in the cluster already.
+  for (const at of index === -1 ? [node, second] : []) {
+    if (at === -1 || view.refusals[at]?.code === 'no-live-data') continue;
+    const reserved =
+      ask.reserves ||
+      cluster.instances.some((one) => one.forthcoming && (one.primary === at || one.secondary === at));
+    const short = reserved ? reservedRefusal(table, at, wanted, at !== node) : null;
+    const { uuid, name } = cluster.nodes[at]!;
+    if (short !== null) return refusedBy([{ node: uuid, name, ...short }]);
   }
   const solution = { primary: node, secondary: second, score: 0 };
   const unsafe = safe ? firstLoss(placing, wanted, solution, redundancy) : null;

@@ -79,7 +79,7 @@ function balanceGroup(
       const allowed = request.allow_restart || howItMoves(instance) !== 'restarts';
       const kind = mirrorKind[instance.template];
       const may = kind === 'external' || (kind === 'internal' && howItMoves(instance) === 'migrates');
-      return may && allowed ? [] : [index];
+      return may && allowed && !instance.forthcoming ? [] : [index];
     }),
   );
   let score = before;

@@ -80,6 +80,8 @@ export interface RelocateAsk {
 /** Whether an instance may be on a node that somebody named, or may become what it is to be where it is. */
 export interface AdmitAsk {
   readonly type: 'admit';
+  /** Its room is to be kept for later: no host will be asked for it now. */
+  readonly reserves?: true;
   /** In place of the one with its uuid, if there is one. */
   readonly instance: WantedInstance;
   /** uuid. */

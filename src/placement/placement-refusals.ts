@@ -91,6 +91,22 @@ export function memoryRefusal(table: Table, node: number, { demand }: Wanted): R
   return memoryText(demand.memory, unallocatedMemory(table, node), 0);
 }
 
+/** Of a node that lacks the room beside all that is reserved there; a second copy needs no memory. null if it has it. */
+export function reservedRefusal(
+  table: Table,
+  node: number,
+  { demand }: Wanted,
+  is_second: boolean,
+): Refusal | null {
+  const memory = table.state[node * STRIDE + FORTH_FREE_MEMORY]!;
+  const disk = table.state[node * STRIDE + FORTH_FREE_DISK]!;
+  if (!is_second && demand.memory >= memory)
+    return { code: 'memory', text: shortText(demand.memory, 'memory that is not reserved', memory) };
+  if (demand.local && demand.disk >= disk)
+    return { code: 'disk', text: shortText(demand.disk, 'disk that is not reserved', disk) };
+  return null;
+}
+
 /** Why a node cannot keep the second copy, by its hard limits; null if it can. */
 export function secondRefusal(
   table: Table,

@@ -60,7 +60,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   }
   const missing_disks: { instance: string; disk: string; path: string }[] = [];
   for (const instance of world.state.list('instances')) {
-    if (instance.owner.node !== world.node_uuid) continue;
+    if (instance.owner.node !== world.node_uuid || instance.forthcoming) continue;
     for (const spec of diskSpecs(world.state, instance)) {
       const info = await storageOf(world.drivers, instance.disk_template).info(spec);
       if (!info.exists)

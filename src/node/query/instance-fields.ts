@@ -59,7 +59,13 @@ const identity: readonly Field<InstanceRow>[] = [
     'Desired state of instance disks',
     ({ instance }) => instance.admin_state === 'up',
   ),
-  field('forthcoming', 'Forthcoming', 'bool', 'whether the Instance is forthcoming', () => false),
+  field(
+    'forthcoming',
+    'Forthcoming',
+    'bool',
+    'whether the Instance is forthcoming',
+    ({ instance }) => instance.forthcoming === true,
+  ),
   field('hypervisor', 'Hypervisor', 'text', 'Hypervisor name', ({ instance }) => instance.hypervisor),
   field(
     'network_port',

@@ -33,7 +33,7 @@ const rules: Readonly<Record<string, Rule>> = {
   OP_INSTANCE_CREATE: [
     'instance',
     'create',
-    `${shape} ${checks} mode hypervisor os_type no_install pnode snode group_name start tags`,
+    `${shape} ${checks} mode hypervisor os_type no_install pnode snode group_name start tags forthcoming commit`,
   ],
   OP_INSTANCE_REMOVE: ['instance', 'remove'],
   OP_INSTANCE_STARTUP: ['instance', 'power', 'force no_remember'],
@@ -208,6 +208,8 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
     return { ...op, [key]: pinned(who, kind, verb, op[key]), disks: pinnedDisks(who, op) };
   if (verb !== 'create') return { ...op, [key]: pinned(who, kind, verb, op[key]) };
   needName(who, kind, verb, op[key]);
+  // The reservation may be somebody else's work, with their NICs and private parameters.
+  if (op['commit']) needName(who, kind, 'modify', op[key]);
   if (!isEmpty(op['tags'])) needName(who, kind, 'tag', op[key]);
   if ((op['mode'] ?? 'create') !== 'create') needAll(who, 'cluster', 'modify', 'an import');
   return op;

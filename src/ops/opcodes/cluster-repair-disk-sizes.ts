@@ -35,7 +35,9 @@ export const clusterRepairDiskSizes: Opcode<ReturnType<typeof parse>> = {
         instances.length === 0
           ? ctx.state.list('instances')
           : instances.map((ref) => needInstance(ctx.state, ref));
-      return [...new Set(found)].filter((each) => held.has(`instance/${each.name}`)).map(({ uuid }) => uuid);
+      return [...new Set(found)]
+        .filter((each) => !each.forthcoming && held.has(`instance/${each.name}`))
+        .map(({ uuid }) => uuid);
     });
     const changes: Change[] = [];
     for (const uuid of uuids) changes.push(...(await repair(ctx, uuid)));

@@ -37,7 +37,9 @@ export const groupEvacuate: Opcode<EvacuateParams> = {
     const { group, instances } = await ctx.learn('instances', () => {
       const found = needGroup(ctx.state, given.group_name);
       targetGroups(ctx, found, given.target_groups);
-      const there = ctx.state.list('instances').filter(({ uuid }) => isIn(ctx.state, uuid, found.uuid));
+      const there = ctx.state
+        .list('instances')
+        .filter(({ uuid, forthcoming }) => !forthcoming && isIn(ctx.state, uuid, found.uuid));
       return { group: found.uuid, instances: there.map((each) => [each.uuid, each.name] as const) };
     });
     await ctx.log(`${instances.length} instances are to leave group ${given.group_name}`);

@@ -1,6 +1,7 @@
 /**
  * Creates an instance: checks everything first, enters it into the configuration (down), makes its disks, installs its
- * OS, starts it. Whatever fails, all of it is undone: no disk, guest or name is left behind.
+ * OS, starts it. Whatever fails, all of it is undone: no disk, guest or name is left behind. A forthcoming one is
+ * only entered; instance-commit.ts plans the rest.
  */
 
 import { mirror_template } from '../../config/apply-mirror.ts';
@@ -30,6 +31,7 @@ import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { withoutDefaults } from './identify-defaults.ts';
 import { expectDisks, nicFrom, type Sender, senderOf, takeDisks } from './instance-arrival.ts';
+import { planCommit } from './instance-commit.ts';
 import {
   type BackupSource,
   disksOf,
@@ -54,6 +56,7 @@ import { setAdminState } from './instance-steps.ts';
 import {
   cluster_shared,
   clusterOf,
+  diskLocks,
   findInstance,
   findNode,
   groupOfNode,
@@ -119,14 +122,17 @@ const parse = parser({
   src_node_uuid: nullable(name),
   src_path: nullable(name),
   compress: compression,
-  forthcoming: only(false),
-  commit: only(false),
+  forthcoming: optional(flag, false),
+  commit: optional(flag, false),
   instance_communication: only(false),
   helper_startup_timeout: only(null),
   helper_shutdown_timeout: only(null),
 }); // prettier-ignore
 
-interface CreateParams extends NameChecks {
+/** What is asked for. */
+export interface CreateParams extends NameChecks {
+  readonly forthcoming: boolean;
+  readonly commit: boolean;
   readonly name: string;
   readonly disks: readonly DiskRequest[];
   readonly nics: readonly NicRequest[];
@@ -162,7 +168,8 @@ interface CreateParams extends NameChecks {
 
 type NewInstance = Omit<Instance, 'serial_no' | 'ctime' | 'mtime' | 'owner' | 'guarded' | 'owner_log'>;
 
-interface Plan {
+/** What is to be made; plain data. */
+export interface Plan {
   readonly instance: NewInstance;
   readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
   readonly node_name: string;
@@ -175,6 +182,8 @@ interface Plan {
   readonly nics: readonly NicLink[];
   /** What of the policy it breaks and was to be ignored. */
   readonly ignored: string | null;
+  /** The forthcoming instance whose place it takes. */
+  readonly reserved?: Pick<Plan, 'instance' | 'disks'>;
 }
 
 export const instanceCreate: Opcode<CreateParams> = {
@@ -206,9 +215,17 @@ export const instanceCreate: Opcode<CreateParams> = {
       );
     if (rest.skein_no_nics && nics.length > 0)
       throw wrongInput(`OP_INSTANCE_CREATE: ${nics.length} NICs are given: expected none with skein_no_nics`);
+    if (rest.forthcoming && rest.commit)
+      throw wrongInput('OP_INSTANCE_CREATE: forthcoming and commit are given: expected one of the two');
+    if ((rest.forthcoming || rest.commit) && mode !== 'create')
+      throw wrongInput(`OP_INSTANCE_CREATE: mode is ${mode}: expected create with forthcoming and commit`);
+    if (rest.forthcoming && Object.keys(rest.osparams_secret ?? {}).length > 0)
+      throw wrongInput(
+        'OP_INSTANCE_CREATE: osparams_secret are never kept: expected them with commit, not with forthcoming',
+      );
     const is_new = !imports && sender === null && !(no_install ?? false);
     const install = is_new && !diskless;
-    if (install && rest.os_type === null)
+    if (install && rest.os_type === null && !rest.forthcoming && !rest.commit)
       throw wrongInput(
         'OP_INSTANCE_CREATE: parameter os_type is missing: expected the name of an OS definition, or no_install',
       );
@@ -223,7 +240,8 @@ export const instanceCreate: Opcode<CreateParams> = {
       sender,
       name: instance_name,
       install,
-      check_os: is_new && rest.os_type !== null,
+      start: rest.start && !rest.forthcoming,
+      check_os: is_new && (rest.os_type !== null || rest.commit),
       disks: disk_requests,
       nics: (sender === null ? nics : nics.map(nicFrom)).map(readNic),
       beparams: checkBeParams(rest.beparams),
@@ -231,6 +249,7 @@ export const instanceCreate: Opcode<CreateParams> = {
   },
   summary: (given) => summary('OP_INSTANCE_CREATE', given.name),
   locks(given, state) {
+    if (given.commit) return diskLocks(state, given.name);
     const named = [given.pnode, given.snode].flatMap((ref) =>
       ref === null ? [] : (findNode(state, ref) ?? []),
     );
@@ -247,7 +266,9 @@ export const instanceCreate: Opcode<CreateParams> = {
   async run(ctx: RunContext, asked) {
     const found = asked.source === null ? null : await findBackup(ctx, asked.source);
     const given = found === null ? asked : await ctx.learn('as-it-was', () => asItWas(ctx, asked, found));
-    const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+    const plan = await ctx.learn('plan', () =>
+      given.commit ? planCommit(ctx, given) : makePlan(ctx, given),
+    );
     const { instance, disks } = plan;
     ctx.foretell({ instance, disks });
     const node = instance.primary_node;
@@ -260,11 +281,11 @@ export const instanceCreate: Opcode<CreateParams> = {
     const offer = sender === null ? null : await expectDisks(ctx, instance, disks, sender);
 
     const time = ctx.wall();
-    await ctx.commit(
-      'add',
-      [{ type: 'instance-add', time, instance, disks, boot: plan.boot }],
-      [{ type: 'instance-remove', time, uuid: instance.uuid, if_epoch: 1 }],
-    ); // prettier-ignore
+    const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
+    const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: 1 } as const;
+    if (plan.reserved) await ctx.commit('add', [remove, add], [remove, { ...add, ...plan.reserved }]);
+    else await ctx.commit('add', [add], [remove]);
+    if (given.forthcoming) return [plan.node_name];
     for (const [index, disk] of disks.entries()) {
       const { uuid, size, mode, logical_id } = disk;
       const spec = { uuid, instance_name: instance.name, index, size, mode, logical_id };
@@ -285,13 +306,15 @@ export const instanceCreate: Opcode<CreateParams> = {
     }
     if (found !== null) await restore(ctx, plan, found);
     if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
-    if (given.install) {
+    if (given.install && !(given.commit && disks.length === 0)) {
       const osparams = osParamTexts(instance.osparams);
       const sealed = sealedOsParams(given.osparams_secret);
       const forced = given.force_variant ? ({ force_variant: true } as const) : {};
       const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed, ...forced };
       await ctx.step('install', node, 'os.create', args);
     }
+    // Or a later commit would start a second guest of this uuid under epoch 1.
+    if (given.commit) ctx.pointOfNoReturn();
     if (given.start) {
       await ctx.commit('admin-up', [setAdminState(ctx, instance.uuid, 'up', 'admin')]);
       await ctx.step(
@@ -385,7 +408,11 @@ async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const networks = given.nics.map(({ network }) => ({
     network: network === null ? null : needNetwork(state, network).uuid,
   }));
-  const born = { admin_state: 'down', admin_state_source: 'admin' } as const;
+  const born = {
+    admin_state: 'down',
+    admin_state_source: 'admin',
+    ...(given.forthcoming && { forthcoming: true as const }),
+  } as const;
   const wanted = {
     instance: { ...own, ...born, uuid, name: given.name, disk_template, tags, nics: networks },
     disks: given.disks.map(({ size_mib }) => ({ size: size_mib })),

@@ -9,7 +9,7 @@ import { flag, integer, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { commitAdminState } from './instance-steps.ts';
-import { type InstanceFacts, instance_ref, instanceFacts, instanceLocks, refOf } from './lookup.ts';
+import { factsOfAny, type InstanceFacts, instance_ref, instanceLocks, refOf } from './lookup.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -37,7 +37,12 @@ export const instanceRemove: Opcode<RemoveParams> = {
   summary: (given) => summary('OP_INSTANCE_REMOVE', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const facts = await ctx.learn('facts', () => instanceFacts(ctx.state, given.instance));
+    const facts = await ctx.learn('facts', () => factsOfAny(ctx.state, given.instance));
+    if (facts.forthcoming) {
+      await removeFromConfig(ctx, facts);
+      ctx.pointOfNoReturn();
+      return null;
+    }
     if (facts.admin_state !== 'offline') await commitAdminState(ctx, facts, 'down');
     const { uuid, name, hypervisor, owner } = facts;
     const guest = { instance: uuid, name, hypervisor };

@@ -7,7 +7,7 @@ import type { RunContext } from '../op-context.ts';
 import { name, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { findInstance, instance_ref, instanceFacts, instanceLocks, refOf } from './lookup.ts';
+import { factsOfAny, findInstance, instance_ref, instanceLocks, refOf } from './lookup.ts';
 import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 
@@ -38,7 +38,7 @@ export const instanceRename: Opcode<RenameParams> = {
   ],
   async run(ctx: RunContext, { instance, new_name, ...checks }) {
     const { has_os, ...facts } = await ctx.learn('facts', () => {
-      const found = instanceFacts(ctx.state, instance);
+      const found = factsOfAny(ctx.state, instance);
       refuseUnlessDown(found);
       if (findInstance(ctx.state, new_name) !== undefined)
         throw new OpError('OpPrereqError', `there is an instance ${new_name} already`, 'already_exists');
@@ -46,12 +46,13 @@ export const instanceRename: Opcode<RenameParams> = {
       return { ...found, has_os: os !== '' && found.disks.length > 0 };
     });
     await checkName(ctx, facts.owner.node, new_name, checks);
-    await awaitDown(ctx, facts);
+    if (!facts.forthcoming) await awaitDown(ctx, facts);
     const { uuid, name: old_name, hypervisor, owner } = facts;
     await ctx.commit('rename', [
       { type: 'instance-rename', time: ctx.wall(), uuid, if_epoch: owner.epoch, name: new_name },
     ]);
     ctx.pointOfNoReturn();
+    if (facts.forthcoming) return new_name;
     const former = { instance: uuid, name: old_name, hypervisor };
     await orWarn(ctx, 'logs and sockets of the former name are left', () =>
       ctx.step('clear', owner.node, 'instance.cleanup', former),

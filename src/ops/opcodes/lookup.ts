@@ -176,7 +176,19 @@ export interface InstanceFacts {
   }[];
 }
 
+/** @throws OpError for a forthcoming one, too: no host can be asked to do anything with it */
 export function instanceFacts(state: StateView, ref: string): InstanceFacts {
+  const facts = factsOfAny(state, ref);
+  if (!facts.forthcoming) return facts;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${facts.name} is forthcoming: expected it to be made first: skein instance add --commit ${facts.name}`,
+    'wrong_state',
+  );
+}
+
+/** For ops that know what to do with a forthcoming instance. */
+export function factsOfAny(state: StateView, ref: string): InstanceFacts & Pick<Instance, 'forthcoming'> {
   const instance = needInstance(state, ref);
   const node = state.get('nodes', instance.owner.node);
   if (!node)
@@ -196,6 +208,7 @@ export function instanceFacts(state: StateView, ref: string): InstanceFacts {
     node_name: node.name,
     node_boot: node.boot,
     node_offline: node.offline,
+    ...(instance.forthcoming && { forthcoming: true }),
     ...(instance.released === undefined ? {} : { released: instance.released.text }),
     disks: instance.disks.map((uuid, index) => diskOf(state, instance, uuid, index)),
   };

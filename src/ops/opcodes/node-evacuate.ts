@@ -233,5 +233,7 @@ function whatIsToDo(
 }
 
 function ownedBy({ state }: RunContext, node: string): readonly string[] {
-  return state.list('instances').flatMap(({ name: own, owner }) => (owner.node === node ? [own] : []));
+  return state
+    .list('instances')
+    .flatMap(({ name: own, owner, forthcoming }) => (owner.node === node && !forthcoming ? [own] : []));
 }

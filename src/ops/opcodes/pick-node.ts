@@ -97,6 +97,7 @@ export async function pickNamed(
       instance: rowOf(cluster, wanted),
       node: node.uuid,
       ...(second === null ? {} : { second: second.uuid }),
+      ...(wanted.instance.forthcoming && { reserves: true }),
       ...admissionOf(cluster),
     },
     () => newChoice(ctx, wanted, node.uuid, second?.uuid),
@@ -140,6 +141,16 @@ export async function admitStart(ctx: RunContext, instance: Instance): Promise<v
   );
 }
 
+/** A forthcoming instance is to be made and started: N+1 has not counted it so far. Answers and throws as {@link admitGrowth}, and throws for want of memory. */
+export async function admitReserved(
+  ctx: RunContext,
+  { forthcoming: _so_far, ...instance }: Instance,
+): Promise<string> {
+  const { job, op, state } = ctx;
+  const choice = { kind: 'making', job, op, instance: instance.uuid, starts: true, disk_mib: 0 } as const;
+  return picked(ctx, await admitWhereItIs(ctx, instance, admissionOf(clusterOf(state)), choice)).warning;
+}
+
 /** Whether an instance may run where it is. */
 function admitWhereItIs(
   { state, ports }: RunContext,
@@ -172,8 +183,9 @@ function againstPolicy(
   });
 }
 
-function rowOf(cluster: Cluster, { instance, disks, starts }: NewInstance) {
-  return wantedInstance(cluster, instance, disks, starts ? 'running' : 'ADMIN_down');
+/** A reservation goes where the instance could run now. */
+function rowOf(cluster: Cluster, { instance: { forthcoming, ...instance }, disks, starts }: NewInstance) {
+  return wantedInstance(cluster, instance, disks, starts || forthcoming ? 'running' : 'ADMIN_down');
 }
 
 function newChoice(
