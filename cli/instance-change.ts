@@ -26,6 +26,8 @@ interface ModifyOptions extends SubmitOptions, OsParameterOptions {
   readonly offline?: boolean;
   readonly diskTemplate?: string;
   readonly node?: string;
+  readonly newPrimary?: string;
+  readonly fileStorageDir?: string;
   readonly iallocator?: string;
   readonly disk?: readonly string[];
   readonly net?: readonly string[];
@@ -56,6 +58,8 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.online) op.offline = false;
   if (options.diskTemplate !== undefined) op.disk_template = options.diskTemplate;
   if (options.node !== undefined) op.remote_node = options.node;
+  if (options.newPrimary !== undefined) op.pnode = options.newPrimary;
+  if (options.fileStorageDir !== undefined) op.file_storage_dir = options.fileStorageDir;
   if (options.iallocator !== undefined) op.iallocator = options.iallocator;
   if (Object.keys(op).length === keys && !options.params) {
     throw usageError(
@@ -183,6 +187,8 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('--no-hotplug', 'let what is added wait for the next start')
     .option('--hotplug-if-possible', 'plug them, or let what is added wait for the next start')
     .option('--no-conflicts-check', 'do not look for an address already in use')
+    .option('--file-storage-dir <dir>', 'with -t: sub-directory for the converted disks')
+    .option('--new-primary <node>', 'give it, while it is down, to another node that has its data')
     .option('--offline', 'mark it offline: it is not started')
     .option('--online', 'take the mark off')
     .option('--ignore-ipolicy', 'beyond the limits of the instance policy')

@@ -211,11 +211,9 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       '--no-runtime-changes': flag('allow_runtime_changes', false),
     },
     modify: {
-      '--new-primary <node>': text('pnode'),
       '-c, --communication <yes|no>': yesNo('instance_communication'),
       '-e, --ext-params <params>': pairs('ext_params'),
       '--file-driver <driver>': text('file_driver'),
-      '--file-storage-dir <dir>': text('file_storage_dir'),
     },
     reboot: { '--ignore-secondaries': flag('ignore_secondaries') },
     reinstall: {

@@ -112,6 +112,7 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
       const disk_mib = unmadeDisks(state, step, disks ?? []);
       return [{ kind: 'making', job, op, instance: instance.uuid, starts, disk_mib }];
     }
+    case 'OP_INSTANCE_SET_PARAMS':
     case 'OP_INSTANCE_FAILOVER':
     case 'OP_INSTANCE_MIGRATE': {
       const { facts, target } = plan;

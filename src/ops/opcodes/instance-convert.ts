@@ -38,6 +38,8 @@ export interface Conversion {
   /** Where the second copy of mirrored disks goes; null: one is chosen, if there is to be one. */
   readonly second: string | null;
   readonly ignore_ipolicy: boolean;
+  /** null: the one that its disks are in. */
+  readonly file_storage_dir: string | null;
 }
 
 interface Plan {
@@ -103,7 +105,14 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   const second = disk_template === mirror_template ? await secondFor(ctx, changed, wanted) : null;
   const was_movable = facts.disk_template !== 'file';
   const warning = was_movable && second === null ? '' : await admit(ctx, changed, second);
-  const disks = planNewDisks(ctx, instance, disk_template, facts.owner.node, second?.uuid ?? null);
+  const disks = planNewDisks(
+    ctx,
+    instance,
+    disk_template,
+    facts.owner.node,
+    second?.uuid ?? null,
+    given.file_storage_dir,
+  );
   return {
     facts,
     disks,

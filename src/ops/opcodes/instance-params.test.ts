@@ -146,3 +146,32 @@ test('a second copy goes to another group by its policy, unless that is to be ig
   assert.match(await run('INSTANCE_REPLACE_DISKS', 'web', to), /mirror is not allowed in group other/);
   assert.equal(await run('INSTANCE_REPLACE_DISKS', 'web', { ...to, ignore_ipolicy: true }), 'null');
 });
+
+test('a conversion puts disks into another sub-directory', async () => {
+  const { world, run, create } = setUp();
+  await create('web', { file_storage_dir: 'ssd' });
+  await run('INSTANCE_SET_PARAMS', 'web', { disk_template: 'sharedfile', file_storage_dir: 'slow' });
+  assert.match(String(world.state.list('disks')[0]?.logical_id[1]), /shared\/slow\/web/);
+});
+
+test('a new primary has the data, and a new epoch on evidence, whatever is forced', async () => {
+  const { world, run, instance } = setUp();
+  const give = (name: string, pnode = 'n3') => run('INSTANCE_SET_PARAMS', name, { pnode, force: true });
+  const last = (name: string) =>
+    instance(name)
+      .owner_log.map(({ node, epoch, evidence }) => [node, epoch, evidence.kind])
+      .at(-1);
+  world.addInstance('up');
+  for (const template of ['file', 'mirror', 'sharedfile'])
+    world.addInstance(template, { template, up: false });
+  world.nodes.get(node_uuid(1))!.guests.set('sharedfile', 1);
+  assert.match(await give('up'), /is up/);
+  assert.match(await give('sharedfile'), /runs on node n1/);
+  assert.match(await give('file'), /instance move -n n3 file/);
+  assert.match(await give('mirror'), /cannot go to node n3/);
+  assert.equal(await give('mirror', 'n2'), 'pnode,n2');
+  assert.deepEqual(last('mirror'), [node_uuid(2), 2, 'stopped']);
+  world.evidence.set(node_uuid(1), { kind: 'power', text: 'off' });
+  assert.equal(await give('sharedfile'), 'pnode,n3');
+  assert.deepEqual(last('sharedfile'), [node_uuid(3), 2, 'power']);
+});

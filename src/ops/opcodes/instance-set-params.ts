@@ -40,10 +40,12 @@ import {
   diskLocks,
   groupOfNode,
   instance_ref,
+  moveLocks,
   needInstance,
   refOf,
   refuseBlacklisted,
 } from './lookup.ts';
+import { changePrimary } from './new-primary.ts';
 import { neededOs } from './os-check.ts';
 import {
   changedParams,
@@ -55,6 +57,7 @@ import {
 } from './param-check.ts';
 import { admitGrowth, built_in_allocator } from './pick-node.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
+import { sub_directory } from './sub-directory.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -71,10 +74,10 @@ const parse = parser({
     expected: `one of ${convertible.join(', ')} (diskless is not converted from or to), or null`,
   },
   ext_params: only({}),
-  file_driver: only(null),
-  file_storage_dir: only(null),
-  pnode: only(null),
-  pnode_uuid: only(null),
+  file_driver: only(null, 'loop'),
+  file_storage_dir: nullable(sub_directory),
+  pnode: nullable(name),
+  pnode_uuid: nullable(name),
   remote_node: nullable(name),
   remote_node_uuid: nullable(name),
   iallocator: nullable(built_in_allocator),
@@ -106,6 +109,8 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly force_variant: boolean;
   /** null: its disks stay as they are. */
   readonly conversion: Conversion | null;
+  /** null: it stays on its node. */
+  readonly pnode: string | null;
 }
 
 type Changes = Extract<Command, { type: 'instance-set' }>['changes'];
@@ -115,7 +120,15 @@ export const instanceSetParams: Opcode<SetParams> = {
   version: 3,
   parse(input) {
     const { instance_name, instance_uuid, osparams, osparams_private, ...others } = parse(input);
-    const { disk_template, remote_node, remote_node_uuid, iallocator, ...rest } = others;
+    const {
+      disk_template,
+      remote_node,
+      remote_node_uuid,
+      iallocator,
+      file_storage_dir,
+      pnode_uuid,
+      ...rest
+    } = others;
     const instance = refOf('instance_name', instance_name, instance_uuid);
     const second = remote_node_uuid ?? remote_node;
     if ((second !== null || iallocator !== null) && disk_template !== mirror_template)
@@ -126,11 +139,16 @@ export const instanceSetParams: Opcode<SetParams> = {
       throw wrongInput(
         'OP_INSTANCE_SET_PARAMS: remote_node and iallocator are given: expected one of the two',
       );
+    if (file_storage_dir !== null && disk_template === null)
+      throw wrongInput(
+        `OP_INSTANCE_SET_PARAMS: file_storage_dir ${file_storage_dir} is given: expected it with disk_template only, for the converted disks`,
+      );
     const { ignore_ipolicy } = rest;
     const given: SetParams = {
       ...rest,
       instance,
-      conversion: disk_template && { instance, disk_template, second, ignore_ipolicy },
+      conversion: disk_template && { instance, disk_template, second, ignore_ipolicy, file_storage_dir },
+      pnode: pnode_uuid ?? rest.pnode,
       osparams: osparams ?? {},
       osparams_private: osparams_private ?? {},
       beparams: checkBeParams(rest.beparams),
@@ -141,9 +159,11 @@ export const instanceSetParams: Opcode<SetParams> = {
     const no_device = given.disks.length + given.nics.length === 0;
     const no_set =
       nothing && no_device && given.runtime_mem === null && given.os_name === null && given.offline === null;
-    if (no_set && given.conversion === null) {
+    if (given.pnode !== null && (!no_set || given.conversion !== null))
+      throw wrongInput('OP_INSTANCE_SET_PARAMS: pnode is given with other changes: expected it alone');
+    if (no_set && given.conversion === null && given.pnode === null) {
       throw wrongInput(
-        'OP_INSTANCE_SET_PARAMS: nothing to change: expected at least one of beparams, hvparams, osparams, os_name, offline, disks, nics, disk_template, runtime_mem',
+        'OP_INSTANCE_SET_PARAMS: nothing to change: expected at least one of beparams, hvparams, osparams, os_name, offline, disks, nics, disk_template, runtime_mem, pnode',
       );
     }
     if (!no_set && given.conversion !== null)
@@ -153,9 +173,17 @@ export const instanceSetParams: Opcode<SetParams> = {
     return given;
   },
   summary: (given) => summary('OP_INSTANCE_SET_PARAMS', given.instance),
-  locks: (given, state) =>
-    given.conversion === null ? diskLocks(state, given.instance) : conversionLocks(state, given.conversion),
+  locks(given, state) {
+    if (given.pnode !== null) return moveLocks(state, given.instance, given.pnode);
+    return given.conversion === null
+      ? diskLocks(state, given.instance)
+      : conversionLocks(state, given.conversion);
+  },
   async run(ctx: RunContext, given) {
+    if (given.pnode !== null) {
+      await changePrimary(ctx, given.instance, given.pnode, given.ignore_ipolicy);
+      return [['pnode', given.pnode]];
+    }
     if (given.conversion !== null) {
       await convertDisks(ctx, given.conversion);
       return [['disk_template', given.conversion.disk_template]];

@@ -21,6 +21,7 @@ export function planNewDisks(
   template: string,
   node: string,
   second: string | null,
+  sub_directory: string | null = null,
 ): readonly NewDisk[] {
   const disks = instance.disks.flatMap((uuid): Disk | readonly Disk[] => ctx.state.get('disks', uuid) ?? []);
   if (template === mirror_template && disks.some(({ mode }) => mode === 'ro'))
@@ -31,7 +32,7 @@ export function planNewDisks(
     );
   const requests = disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
   const nodes = second === null ? null : [node, second];
-  const home = diskHomeOf(ctx.state, instance);
+  const home = { ...diskHomeOf(ctx.state, instance), ...(sub_directory !== null && { sub_directory }) };
   return planDisks(clusterOf(ctx.state), template, home, requests, nodes, () => ctx.draw.uuid());
 }
 
