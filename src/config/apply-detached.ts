@@ -18,7 +18,12 @@ export const detachedInTheWay = (disk: Disk): string =>
   `the detached disk ${diskLabel(disk)}; attach it to an instance, or give its data up: skein disk remove ${disk.uuid}`;
 
 /** Changes the disk alone: the instance's list is the caller's. */
-export function detachDisk(draft: Draft, instance: Instance, uuid: string, time: number): void {
+export function detachDisk(
+  draft: Draft,
+  instance: Instance,
+  { uuid, name, mode }: Pick<Disk, 'uuid' | 'name' | 'mode'>,
+  time: number,
+): void {
   checkLevel('a detached disk', draft.cluster().feature_level);
   const disk = draft.get('disks', uuid);
   if (disk?.instance !== instance.uuid)
@@ -30,7 +35,7 @@ export function detachDisk(draft: Draft, instance: Instance, uuid: string, time:
       `disk ${diskLabel(disk)} is mirrored, and nobody would look after its copies while it is detached: expected file or sharedfile; convert it first: skein instance modify -t file ${instance.name}`,
     );
   const detached = { node: disk.dev_type === 'sharedfile' ? null : instance.owner.node, from: instance.uuid };
-  draft.put('disks', uuid, touched({ ...disk, instance: '', iv_name: '', detached }, time));
+  draft.put('disks', uuid, touched({ ...disk, name, mode, instance: '', iv_name: '', detached }, time));
 }
 
 type Seen = Pick<Extract<Command, { type: 'disk-remove' }>, 'uuid' | 'if_serial'>;

@@ -20,10 +20,11 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
   const uuids = disks.map((disk) => disk.uuid);
   if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same uuid`);
   const attached = attach.map((disk) => disk.uuid);
-  if (attached.some((id) => !uuids.includes(id)) || detach.some((id) => uuids.includes(id)))
+  const detached = detach.map((disk) => disk.uuid);
+  if (attached.some((id) => !uuids.includes(id)) || detached.some((id) => uuids.includes(id)))
     refuse('invalid', `the disks of ${name} lack one that is attached, or have one that is detached`);
   for (const seen of attach) attachDisk(draft, instance, seen);
-  for (const id of detach) detachDisk(draft, instance, id, time);
+  for (const disk of detach) detachDisk(draft, instance, disk, time);
   const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !attached.includes(disk.uuid));
   checkNewDisks(draft, { instance: { ...instance, disks: added.map((disk) => disk.uuid) }, disks: added });
   for (const [index, given] of disks.entries()) {
@@ -33,7 +34,7 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
     else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
   }
   for (const gone of instance.disks)
-    if (!uuids.includes(gone) && !detach.includes(gone)) draft.delete('disks', gone);
+    if (!uuids.includes(gone) && !detached.includes(gone)) draft.delete('disks', gone);
   draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
   return null;
 }

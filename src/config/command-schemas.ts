@@ -305,7 +305,11 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     attach: maybe(
       z.array(z.strictObject({ uuid: is.id, if_serial: is.count })).max(limits.disks_per_instance),
     ),
-    detach: maybe(z.array(is.id).max(limits.disks_per_instance)),
+    detach: maybe(
+      z
+        .array(z.strictObject({ uuid: is.id, name: z.nullable(is.name), mode: z.enum(['rw', 'ro']) }))
+        .max(limits.disks_per_instance),
+    ),
   }),
   'disk-remove': z.strictObject({ type: z.literal('disk-remove'), ...at, uuid: is.id, if_serial: is.count }),
   'instance-nics': z.strictObject({

@@ -339,8 +339,8 @@ export type Command =
       readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
       /** Those among them that are detached until now, and have not changed since they had that serial number. */
       readonly attach?: readonly { readonly uuid: string; readonly if_serial: number }[];
-      /** uuids of those left out that are kept, detached. */
-      readonly detach?: readonly string[];
+      /** Those left out that are kept, detached, with that name and mode. */
+      readonly detach?: readonly Pick<Disk, 'uuid' | 'name' | 'mode'>[];
     }
   /** Forgets a detached disk, unless it has changed since it had that serial number. Value: null. */
   | { readonly type: 'disk-remove'; readonly time: number; readonly uuid: string; readonly if_serial: number }

@@ -231,7 +231,7 @@ test('a detached disk stays, whatever a job would take back', async () => {
     uuid: known.instance,
     if_epoch: 1,
     disks,
-    detach: [known.uuid],
+    detach: [{ uuid: known.uuid, name: null, mode: 'rw' }],
   });
   const spec = specOf(known.uuid, String(known.logical_id[1]));
   const args = { template: 'file', disk: spec, disks: [{ template: 'file', spec }] };

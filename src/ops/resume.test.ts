@@ -63,7 +63,14 @@ const withDetached = (world: FakeWorld) => {
     ...disk
   } = world.state.get('disks', 'disk-old')!;
   const disks = [{ ...disk, uuid: 'other' }];
-  world.apply({ type: 'disks-set', time: 1, uuid, if_epoch: 1, disks, detach: ['disk-old'] });
+  world.apply({
+    type: 'disks-set',
+    time: 1,
+    uuid,
+    if_epoch: 1,
+    disks,
+    detach: [{ uuid: 'disk-old', name: null, mode: 'rw' }],
+  });
   world.apply({ type: 'instance-remove', time: 1, uuid, if_epoch: 1 });
 };
 const create: OpInput = {

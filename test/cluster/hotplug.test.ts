@@ -78,10 +78,27 @@ describe('hotplug', { timeout: 300_000 }, () => {
     await sees('vda vdc eth1');
     assert.equal(readdirSync(join(lab.dir, 'shared', instance)).length, 2);
 
+    await runInGuest(lab, leader, instance, 'echo precious >/dev/vdc; sync');
+    await run('modify', '--disk', '1:detach');
+    await sees('vda eth1');
+    const uuid = await cliOk(lab, leader, ['disk', 'list', '--no-headers', '-o', 'uuid', '-F', 'detached']);
+    await run('modify', '--disk', `attach:uuid=${uuid.trim()}`);
+    await runInGuest(
+      lab,
+      leader,
+      instance,
+      'until head -c 8 /dev/vd[b-z] | grep precious; do sleep 0.2; done',
+    );
+
     await run('reboot', '--type', 'full');
     const devices = commandLine((await runsOnce(lab, leader, instance)).pid)
       .join(' ')
       .match(/virtio-(blk|net)-pci/g);
     assert.deepEqual(devices, ['virtio-blk-pci', 'virtio-blk-pci', 'virtio-net-pci']);
+
+    await run('shutdown', '--timeout', '0');
+    await run('modify', '--disk', '1:detach');
+    await cliOk(lab, leader, ['disk', 'remove', '-f', uuid.trim()]);
+    assert.equal(readdirSync(join(lab.dir, 'shared', instance)).length, 1);
   });
 });

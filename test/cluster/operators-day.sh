@@ -84,7 +84,17 @@ for _ in $(seq 100); do
   sleep 0.2
 done
 is 'its memory' "$memory" 32:64
+
+# Its disk outlives an instance, and goes to one that was only reserved at first.
+gnt-instance modify --disk 0:name=data --disk add:size=8m --disk data:detach old
 for name in old new; do gnt-instance remove -f "$name"; done
+gnt-instance add --forthcoming -t sharedfile -s 8m -B memory=64m heir
+is 'what is reserved' "$(gnt-instance list --no-headers -o name -F forthcoming)" heir
+is 'what verify says of both' "$(gnt-cluster verify 2>&1 | grep -E 'heir|belongs to no' || true)" ''
+gnt-instance add --commit -o noop --no-start heir
+gnt-instance modify --disk attach:name=data --disk 0:remove heir
+is 'the inherited disk' "$(tr -d '\0' <"$(disk heir)")" precious
+gnt-instance remove -f heir
 
 # What scripts rely on when something is wrong.
 status 1 gnt-instance info nosuch

@@ -20,8 +20,8 @@ async function setUp(template = 'file') {
   for (const name of ['a', 'b']) world.addInstance(name, { template, up: false, node: node_uuid(2) });
   lead(world, 1);
   const run = async (op: Parameters<typeof runOp>[1]) => String(await runOp(world, op));
-  await run(change('a', ['add', { size: 128, name: 'data' }]));
-  assert.equal(await run(change('a', detach)), 'disk/1,detach');
+  await run(change('a', ['add', { size: 128 }]));
+  assert.equal(await run(change('a', [1, { name: 'data' }], detach)), 'disk.name/1,data,disk/1,detach');
   return { world, run };
 }
 

@@ -81,7 +81,7 @@ export function planDevices(
   const gained = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
   const made = gained.filter(({ uuid }) => !attach.some((each) => each.uuid === uuid));
   const lost = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
-  const removed = lost.filter(({ spec }) => !detach.includes(spec.uuid));
+  const removed = lost.filter(({ spec }) => !detach.some(({ uuid }) => uuid === spec.uuid));
   const lost_nics = nics === null ? [] : instance.nics.filter((nic) => !hasAsIs(nics.after, nic));
   const modeOf = (nic: Nic): string => fillNicParams(clusterOf(ctx.state), nic, group).mode;
   /** Whether the guest may keep it: to it, only what is at the other end of the cable is another. */
@@ -140,10 +140,10 @@ function changeDisks(
       'wrong_state',
     );
   const attach: { uuid: string; if_serial: number }[] = [];
-  const detach: string[] = [];
+  const detach: Pick<Disk, 'uuid' | 'name' | 'mode'>[] = [];
   const changed = changeDevices('disk', had, max_disks, changes, {
-    take({ uuid }, verb) {
-      if (verb === 'detach') detach.push(uuid);
+    take({ uuid, name, mode }, verb) {
+      if (verb === 'detach') detach.push({ uuid, name, mode });
     },
     add(fields, index, verb) {
       if (verb === 'attach') {
@@ -271,7 +271,7 @@ export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<v
     const [owner, ...others] = holders(plan);
     await removeFormer(ctx, plan.removed, owner!, others);
   }
-  for (const uuid of plan.handed?.detach ?? [])
+  for (const { uuid } of plan.handed?.detach ?? [])
     await ctx.log(`disk ${uuid} is detached, and keeps its data (skein disk list)`);
   if (plan.when === 'next-start')
     await ctx.log('the running guest has it so after its next start (reboot type full)', 'warning');
