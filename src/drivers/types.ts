@@ -122,6 +122,8 @@ export type MirrorStatus =
       readonly mode: 'relay' | 'release' | 'hold';
       /** For how long something has waited without progress; 0: nothing waits. */
       readonly waiting_ms: number;
+      /** {@link MirrorDriver.compare}. Absent: this gate cannot. */
+      readonly compares?: boolean;
       /** The replica has let us in. */
       readonly connected: boolean;
       /** Why not, or why it was dropped last; '' for nothing to say. */
@@ -161,13 +163,20 @@ export interface MirrorDriver {
    * them wait for it.
    */
   relay(disk: string, epoch: number): Promise<void>;
+  /** On the primary: whether of large writes only that is sent which the replica lacks, for one more way there and back. */
+  compare(disk: string, on: boolean): Promise<void>;
   /** The highest epoch whose release was withdrawn here; 0: none. */
   withdrawn(disk: string): Promise<number>;
   /**
    * On the replica: lets that primary, and no other, write the copy under this epoch. Rejects if its door was closed.
-   * @param failed the copy could not be written before: rejects as long as there is no room for more of it
+   * @param copy `failed`: it could not be written before: rejects as long as there is no room for more of it. `behind`: it does
+   * not count, and is made ready to be compared
    */
-  follow(spec: MirrorSpec, peer_fingerprint: string, failed?: boolean): Promise<void>;
+  follow(
+    spec: MirrorSpec,
+    peer_fingerprint: string,
+    copy?: { readonly failed?: boolean; readonly behind?: boolean },
+  ): Promise<void>;
   /**
    * Lets nobody in under this epoch or a lower one, for good. Resolves when nothing that came in can reach the copy any
    * more and nothing of ours has it open. Not known here: only the promise is kept.

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
+import { connectGate, type Fields } from '../../src/drivers/mirror/gate-client.ts';
 import { faultyQemu } from '../../src/drivers/testing/faulty-qemu.ts';
 import { cli, cliOk, type Lab, leaderOf, othersThan, rowOf, suiteLab, waitUntil } from './support.ts';
 import { countOnConsole, runInGuest, runsOnce } from './support-guest.ts';
@@ -35,13 +36,18 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     return one[0]!;
   }
 
-  test('both copies are the same once it is down; the next start copies none of that, on either host', async (t) => {
+  test('both copies are the same once it is down; the next start copies none of that, on either host, nor after a crash', async (t) => {
     await inSync(lab, leader);
-    /** What the export of the second copy has written in its life; null: there is none yet. */
-    const written = (): { readonly pid: number; readonly bytes: number } | null => {
+    /** What the export of the second copy has written, and read, in its life; null: there is none yet. */
+    const written = (): {
+      readonly pid: number;
+      readonly bytes: number;
+      readonly read_bytes: number;
+    } | null => {
       try {
         const { pid } = processOf(lab, second, 'qemu-storage-daemon', '--export');
-        return { pid, bytes: Number(/^wchar: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))![1]) };
+        const [, read, wrote] = /^rchar: (\d+)\nwchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))!;
+        return { pid, bytes: Number(wrote), read_bytes: Number(read) };
       } catch {
         return null;
       }
@@ -50,7 +56,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     let used_bytes = 0;
     for (let at = 0; at < image.length; at += 4096)
       if (image.subarray(at, at + 4096).some((byte) => byte !== 0)) used_bytes += 4096;
-    const goes_on = async (what: string, before: ReturnType<typeof written>) => {
+    const goes_on = async (what: string, before: ReturnType<typeof written>, compared = false) => {
       await inSync(lab, leader);
       await countOnConsole(lab, leader, instance);
       const now = written();
@@ -58,6 +64,8 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
       const copied = now.bytes - (before?.pid === now.pid ? before.bytes : 0);
       t.diagnostic(`${what}: ${copied} bytes were written to the second copy, the disk has ${used_bytes}`);
       assert.ok(copied < used_bytes / 2, `${what}: ${copied} of ${used_bytes} bytes were copied`);
+      const read = now.read_bytes - (before?.pid === now.pid ? before.read_bytes : 0);
+      assert.equal(read > used_bytes / 2, compared, `${what}: ${read} bytes were read`);
     };
     const before = written();
     await cliOk(lab, leader, ['instance', 'startup', instance]);
@@ -65,6 +73,17 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     await cliOk(lab, leader, ['instance', 'failover', '-f', instance], { timeout_ms: 120_000 });
     [home, second] = [second, home];
     await goes_on('started on the other host', null);
+
+    const [{ pid }, before_kill] = [await runsOnce(lab, leader, instance), written()];
+    process.kill(pid, 'SIGKILL');
+    await waitUntil(async () => (await runsOnce(lab, leader, instance)).pid !== pid, 'another guest');
+    await goes_on('killed, and compared by checksums', before_kill, true);
+    const gate = await connectGate(join(lab.node(home).run_dir, 'mirror', 'gate.sock'), 20_000);
+    t.after(() => gate.close());
+    await waitUntil(
+      async () => ((await gate.ask('status')).disks as readonly Fields[]).every(({ compares }) => !compares),
+      'writes are compared no more',
+    );
   });
 
   test('a byte that differs is found, where it is; the second copy made anew, there is none', async () => {

@@ -464,6 +464,8 @@ export function createSimMirror({ world, kernel, proc, store, knobs }: MirrorDep
         await promise(disk, { withdrawn: epoch });
         await tell(() => setMode(disk, 'relay', epoch));
       }),
+    // Its copies are numbers, and its status does not offer this.
+    compare: () => Promise.reject(new DriverError('invalid', 'this gate does not compare')),
     withdrawn: async (disk) => promised(disk).withdrawn,
     follow: (spec, peer_fingerprint) =>
       turns.take(spec.disk, async () => {

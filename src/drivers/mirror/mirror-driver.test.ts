@@ -3,7 +3,7 @@
  * acknowledged is in the replica's file, or was let go on without it under an epoch that allows that.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
@@ -82,9 +82,9 @@ class Pair {
     return { cluster: 'c', instance, disk, epoch, replica: 'two', size_bytes, path: of.image };
   }
 
-  async follow(epoch: number): Promise<void> {
+  async follow(epoch: number, behind = false): Promise<void> {
     const { fingerprint } = await this.one.driver.identity();
-    await this.two.driver.follow(this.spec(epoch, this.two), fingerprint);
+    await this.two.driver.follow(this.spec(epoch, this.two), fingerprint, { behind });
     const peer = { ...(await this.two.driver.identity()), host: '127.0.0.1' };
     await this.one.driver.lead(this.spec(epoch, this.one), peer);
   }
@@ -185,8 +185,23 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
     assert.equal(pair.replicated(), 7);
   });
 
+  await t.test('what is there is not written again, where both hosts were told to compare', async () => {
+    const isWritten = async (): Promise<boolean> => {
+      utimesSync(two.image, 0, 0);
+      assert.equal(await pair.client.write(0, readFileSync(two.image)), 0);
+      return statSync(two.image).mtimeMs > 0;
+    };
+    await one.driver.compare(disk, true);
+    assert.equal((await pair.primary()).compares, true);
+    assert.equal(await isWritten(), true, 'the replica offers nothing, as one of an older version');
+    await pair.follow(3, true);
+    assert.equal(await isWritten(), false);
+    await one.driver.compare(disk, false);
+    assert.equal(await isWritten(), true);
+  });
+
   await t.test('a copy of another size is refused; a disk that is gone is forgotten', async () => {
-    const wrong = { ...pair.spec(3, two), size_bytes: size_bytes / 2 };
+    const wrong = { ...pair.spec(4, two), size_bytes: size_bytes / 2 };
     await assert.rejects(two.driver.follow(wrong, '0'.repeat(64)), /has 1048576 bytes, expected 524288/);
     await two.driver.forget(disk);
     await one.driver.forget(disk);

@@ -23,6 +23,7 @@ import { connectGate, type Fields, type GateClient } from './gate-client.ts';
 import { gateKey } from './gate-key.ts';
 import { openPromises } from './promises.ts';
 import { checkRoom } from './room.ts';
+import { settleCopy } from './settle.ts';
 
 export interface MirrorDriverOptions {
   /** Key and promises: survives reboots. */
@@ -178,15 +179,20 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
     if (running !== undefined) await rm(exportSocket(running.tag), { force: true });
   }
 
-  /** The export that this life of the gate uses, or a new one. */
-  async function exportFor(gate: GateClient, spec: MirrorSpec): Promise<string> {
+  /** The export that this life of the gate uses, or a new one; `settled`: a new one that may be compared. */
+  async function exportFor(gate: GateClient, spec: MirrorSpec, behind: boolean) {
     const running = await kept(exportName(spec.disk));
     const socket = exportSocket(running?.tag ?? '');
+    const known = await entry(gate, 'replica', spec.disk);
+    // Only with a new epoch, when nobody is connected who would wait for it.
+    const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
     // An export is as large as its file was when it began.
-    if (running?.tag === exportTag(spec, socket) && (await entry(gate, 'replica', spec.disk)) !== undefined)
-      return socket;
+    if (running?.tag === exportTag(spec, socket) && known !== undefined && !unfit)
+      return { socket, settled: false };
     await endExport(spec.disk);
-    return await startExport(spec);
+    // Not one that counts: its guest waits meanwhile.
+    if (behind) await settleCopy(spec.path);
+    return { socket: await startExport(spec), settled: behind };
   }
 
   async function closeDoor(disk: string, epoch: number): Promise<void> {
@@ -260,9 +266,13 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         await withGate((gate) => gate.ask('mode', { disk, mode: 'relay', epoch }));
       }),
 
+    async compare(disk, on) {
+      await withGate((gate) => gate.ask('compare', { role: 'primary', disk, on }));
+    },
+
     withdrawn: async (disk) => (await promises.of(disk)).withdrawn_epoch,
 
-    follow: (spec, peer_fingerprint, failed = false) =>
+    follow: (spec, peer_fingerprint, { failed = false, behind = false } = {}) =>
       turns.take(spec.disk, async () => {
         const { closed_epoch } = await promises.of(spec.disk);
         if (spec.epoch <= closed_epoch)
@@ -276,9 +286,17 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         if (failed) await checkRoom(spec.path);
         const { path: _path, ...identity } = spec;
         await withGate(async (gate) => {
-          const socket = await exportFor(gate, spec);
+          const { socket, settled } = await exportFor(gate, spec, behind);
           const export_at = { socket, name: spec.disk };
-          await gate.ask('replica', { ...identity, peer_fingerprint, export: export_at, closed_epoch });
+          const told = await gate.ask('replica', {
+            ...identity,
+            peer_fingerprint,
+            export: export_at,
+            closed_epoch,
+          });
+          // A gate outlives its agent, and may be of an older version.
+          if (settled && 'compares' in told)
+            await gate.ask('compare', { role: 'replica', disk: spec.disk, on: true });
         });
       }),
 
@@ -323,5 +341,6 @@ function statusOf(one: Fields): MirrorStatus {
   };
   if (one['role'] === 'replica') return { role: 'replica', ...common };
   const mode = one['mode'] as 'relay' | 'hold' | 'release';
-  return { role: 'primary', ...common, mode, waiting_ms: Number(one['waiting_ms']) };
+  const compares = 'compares' in one && { compares: one['compares'] === true };
+  return { role: 'primary', ...common, ...compares, mode, waiting_ms: Number(one['waiting_ms']) };
 }

@@ -64,6 +64,13 @@ export type Command =
       /** The process that exported the disk is known to be gone. */
       readonly export_gone: boolean;
     }
+  | {
+      readonly type: 'compare';
+      readonly id: number;
+      readonly role: Role;
+      readonly disk: string;
+      readonly on: boolean;
+    }
   | { readonly type: 'remove'; readonly id: number; readonly role: Role; readonly disk: string };
 
 export interface Reply {
@@ -149,6 +156,7 @@ const shapes: Shapes = {
   mode: { disk: uuid, mode: oneOf<Mode>('relay', 'hold', 'release'), epoch },
   'close-door': { disk: uuid, epoch, export_gone: oneOf(true, false) },
   remove: { role: oneOf<Role>('primary', 'replica'), disk: uuid },
+  compare: { role: oneOf<Role>('primary', 'replica'), disk: uuid, on: oneOf(true, false) },
 };
 
 type Fields = Readonly<Record<string, unknown>>;

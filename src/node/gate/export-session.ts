@@ -4,6 +4,7 @@
  * answers are waited for; a request that came in part only dies with the connection.
  */
 import { connect, type Socket } from 'node:net';
+import { SumTeller } from '../../drivers/mirror/gate/checksums.ts';
 import { ClientHandshake } from '../../drivers/mirror/gate/client-handshake.ts';
 import { TransmissionGuard } from '../../drivers/mirror/gate/transmission-guard.ts';
 import { gate_limits } from './limits.ts';
@@ -69,15 +70,16 @@ export class ExportSession {
     this.#socket = opened.socket;
     this.#onCut = onCut;
     const socket = this.#socket;
+    const sums = new SumTeller();
     link.on('data', (chunk: Buffer) => {
       if (this.#cut_reason !== null) return;
       this.#bytes_received += chunk.length;
-      forward(this.#guard.requests(chunk), link, socket);
+      forward(sums.requests.push(this.#guard.requests(chunk)), link, socket);
       this.#checkFault('primary');
     });
     socket.on('data', (chunk: Buffer) => {
       const replies = this.#guard.replies(chunk);
-      if (this.#cut_reason === null) forward(replies, socket, link);
+      if (this.#cut_reason === null) forward(sums.replies.push(replies), socket, link);
       this.#checkFault('export');
       this.#endIfSettled();
     });
@@ -97,6 +99,11 @@ export class ExportSession {
 
   get bytes_received(): number {
     return this.#bytes_received;
+  }
+
+  /** The export has answered an error. */
+  get failed(): boolean {
+    return this.#guard.passed_error;
   }
 
   get alive(): boolean {

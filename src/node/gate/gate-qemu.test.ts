@@ -1,10 +1,14 @@
 /** The gate between a real QEMU and a real qemu-storage-daemon, everything in processes of its own. */
 import assert from 'node:assert/strict';
+import { randomFillSync } from 'node:crypto';
 import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
 import { createConnection } from 'node:net';
 import test from 'node:test';
+import { block_bytes } from '../../drivers/mirror/gate/checksums.ts';
 import { waitFor } from '../../drivers/testing/wait-for.ts';
-import { Lab, missingForLab, timeout_ms } from './testing/lab.ts';
+import { writeProblem } from '../mirror/write-problem.ts';
+import { Lab, missingForLab, size_bytes, timeout_ms } from './testing/lab.ts';
 
 const skip = await missingForLab('qemu-system-x86_64', 'qemu-storage-daemon');
 
@@ -83,25 +87,29 @@ test('gate killed: the guest waits; started again on the inherited socket: it go
   assert.ok(await lab.sameImages());
 });
 
-test("the replica's disk fails: no acknowledgement, no error for the guest; it goes on with a good one", {
-  skip,
-}, async (t) => {
-  const lab = await Lab.start(t);
-  await mirrored(lab);
-  const bad = await lab.startExport({ 'inject-error': [{ event: 'pwritev', iotype: 'write', errno: 5 }] });
-  await lab.tellReplica(1, bad.socket);
-  const done = await lab.stalled();
-  await waitFor('the error, more than once', timeout_ms, () => {
-    const errors = lab.primary.events.filter(({ reason }) => /answered error 5$/.test(reason));
-    return errors.length >= 2;
+for (const [errno, problem] of [
+  [5, 'input/output error'],
+  [30, 'its file system is read-only'],
+] as const)
+  test(`the replica's disk fails (${problem}): no acknowledgement, no error for the guest; it goes on with a good one`, {
+    skip,
+  }, async (t) => {
+    const lab = await Lab.start(t);
+    await mirrored(lab);
+    const bad = await lab.startExport({ 'inject-error': [{ event: 'pwritev', iotype: 'write', errno }] });
+    await lab.tellReplica(1, bad.socket);
+    const done = await lab.stalled();
+    await waitFor('the error, more than once', timeout_ms, () => {
+      const errors = lab.primary.events.filter(({ reason }) => writeProblem(reason) === problem);
+      return errors.length >= 2;
+    });
+    await stillStalled(lab, done);
+    const good = await lab.startExport();
+    await lab.tellReplica(1, good.socket);
+    await lab.moreAcks();
+    assert.equal(lab.job_errors, 0);
+    assert.ok(await lab.sameImages());
   });
-  await stillStalled(lab, done);
-  const good = await lab.startExport();
-  await lab.tellReplica(1, good.socket);
-  await lab.moreAcks();
-  assert.equal(lab.job_errors, 0);
-  assert.ok(await lab.sameImages());
-});
 
 test('a door that is closed: no acknowledgement, nothing more on the replica', { skip }, async (t) => {
   const lab = await Lab.start(t);
@@ -112,4 +120,42 @@ test('a door that is closed: no acknowledgement, nothing more on the replica', {
   await waitFor('refusals', timeout_ms, () => lab.primary.events.some(({ type }) => type === 'refused'));
   await stillStalled(lab, done);
   assert.ok((await lab.images())[1].equals(closed));
+});
+
+/** Both copies are full of data, and differ in a byte of three blocks. */
+async function nearlySame(lab: Lab, error: object | null = null): Promise<void> {
+  const [image] = await lab.images();
+  await writeFile(lab.path('a.img'), randomFillSync(image, 1024));
+  for (const at of [3 * block_bytes, 9 * block_bytes + 77, size_bytes - 1]) image[at]! ^= 1;
+  await writeFile(lab.path('b.img'), image);
+  await lab.tellReplica(1, (await lab.startExport(error && { 'inject-error': [error] })).socket);
+  await lab.tellPrimary(1);
+}
+
+const sentBytes = async (lab: Lab) => Number((await lab.primary.disk())['bytes_sent']);
+
+test('by checksums: while the guest writes, only the blocks that differ are sent', { skip }, async (t) => {
+  const lab = await Lab.start(t);
+  await nearlySame(lab);
+  await lab.mode('release', 1);
+  await lab.startGuest('BLOCK_JOB_ERROR');
+  await lab.compare('primary', 'replica');
+  await lab.mode('relay', 1);
+  await lab.qemu.execute('block-job-resume', { device: 'm0' });
+  await waitFor('in sync', timeout_ms, () => lab.inSync());
+  const sent = await sentBytes(lab);
+  t.diagnostic(`${sent} of ${size_bytes} bytes were sent`);
+  // The fourth is the guest's, which may go more than once.
+  assert.ok(sent > 3 * block_bytes && sent < 8 * block_bytes, `${sent} bytes were sent`);
+  assert.ok(await lab.sameImages());
+});
+
+test('by checksums: a copy that cannot be read somewhere is written as a whole', { skip }, async (t) => {
+  const lab = await Lab.start(t);
+  await nearlySame(lab, { event: 'read_aio', iotype: 'read', errno: 5, sector: 700 });
+  await lab.compare('primary', 'replica');
+  await lab.startGuest();
+  assert.ok((await sentBytes(lab)) > size_bytes);
+  assert.equal(lab.job_errors, 0);
+  assert.ok(await lab.sameImages());
 });

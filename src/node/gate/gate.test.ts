@@ -31,6 +31,7 @@ test('writes and reads pass, and both gates say so', async (t) => {
     negotiated: true,
     in_flight: 0,
     stalled: false,
+    compares: false,
     answered_with_error: 0,
     reason: '',
   });

@@ -73,6 +73,12 @@ export async function startGate(options: GateOptions): Promise<Gate> {
         await disk.closeDoor(command.epoch, command.export_gone);
         return disk.status();
       }
+      case 'compare': {
+        const disks = command.role === 'primary' ? primaries : replicas;
+        const disk = known<PrimaryDisk | ReplicaDisk>(disks, command.role, command.disk);
+        disk.compare(command.on);
+        return disk.status();
+      }
       case 'remove':
         return command.role === 'primary' ? removePrimary(command.disk) : removeReplica(command.disk);
     }

@@ -14,10 +14,21 @@ export interface Refusal {
 }
 
 type Answer =
-  | { readonly v: typeof preamble_version; readonly ok: true; readonly size_bytes: number }
+  | {
+      readonly v: typeof preamble_version;
+      readonly ok: true;
+      readonly size_bytes: number;
+      readonly sums?: true;
+    }
   | ({ readonly v: typeof preamble_version; readonly ok: false } & Refusal);
 
-export const acceptance = (size_bytes: number): Answer => ({ v: preamble_version, ok: true, size_bytes });
+/** @param sums checksums may be asked for; a primary that knows of none does not look at it */
+export const acceptance = (size_bytes: number, sums = false): Answer => ({
+  v: preamble_version,
+  ok: true,
+  size_bytes,
+  ...(sums && { sums }),
+});
 export const refusalAnswer = (refusal: Refusal): Answer => ({ v: preamble_version, ok: false, ...refusal });
 
 const identity_fields = ['cluster', 'instance', 'disk', 'epoch', 'replica', 'size_bytes'] as const;

@@ -5,6 +5,7 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { SumAsker } from '../../drivers/mirror/gate/checksums.ts';
 import { TransmissionGuard } from '../../drivers/mirror/gate/transmission-guard.ts';
 import { Backoff } from '../mesh/backoff.ts';
 import type { Env } from '../real-env.ts';
@@ -14,7 +15,7 @@ import { gate_limits } from './limits.ts';
 import { preambleOf } from './preamble.ts';
 import { QemuClient } from './qemu-client.ts';
 import { changeMode, initialRelease, type ReleaseState, raiseWithdrawn } from './release-rule.ts';
-import { findReplica, LinkRefused } from './replica-link.ts';
+import { findReplica, type Link, LinkRefused } from './replica-link.ts';
 import { closed, forward, listenHeld, resumeOnDrain } from './sockets.ts';
 import { StallWatch } from './stall-watch.ts';
 import type { TlsIdentity } from './tls-identity.ts';
@@ -44,6 +45,7 @@ export class PrimaryDisk {
   #search: AbortController | null = null;
   /** The last link failed while it was used: the next attempt waits a moment. */
   #broke = false;
+  #compares = false;
   #bytes_sent = 0;
   #answered_with_error = 0;
   #last_refusal = '';
@@ -84,6 +86,7 @@ export class PrimaryDisk {
       in_flight: this.#guard?.in_flight ?? 0,
       waiting_ms: this.#watch.waiting_ms,
       stalled: this.#watch.stalled,
+      compares: this.#compares,
       bytes_sent: this.#bytes_sent,
       answered_with_error: this.#answered_with_error,
       reason: this.#reason,
@@ -124,6 +127,11 @@ export class PrimaryDisk {
       gate_limits.close_timeout_ms,
       `mode ${mode} is set; closing QEMU's former connection`,
     );
+  }
+
+  /** Whether large writes are compared before they are sent, where the replica offers that. */
+  compare(on: boolean): void {
+    this.#compares = on;
   }
 
   /** QEMU's further attempts to connect are refused by the kernel, which stalls the guest as well. */
@@ -189,7 +197,7 @@ export class PrimaryDisk {
   }
 
   async #relayTo(client: QemuClient, search: AbortController): Promise<void> {
-    const link = await findReplica({
+    const found = await findReplica({
       spec: this.#spec,
       identity: this.#parts.identity,
       env: this.#parts.env,
@@ -198,7 +206,8 @@ export class PrimaryDisk {
       signal: search.signal,
       onFailure: (error) => this.#onLinkFailure(error),
     });
-    if (link === null) return;
+    if (found === null) return;
+    const link = found.socket;
     if (search.signal.aborted) {
       link.destroy();
       return;
@@ -210,7 +219,7 @@ export class PrimaryDisk {
     });
     link.on('close', () => this.#drop(client, reason, true));
     if (link.destroyed) this.#drop(client, reason, true);
-    else this.#greet(client, () => this.#relay(client, link));
+    else this.#greet(client, () => this.#relay(client, found));
   }
 
   #onLinkFailure(error: Error): void {
@@ -228,26 +237,34 @@ export class PrimaryDisk {
     });
   }
 
-  #relay(client: QemuClient, link: TLSSocket): void {
+  #relay(client: QemuClient, { socket: link, sums }: Link): void {
     const guard = new TransmissionGuard({ max_in_flight: gate_limits.max_in_flight, errors: 'refuse' });
     const { socket } = client;
     this.#guard = guard;
     this.#last_refusal = '';
+    // Behind the guard: checksums are no progress, or a replica that can only be read would never be seen to stall.
+    const asker = new SumAsker(() => sums && this.#compares);
+    const send = (requests: readonly Buffer[]): void => {
+      const pieces = asker.requests.push(requests);
+      for (const { length } of pieces) this.#bytes_sent += length;
+      forward(pieces, socket, link);
+    };
     client.relay((chunk) => {
-      forward(guard.requests(chunk), socket, link);
-      this.#bytes_sent += chunk.length;
+      send(guard.requests(chunk));
       if (guard.in_flight > 0) this.#watch.asked();
       return guard.fault;
     });
     link.on('data', (chunk: Buffer) => {
       if (client.dropped) return;
       const before = guard.in_flight;
-      forward(guard.replies(chunk), link, socket);
+      const replies = asker.replies.push([chunk]).flatMap((piece) => guard.replies(piece));
+      forward(replies, link, socket);
       if (guard.in_flight < before) {
         this.#watch.answered(guard.in_flight > 0);
         this.#backoff.reset();
       }
       if (guard.fault !== null) this.#drop(client, `replica: ${guard.fault.message}`, true);
+      else send([]);
     });
     resumeOnDrain(socket, link);
     link.resume();

@@ -24,6 +24,10 @@ export class ReplicaDisk {
   #session: ExportSession | null = null;
   /** The export hung up with requests unanswered: it is not used again until another one is named. */
   #unsettled = false;
+  /** The controller said of this export that what is read of it is on stable storage. */
+  #compares = false;
+  /** This export has answered an error: it may show what it could not write. */
+  #failed = false;
   /** Counts what makes an admission that is under way void. */
   #turn = 0;
   #bytes_received = 0;
@@ -51,6 +55,7 @@ export class ReplicaDisk {
       peer_connected: this.#session?.alive ?? false,
       in_flight: this.#session?.in_flight ?? 0,
       unsettled: this.#unsettled,
+      compares: this.#tellsSums,
       bytes_received: this.#bytes_received + (this.#session?.bytes_received ?? 0),
       reason: this.#reason,
     };
@@ -70,6 +75,15 @@ export class ReplicaDisk {
     this.#turn += 1;
     if (same_export) void this.#session?.cut('the disk was told anew');
     else this.#forgetExport('another export');
+  }
+
+  /** Whether those who are let in from now on may ask for checksums; until another export is named. */
+  compare(on: boolean): void {
+    this.#compares = on;
+  }
+
+  get #tellsSums(): boolean {
+    return this.#compares && !this.#failed;
   }
 
   /** What keeps this preamble out; null: nothing. */
@@ -138,7 +152,7 @@ export class ReplicaDisk {
   }
 
   #begin(spec: ReplicaSpec, link: TLSSocket, opened: OpenExport): void {
-    sendObject(link, acceptance(opened.size_bytes));
+    sendObject(link, acceptance(opened.size_bytes, this.#tellsSums));
     const session = new ExportSession(spec.epoch, link, opened, (reason, in_flight) => {
       this.#reason = reason;
       this.#tell('dropped', reason, in_flight);
@@ -147,6 +161,7 @@ export class ReplicaDisk {
         if (this.#session !== session) return;
         this.#session = null;
         this.#unsettled = !settled;
+        this.#failed ||= session.failed;
       });
     });
     this.#session = session;
@@ -167,6 +182,8 @@ export class ReplicaDisk {
   #forgetExport(reason: string): void {
     this.#session?.abandon(reason);
     this.#unsettled = false;
+    this.#compares = false;
+    this.#failed = false;
   }
 
   #tell(type: Event['type'], reason: string, in_flight: number): void {

@@ -35,8 +35,14 @@ export interface Search {
   onFailure(error: Error): void;
 }
 
+export interface Link {
+  readonly socket: TLSSocket;
+  /** The replica may be asked for checksums. */
+  readonly sums: boolean;
+}
+
 /** Tries until there is a link; null when the search was ended before. Never rejects. */
-export async function findReplica(search: Search): Promise<TLSSocket | null> {
+export async function findReplica(search: Search): Promise<Link | null> {
   const { spec, identity, env, backoff, signal } = search;
   if (search.pause_first) await pause(env, backoff.next(), signal);
   while (!signal.aborted) {
@@ -67,7 +73,7 @@ function pause(env: Pick<Env, 'after'>, delay_ms: number, signal: AbortSignal): 
 }
 
 /** A paused link on which NBD requests may follow. Aborting destroys it while it is being made. */
-async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortSignal): Promise<TLSSocket> {
+async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortSignal): Promise<Link> {
   const { host, port, fingerprint } = spec.peer;
   const socket = connect({ host, port, ...tlsOptions(identity) });
   const abort = () => socket.destroy(new Error(String(signal.reason)));
@@ -85,10 +91,11 @@ async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortS
     if (found !== fingerprint)
       throw new Error(`the peer's fingerprint is ${found || 'missing'}, expected ${fingerprint}`);
     sendObject(socket, preambleOf(spec));
-    const refusal = readAnswer(await receiveObject(socket), spec.size_bytes);
+    const answer = await receiveObject(socket);
+    const refusal = readAnswer(answer, spec.size_bytes);
     if (refusal !== null) throw new LinkRefused(refusal);
     signal.throwIfAborted();
-    return socket;
+    return { socket, sums: answer['sums'] === true };
   } catch (error) {
     socket.destroy();
     throw error;

@@ -37,6 +37,14 @@ const alone: MirrorView = {
 describe('decideMirror', () => {
   it('lets well alone', () => assert.equal(decideMirror(well), null));
 
+  it('has a gate that can compare do so before anything is copied, and no longer once both count', () => {
+    const released = { ...gate, mode: 'release' } as const;
+    assert.equal(decideMirror({ ...alone, gate: { ...released, compares: false } }), 'compare');
+    assert.equal(decideMirror({ ...alone, gate: { ...released, compares: true } }), 'relay');
+    assert.equal(decideMirror({ ...well, gate: { ...gate, compares: true } }), 'compare');
+    assert.equal(decideMirror({ ...well, gate: { ...gate, compares: false } }), null);
+  });
+
   it('tells the gate of each epoch, also one that forgot, and never of one that is over', () => {
     assert.equal(decideMirror({ ...well, gate: null }), 'lead');
     assert.equal(decideMirror({ ...well, gate: { ...gate, epoch: 2 } }), 'lead');

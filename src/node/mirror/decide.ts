@@ -38,13 +38,15 @@ export interface MirrorView {
 
 /**
  * `renew`: have the hypervisor begin anew, with all of the disk to be copied. `lead`: tell the gate of this epoch. `ask`: have the replica's host follow. `alone`: propose that the own copy alone
- * counts. `in-sync`: propose that both do. `failed`: tell the log of the own copy's error. null: nothing.
+ * counts. `in-sync`: propose that both do. `failed`: tell the log of the own copy's error. `compare`: have the gate
+ * compare by checksums while the second copy is behind, and no longer. null: nothing.
  */
 export type MirrorAct =
   | 'lead'
   | 'release'
   | 'renew'
   | 'ask'
+  | 'compare'
   | 'relay'
   | 'resume'
   | 'alone'
@@ -70,6 +72,7 @@ export function decideMirror(view: MirrorView): MirrorAct {
   if (may_release && (view.job === 'none' || !view.same_pair)) return 'renew';
   if (!view.has_second) return null;
   if (!view.follows) return 'ask';
+  if (gate.compares === view.in_sync) return 'compare';
   if (gate.mode === 'release' && !view.may_copy) return null;
   if (gate.mode !== 'relay') return 'relay';
   // QEMU connects again when it has something to write.

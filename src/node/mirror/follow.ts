@@ -78,7 +78,8 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
     const { exists, path, size } = await storage.info(spec);
     if (!exists) throw new Error(`the copy of disk ${spec.index} of ${instance.name} is missing: ${path}`);
     if (size < spec.size) await storage.grow(spec);
-    await drivers.mirror.follow(mirrorSpec(state, mirrored, path), ask.fingerprint, ask.failed === true);
+    const copy = { failed: ask.failed === true, behind: !mirrored.mirror.in_sync.includes(node_uuid) };
+    await drivers.mirror.follow(mirrorSpec(state, mirrored, path), ask.fingerprint, copy);
     const node = state.get('nodes', node_uuid);
     return { ...(await drivers.mirror.identity()), host: node?.secondary_ip || node?.primary_ip || '' };
   });

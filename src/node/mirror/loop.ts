@@ -243,6 +243,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       gate?.epoch === mirror.epoch &&
       gate.mode === 'relay' &&
       gate.connected &&
+      gate.compares !== true &&
       gate.waiting_ms === 0
     );
   }
@@ -340,6 +341,8 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
         return drivers.mirror.release(uuid, mirror.epoch);
       case 'ask':
         return ask(mirrored, memory);
+      case 'compare':
+        return drivers.mirror.compare(uuid, mirror.in_sync.length < 2);
       case 'relay':
         return drivers.mirror.relay(uuid, mirror.epoch);
       case 'renew':

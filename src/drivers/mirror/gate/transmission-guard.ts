@@ -28,6 +28,7 @@ export class TransmissionGuard {
   readonly #replies: HeaderScanner;
   #last_handle = 0n;
   #disconnecting = false;
+  #passed_error = false;
 
   constructor(options: GuardOptions) {
     this.#options = options;
@@ -46,6 +47,11 @@ export class TransmissionGuard {
   /** Requests whose header has come and whose reply has not. */
   get in_flight(): number {
     return this.#in_flight.size;
+  }
+
+  /** A reply that reports an error has passed. */
+  get passed_error(): boolean {
+    return this.#passed_error;
   }
 
   /** What one side must not have said; null while all is well. */
@@ -103,6 +109,7 @@ export class TransmissionGuard {
     const error = bytes.readUInt32BE(at + 4);
     if (error !== 0 && this.#options.errors === 'refuse')
       return new NbdFault(`the export answered error ${error}`);
+    if (error !== 0) this.#passed_error = true;
     this.#in_flight.delete(handle);
     return error === 0 ? payload : 0;
   }

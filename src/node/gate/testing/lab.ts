@@ -144,6 +144,10 @@ export class Lab {
     return this.primary.ask('mode', { disk, mode, epoch });
   }
 
+  async compare(...roles: readonly ('primary' | 'replica')[]): Promise<void> {
+    for (const role of roles) await this[role].ask('compare', { role, disk, on: true });
+  }
+
   closeDoor(epoch: number): Promise<Fields> {
     return this.replica.ask('close-door', { disk, epoch, export_gone: false });
   }
@@ -173,8 +177,8 @@ export class Lab {
     return { socket, process };
   }
 
-  /** The guest, mirrored through the gates; resolves when the mirror is ready and the guest writes. */
-  async startGuest(): Promise<void> {
+  /** The guest, mirrored through the gates; resolves when the mirror has said `event` and the guest writes. */
+  async startGuest(event = 'BLOCK_JOB_READY'): Promise<void> {
     const d0 = { driver: 'raw', 'node-name': 'd0', file: 'f0' };
     const f0 = { driver: 'file', 'node-name': 'f0', filename: this.path('a.img'), locking: 'off' };
     this.#spawn('qemu-system-x86_64', [
@@ -190,7 +194,7 @@ export class Lab {
     this.qemu.onEvent(({ event }) => {
       if (event === 'BLOCK_JOB_ERROR') this.job_errors += 1;
     });
-    const ready = this.qemu.waitEvent('BLOCK_JOB_READY', timeout_ms);
+    const ready = this.qemu.waitEvent(event, timeout_ms);
     await this.qemu.execute('blockdev-add', {
       driver: 'nbd',
       'node-name': 't0',

@@ -1,0 +1,128 @@
+/**
+ * Of a large write only what the replica lacks is sent (docs/mirror.md, "By checksums"). The primary's gate keeps the write and
+ * sends, under its handle, a read with a flag of our own; the replica's answers with checksums in place of the data; what
+ * differs follows. Guarantees: the write is answered only when all of it is there. Until then it is in flight for QEMU, which
+ * sends no other for the same place. Pure.
+ */
+import { hash } from 'node:crypto';
+import { type Message, MessageTap } from './message-tap.ts';
+import { command, reply_header_bytes, request_header_bytes, simple_reply_magic } from './nbd-wire.ts';
+
+/** As fine as QEMU remembers what differs. */
+export const block_bytes = 64 << 10;
+const sum_bytes = 32;
+const sums_flag = 0x8000;
+/** QEMU copies in pieces of this size at most. */
+const max_compared_bytes = 1 << 20;
+/** Writes that one becomes: each waits for the disk, and all of them together must not look like a stall. */
+const max_runs = 4;
+
+const no_data: Message = { data_bytes: 0 };
+
+/** What both ends share: a tap for each direction, and what is to become of replies. Requests have passed a guard. */
+abstract class Taps {
+  /** By handle, for good replies; an error passes as it is. */
+  protected readonly expected = new Map<bigint, Message>();
+  readonly requests = new MessageTap(request_header_bytes, (bytes, at) => {
+    const type = bytes.readUInt16BE(at + 6);
+    const data_bytes = bytes.readUInt32BE(at + 24);
+    if (type === command.read) this.expected.set(bytes.readBigUInt64BE(at + 8), { data_bytes });
+    const own =
+      data_bytes > max_compared_bytes ? null : this.take(type, bytes.readUInt16BE(at + 4), data_bytes);
+    return own ?? (type === command.write ? { data_bytes } : no_data);
+  });
+  readonly replies = new MessageTap(reply_header_bytes, (bytes, at) => {
+    if (this.expected.size === 0) return no_data;
+    const handle = bytes.readBigUInt64BE(at + 8);
+    const good = bytes.readUInt32BE(at) === simple_reply_magic && bytes.readUInt32BE(at + 4) === 0;
+    const message = good ? this.expected.get(handle) : undefined;
+    this.expected.delete(handle);
+    return message ?? no_data;
+  });
+
+  /** null: such a request passes. */
+  protected abstract take(type: number, flags: number, length: number): Message | null;
+}
+
+/** The primary's end of one connection. Replies may lead to requests: push those, too, afterwards. */
+export class SumAsker extends Taps {
+  readonly #compares: () => boolean;
+
+  /** @param compares is asked for each large write */
+  constructor(compares: () => boolean) {
+    super();
+    this.#compares = compares;
+  }
+
+  protected take(type: number, _flags: number, length: number): Message | null {
+    if (type !== command.write || length < block_bytes || !this.#compares()) return null;
+    return { data_bytes: length, replace: (write) => [this.#ask(write)] };
+  }
+
+  #ask(write: Buffer): Buffer {
+    const data = write.subarray(request_header_bytes);
+    const own = sumsOf(data);
+    this.expected.set(write.readBigUInt64BE(8), {
+      data_bytes: own.length * sum_bytes,
+      replace: (reply) => this.#goOn(write, differing(own, reply.subarray(reply_header_bytes)), reply),
+    });
+    const ask = Buffer.from(write.subarray(0, request_header_bytes));
+    ask.writeUInt16BE(sums_flag, 4);
+    ask.writeUInt16BE(command.read, 6);
+    return ask;
+  }
+
+  /** Sends the next run; where none is left, the last reply is the write's. */
+  #goOn(write: Buffer, [run, ...rest]: readonly Run[], reply: Buffer): readonly Buffer[] {
+    if (run === undefined) return [reply.subarray(0, reply_header_bytes)];
+    const data = write.subarray(request_header_bytes).subarray(run.from, run.to);
+    const header = Buffer.from(write.subarray(0, request_header_bytes));
+    header.writeBigUInt64BE(write.readBigUInt64BE(16) + BigInt(run.from), 16);
+    header.writeUInt32BE(data.length, 24);
+    this.requests.insert(header, data);
+    const replace = (next: Buffer) => this.#goOn(write, rest, next);
+    this.expected.set(write.readBigUInt64BE(8), { data_bytes: 0, replace });
+    return [];
+  }
+}
+
+/** The replica's end of one connection: its export sees an ordinary read. */
+export class SumTeller extends Taps {
+  protected take(type: number, flags: number, length: number): Message | null {
+    if (type !== command.read || flags !== sums_flag) return null;
+    const summed = (reply: Buffer) => [
+      reply.subarray(0, reply_header_bytes),
+      ...sumsOf(reply.subarray(reply_header_bytes)),
+    ];
+    const plain = (read: Buffer) => {
+      this.expected.set(read.readBigUInt64BE(8), { data_bytes: length, replace: summed });
+      read.writeUInt16BE(0, 4);
+      return [read];
+    };
+    return { data_bytes: 0, replace: plain };
+  }
+}
+
+/** Offsets in a write's data; `to` may lie behind its end. */
+interface Run {
+  readonly from: number;
+  to: number;
+}
+
+function sumsOf(data: Buffer): readonly Buffer[] {
+  return Array.from({ length: Math.ceil(data.length / block_bytes) }, (_, at) =>
+    hash('sha256', data.subarray(at * block_bytes, (at + 1) * block_bytes), 'buffer'),
+  );
+}
+
+function differing(own: readonly Buffer[], theirs: Buffer): readonly Run[] {
+  const runs: Run[] = [];
+  for (const [at, sum] of own.entries()) {
+    if (sum.equals(theirs.subarray(at * sum_bytes, (at + 1) * sum_bytes))) continue;
+    const [from, to] = [at * block_bytes, (at + 1) * block_bytes];
+    const last = runs.at(-1);
+    if (last !== undefined && (last.to === from || runs.length === max_runs)) last.to = to;
+    else runs.push({ from, to });
+  }
+  return runs;
+}
