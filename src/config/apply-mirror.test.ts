@@ -325,6 +325,25 @@ describe("an owner's copy that has failed", () => {
     }
   });
 
+  it('is not taken by a recovery, whoever survives: a person chooses', () => {
+    const seen: Command = { type: 'node-seen', time, uuid: 'node-1' };
+    const evidence = { kind: 'stopped', text: 'by a job' };
+    const answers = [giving_up[2]!, { ...owner('node-2'), evidence, doubted: true } as Command];
+    for (const node of ['node-1', 'node-3'])
+      for (const answer of answers) {
+        const state = made(
+          inSync(),
+          failed,
+          { type: 'cluster-recover', time, generation: 1, node, words: [] },
+          seen,
+        );
+        for (const command of giving_up.toSpliced(2, 1))
+          refuses(state, command, 'denied', /expected your choice/);
+        accept(state, answer);
+        assert.equal(mirrorOf(state).doubted, undefined);
+      }
+  });
+
   it('is the best there is until the other has caught up', () => {
     refuses(made(failed, alone(), inSync(2)), alone(2), 'denied', /expected a failover/);
   });

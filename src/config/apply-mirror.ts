@@ -9,7 +9,7 @@ import { type Draft, touched } from './draft.ts';
 import { limits } from './limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from './model.ts';
 import { refuse, shown } from './refused.ts';
-import { soundNodeIn } from './sound-copy.ts';
+import { contestedCopy, openChoice, soundNodeIn } from './sound-copy.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
@@ -53,9 +53,11 @@ export function applyMirrorFailed(draft: Draft, command: Of<'mirror-failed'>): n
 
 /**
  * Before the owner's copies are to count alone, after which the others are overwritten with them, or removed.
- * @throws a refusal if one of them has failed, and the other has everything
+ * @throws a refusal if one of them has failed, and the other has everything, or had until a recovery
  */
 export function keepSoundCopy(draft: Draft, instance: Instance): void {
+  const choice = openChoice(draft, instance);
+  if (choice !== null) refuse('denied', choice);
   const sound = soundNodeIn(draft, instance);
   if (sound === null) return;
   refuse(
@@ -79,7 +81,8 @@ export function applyMirrorInSync(draft: Draft, command: Of<'mirror-in-sync'>): 
 /** Value: null. */
 export function applyMirrorSecondary(draft: Draft, command: Of<'mirror-secondary'>): null {
   const instance = inEpoch(draft, command.uuid, command.if_epoch);
-  keepSoundCopy(draft, instance);
+  // This is one of the two answers; repair never gives it.
+  if (openChoice(draft, instance) === null) keepSoundCopy(draft, instance);
   const { owner } = instance;
   const node = command.node === null ? null : draft.node(command.node);
   if (node !== null) checkHolder(node);
@@ -202,13 +205,14 @@ export function recoverMirrors(draft: Draft, survivor: string, time: number): vo
     const owner = draft.get('instances', disk.instance)?.owner;
     if (mirror === undefined || owner === undefined) continue;
     const { even: _not_known, doubted, ...rest } = mirror;
-    const is_doubted = owner.node !== survivor && (doubted === true || mirror.in_sync.length > 1);
+    const is_doubted = doubted === true || mirror.in_sync.length > 1;
     const known: DiskMirror = is_doubted ? { ...rest, doubted: true } : rest;
     const epoch = mirror.epoch + epochs_per_generation;
     // Nor with which other copy the owner's was a pair: all is copied anew.
     const changes = { epoch, since: epoch, in_sync: [owner.node] };
     draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...known, ...changes } }, time));
   }
+  endDoubts(draft, survivor, time);
 }
 
 /** The node whose copies of all these disks are {@link DiskMirror.doubted}; null: there is none. */
@@ -232,10 +236,11 @@ export function promoteDoubted(draft: Draft, instance: Instance, node: Node, tim
   }
 }
 
-/** An owner is back after a recovery: it writes over its second copies, which are of no use until that is done. */
+/** An owner is back after a recovery: it writes over its second copies, which are of no use until that is done. Not with one that has failed. */
 export function endDoubts(draft: Draft, owner_node: string, time: number): void {
   for (const disk of copiesOn(draft, owner_node)) {
     if (disk.mirror?.doubted !== true || draft.instance(disk.instance).owner.node !== owner_node) continue;
+    if (contestedCopy(draft.instance(disk.instance), (uuid) => draft.get('disks', uuid)) !== null) continue;
     const { doubted: _over, ...mirror } = disk.mirror;
     draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));
   }

@@ -48,7 +48,7 @@ export interface HaParams {
   readonly host_shutdown?: HostShutdown;
   /** For so long they may leave it. Absent: five minutes. */
   readonly host_shutdown_ms?: number;
-  /** After so much silence of its host a second copy is given up for another. Absent: 10 minutes. */
+  /** After so much silence of its host, or so long a time of errors, a second copy is given up for another. Absent: 10 minutes. */
   readonly fix_storage_after_ms?: number;
 }
 
@@ -424,7 +424,7 @@ export interface DiskMirror {
   readonly even?: true;
   /**
    * The second copy counted until the cluster was recovered, as far as this log knows, and the owner was not seen since: a
-   * person may have the guest go on from it.
+   * person may have the guest go on from it. Where the owner's copy has failed it stays so, seen or not, until a person has chosen.
    */
   readonly doubted?: true;
   /** The owner's copy has answered its guest with an error, and may lack what the other has. Until another node owns it. */

@@ -19,6 +19,7 @@ import {
   permitsReinstall,
 } from '../config/protected.ts';
 import { remakeProblem, remakeView } from '../config/remake.ts';
+import { openChoice } from '../config/sound-copy.ts';
 import { waitsForHost } from '../config/waits-for-host.ts';
 import { powerOffText, wordText } from './events.ts';
 import { copyPatienceMs } from './ha/second-copies.ts';
@@ -144,6 +145,8 @@ function remaking(state: StateView, instance: Instance, cluster: Cluster, time: 
 function behind(state: StateView, instance: Instance, disks: readonly Disk[]): readonly string[] {
   if (nodesInSync(disks)?.size !== 1) return [];
   const name = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
+  const choice = openChoice(state, instance);
+  if (choice !== null) return [choice];
   const doubted = doubtedCopy(disks);
   if (doubted !== null)
     return [

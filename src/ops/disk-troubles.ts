@@ -1,6 +1,6 @@
 /** What the disks of an instance suffer from, as its node said last: in words that say which, where, and what becomes of it. Pure. */
 import type { StateView } from '../config/api.ts';
-import type { Instance } from '../config/model.ts';
+import type { DiskMirror, Instance } from '../config/model.ts';
 import type { LiveNode } from './types.ts';
 
 /** @param live what the node of its owner reported last; undefined: nothing */
@@ -36,4 +36,17 @@ export function diskTroubles(
     );
   }
   return troubles;
+}
+
+/** What a second copy of the instance keeps failing with, by the report of its owner's node; null: none does. */
+export function lastingProblem(
+  { disks }: Pick<Instance, 'disks'>,
+  mirrorOf: (disk: string) => DiskMirror | undefined,
+  live: Pick<LiveNode, 'mirrors'> | undefined,
+): string | null {
+  const found = live?.mirrors?.find(({ disk, keeps_failing }) => {
+    const mirror = disks.includes(disk) ? mirrorOf(disk) : undefined;
+    return mirror?.in_sync.length === 1 && mirror.since === keeps_failing;
+  });
+  return found?.problem ?? null;
 }

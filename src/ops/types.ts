@@ -416,6 +416,8 @@ export interface LiveNode {
     readonly disk: string;
     readonly left_bytes: number;
     readonly problem?: string;
+    /** It has failed for as long as a lost host is waited for: `since` of the pair that is meant. */
+    readonly keeps_failing?: number;
   }[];
   readonly os: readonly string[];
   /** Feature levels that its agent knows. Absent: the first. */

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
+import { followProblem } from '../../node/mirror/write-problem.ts';
 import { runCommand } from '../process/run-command.ts';
 
 const skip = process.getuid?.() === 0 ? false : 'needs root, to mount a small file system';
@@ -28,6 +29,8 @@ const program = `
   await ask('full');
   mount('-o', 'remount,ro', dir);
   await ask('read-only');
+  const { settleCopy } = await import(new URL('settle.ts', process.argv[1]));
+  said.push(await settleCopy(dir + '/whole').catch(({ message }) => message));
   console.log(JSON.stringify(said));
 `;
 
@@ -46,7 +49,11 @@ test('a copy may be tried again where there is room for what it has no blocks fo
   const { stdout } = await runCommand(['unshare', '--mount', ...node, dir], { timeout_ms: 60_000 });
   const read_only = (file: string) =>
     `read-only, ${file}: "${dir}/${file}" cannot be written: EROFS: read-only file system, access '${dir}/${file}'`;
-  assert.deepEqual(JSON.parse(stdout), [
+  const said = JSON.parse(stdout) as string[];
+  // As the guest's host understands them.
+  assert.equal(followProblem(said[2]!), 'no space left on device');
+  for (const one of said.slice(4)) assert.equal(followProblem(one), 'its file system is read-only');
+  assert.deepEqual(said.slice(0, -1), [
     'room, sparse: yes',
     'room, whole: yes',
     `full, sparse: no room for "${dir}/sparse": 0 MiB are free`,

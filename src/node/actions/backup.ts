@@ -2,6 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
 import { addressesOf } from '../../config/pool.ts';
+import { unfitSource } from '../../config/sound-copy.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
 import type { InstanceBackup } from '../../ops/types.ts';
 import { backup_read_method, readBackup } from '../backup-read.ts';
@@ -41,6 +42,9 @@ export const writeBackup: Actions['backup.write'] = async (world, { instance: uu
   const { backup } = drivers;
   const instance = instanceOf(world, uuid);
   const { name, disk_template } = instance;
+  // It may have failed while its guest was stopped for this.
+  const unfit = unfitSource(state, instance);
+  if (unfit !== null) throw new Error(unfit);
   await backup.begin(name);
   try {
     let copied_bytes = 0;

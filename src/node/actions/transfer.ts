@@ -3,6 +3,7 @@
  * domain secret, which is read here and nowhere else; the disks go from node to node (src/drivers/transfer).
  */
 import { cluster_key } from '../../config/keys.ts';
+import { unfitSource } from '../../config/sound-copy.ts';
 import {
   checkHandshake,
   makeHandshake,
@@ -79,6 +80,9 @@ export const sendExport: Actions['transfer.send'] = async (world, { instance, co
   const disks = disksOf(world, instance);
   if (disks.length !== targets.length)
     throw new Error(`the instance has ${disks.length} disks, and ${targets.length} are expected there`);
+  // It may have failed while its guest was stopped for this.
+  const unfit = unfitSource(world.state, instanceOf(world, instance));
+  if (unfit !== null) throw new Error(unfit);
   const sent = disks.map((disk, at) => ({ ...disk, to: targets[at]! }));
   await transfer.send(key_name, peer_cert, sent, optionsOf(ctx, 'sending disks', disks, compress));
   await transfer.removeKey(key_name);

@@ -254,6 +254,7 @@ export class PrimaryDisk {
       if (guard.in_flight > 0) this.#watch.asked();
       return guard.fault;
     });
+    let answers = 0;
     link.on('data', (chunk: Buffer) => {
       if (client.dropped) return;
       const before = guard.in_flight;
@@ -262,6 +263,8 @@ export class PrimaryDisk {
       if (guard.in_flight < before) {
         this.#watch.answered(guard.in_flight > 0);
         this.#backoff.reset();
+        // What the last connection left is through: its reason must not be taken for why later writes wait.
+        if (guard.in_flight === 0 || ++answers > gate_limits.max_in_flight) this.#reason = '';
       }
       if (guard.fault !== null) this.#drop(client, `replica: ${guard.fault.message}`, true);
       else send([]);

@@ -23,6 +23,8 @@ interface Scene {
   readonly instance?: Partial<Instance>;
   readonly second?: Partial<Node>;
   readonly others?: Partial<Node>;
+  /** The pair whose second copy its owner's node reports. */
+  readonly keeps_failing?: number;
   readonly runs?: boolean;
   readonly busy?: boolean;
   readonly attempts?: CopyAttempts;
@@ -72,6 +74,9 @@ function wantedIn(scene: Scene): readonly string[] {
         {
           ...{ boot: 1, total_memory_mib: 1, free_memory_mib: 1, cpus: 1, total_disk_mib: 1 },
           ...{ free_disk_mib: 1, guests, os: [], age_ms: 10 },
+          mirrors: [
+            { disk: 'disk-web', left_bytes: 1, problem: 'full', keeps_failing: scene.keeps_failing ?? 0 },
+          ],
         },
       ],
     ]),
@@ -93,6 +98,7 @@ const gets: Readonly<Record<string, Scene>> = {
   'where the policy permits no more than that': {
     instance: { tags: ['ganeti:watcher:autorepair:fix-storage'] },
   },
+  'one that keeps failing on a host that is well': { silent_ms: 100, keeps_failing: 1 },
   'one that has none': { mirror: { nodes: ['node-1'] } },
   'that failed long ago': {
     attempts: new Map([['web', { job: 7, count: 3, failed_at_ms: now_ms - 4_000 }]]),
@@ -106,6 +112,8 @@ const not: Readonly<Record<string, Scene>> = {
   'before T for all that less was asked for': { silent_ms: 10_000, patience_ms: 0 },
   'by a leader that has not waited itself': { led_ms: 10 * minute - 1 },
   'for a host that is back': { silent_ms: 100 },
+  'for what a former copy did': { silent_ms: 100, keeps_failing: 1, mirror: { since: 3 } },
+  'for one that may be the better since a recovery': { mirror: { doubted: true, own_failed: true } },
   'in a storm': { storm: true },
   'while the host of the copy that counts is silent': { owner_silent_ms: 5_000 },
   'for one whose owner was in an earlier boot': {

@@ -1,5 +1,5 @@
 /**
- * Which instances with mirrored disks are to get another second copy, since the host of the one they have is lost
+ * Which instances with mirrored disks are to get another second copy, since the host of the one they have is lost, or cannot write it
  * (docs/mirror.md, "A second copy that is lost"). Pure.
  *
  * Never: for a host that reboots (it has to be silent for long, and by evidence), in a storm, where the owner's host is
@@ -8,7 +8,8 @@
 import { default_ha } from '../../config/defaults.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../config/model.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../config/protected.ts';
-import { soundNode } from '../../config/sound-copy.ts';
+import { contestedCopy, soundNode } from '../../config/sound-copy.ts';
+import { lastingProblem } from '../../ops/disk-troubles.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';
 import { evidenceFor, isWell, silentMs } from './evidence.ts';
@@ -58,6 +59,8 @@ export function copiesToReplace(world: HaWorld, attempts: CopyAttempts): readonl
   if (mirrors.size === 0) return [];
   const nodes = new Map(world.nodes.map((node) => [node.uuid, node]));
   const mirrorsOf = ({ disks }: Instance) => disks.flatMap((uuid) => mirrors.get(uuid) ?? []);
+  const problemOf = (instance: Instance) =>
+    lastingProblem(instance, (uuid) => mirrors.get(uuid), world.live.get(instance.owner.node));
   const under_way = new Map<string, number>();
   const count = (node: string) => under_way.set(node, (under_way.get(node) ?? 0) + 1);
   const lacking = world.instances.filter((instance) => {
@@ -68,7 +71,7 @@ export function copiesToReplace(world: HaWorld, attempts: CopyAttempts): readonl
       count(instance.owner.node);
       return false;
     }
-    if (second === undefined || !isWell(world, second)) return true;
+    if (second === undefined || !isWell(world, second) || problemOf(instance) !== null) return true;
     if (copies.some(({ in_sync, nodes: all }) => in_sync.length < all.length)) count(instance.owner.node);
     return false;
   });
@@ -76,7 +79,11 @@ export function copiesToReplace(world: HaWorld, attempts: CopyAttempts): readonl
   return lacking.flatMap((instance) => {
     const { owner } = instance;
     const copies = mirrorsOf(instance);
-    const reason = reasonFor(world, secondOf(instance, copies), nodes);
+    const problem = problemOf(instance);
+    const reason =
+      problem === null
+        ? reasonFor(world, secondOf(instance, copies), nodes)
+        : `its second copy keeps failing: ${problem}`;
     if (reason === null || !mayBegin(world, instance, copies, nodes)) return [];
     const last = attempts.get(instance.uuid);
     if (last && world.now_ms - (last.failed_at_ms ?? world.now_ms) < retryDelayMs(last.count)) return [];
@@ -123,6 +130,7 @@ function mayBegin(
   const diskOf = (uuid: string) => world.disks.find((disk) => disk.uuid === uuid);
   // The lost copy is the better one.
   if (soundNode(instance, diskOf, (uuid) => nodes.get(uuid)) !== null) return false;
+  if (contestedCopy(instance, diskOf) !== null) return false;
   const group = world.groups.find(({ uuid }) => uuid === owner.group) ?? null;
   if (!permitsFixStorage(autorepairPolicy(world.cluster, group, instance, world.wall_s, owner))) return false;
   const taken = new Set(copies.flatMap(({ nodes: all, stale }) => [...all, ...(stale ?? [])]));

@@ -4,6 +4,7 @@
  * on this host and be there still: one of an earlier owner has the copy open.
  */
 import type { StateView } from '../../config/api.ts';
+import { contestedCopy } from '../../config/sound-copy.ts';
 import type { MirrorPeer } from '../../drivers/types.ts';
 import { type Drivers, storageOf } from '../drivers.ts';
 import type { Mesh } from '../mesh-types.ts';
@@ -54,6 +55,8 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
       throw new Error(`disk ${uuid} of ${name} has no replica here`);
     if (mirror.epoch !== epoch)
       throw new Error(`disk ${uuid} of ${name} is in epoch ${mirror.epoch} here, not in ${epoch}`);
+    if (contestedCopy(mirrored.instance, (one) => state.get('disks', one)) !== null)
+      throw new Error(`the copy of ${name} here may be the better one: skein instance why ${name}`);
     return mirrored;
   }
 

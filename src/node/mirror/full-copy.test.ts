@@ -20,7 +20,13 @@ function fullSecond() {
     { type: 'cluster-set', time: now, changes: { enabled_disk_templates: ['mirror'] } },
     { ...command, disks: command.disks.map((each) => ({ ...each, mirror })) },
   );
-  const world = { full: false, attempts_ms: [] as number[], asks: [] as FollowAsk[], withdrawn: 0 };
+  const world = {
+    full: false,
+    refusal: '',
+    attempts_ms: [] as number[],
+    asks: [] as FollowAsk[],
+    withdrawn: 0,
+  };
   const gate = { role: 'primary', disk, epoch: 1, mode: 'release', connected: true, since_ms: env.now_ms() };
   const waits = () => gate.mode === 'relay' && world.full;
   const status = () => ({
@@ -58,6 +64,7 @@ function fullSecond() {
     },
     async ask(_node: string, _method: string, params: FollowAsk) {
       world.asks.push(params);
+      if (world.refusal !== '') throw new Error(world.refusal);
       return { host: 'node2', port: 1, fingerprint: 'g' };
     },
     propose: async (proposed: Command) => void accept(state, proposed),
@@ -92,6 +99,20 @@ test('each attempt is made after twice the time; it is told why, until there is 
   await env.advance(310_000);
   assert.equal(in_sync()?.length, 2);
   assert.deepEqual(loop.progress(), []);
+  loop.stop();
+});
+
+test('a host that refuses for ten minutes, since it cannot write, is said to keep failing; a silent one is not', async () => {
+  const { env, world, loop } = fullSecond();
+  world.refusal = 'no answer';
+  await env.advance(30_000);
+  assert.deepEqual(loop.progress(), []);
+  world.refusal = '"/disk" cannot be written: EROFS: read-only file system';
+  await env.advance(590_000);
+  const told = { disk, left_bytes: 4096, problem: 'its file system is read-only' };
+  assert.deepEqual(loop.progress(), [told]);
+  await env.advance(20_000);
+  assert.deepEqual(loop.progress(), [{ ...told, keeps_failing: 1 }]);
   loop.stop();
 });
 

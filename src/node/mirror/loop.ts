@@ -6,19 +6,23 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
+import { default_ha } from '../../config/defaults.ts';
+import { cluster_key } from '../../config/keys.ts';
 import type { Disk, Instance } from '../../config/model.ts';
 import { soundNodeIn } from '../../config/sound-copy.ts';
 import type { HypervisorDriver, MirrorJob, MirrorPeer, MirrorStatus } from '../../drivers/types.ts';
 import { type Drivers, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
 import { instancePriority } from '../ha/decide.ts';
+import { copyPatienceMs } from '../ha/second-copies.ts';
 import type { Env } from '../real-env.ts';
 import { within } from '../within.ts';
 import { decideMirror, type MirrorAct, type MirrorView } from './decide.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode, resyncRate } from './disks.ts';
+import { type Failing, failedAgain, keepsFailing } from './failing.ts';
 import { type FollowAsk, follow_method } from './follow.ts';
 import { type BehindInstance, whoseTurn } from './turns.ts';
-import { writeProblem } from './write-problem.ts';
+import { followProblem, writeProblem } from './write-problem.ts';
 
 export interface MirrorLoopDeps {
   readonly env: Env;
@@ -38,6 +42,8 @@ export interface MirrorLeft {
   readonly left_bytes: number;
   /** Why its host could not write it. Absent: it can, or nobody knows. */
   readonly problem?: string;
+  /** It has failed for as long as a lost host is waited for: `since` of the pair that is meant. */
+  readonly keeps_failing?: number;
 }
 
 export interface MirrorLoop {
@@ -72,6 +78,8 @@ interface Memory {
   last_error: string;
   /** Why the second copy could not be written last; '': it could. */
   problem: string;
+  /** null: not since it was in sync. */
+  failing: Failing | null;
   /** How long it is left alone after the next such failure. */
   rest_ms: number;
   /** The owner's epoch whose guest was answered an error by the own copy; 0: none. */
@@ -111,6 +119,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       ask_wait_ms: ask_again_min_ms,
       last_error: '',
       problem: '',
+      failing: null,
       rest_ms: rest_min_ms,
       failed_in: 0,
       job: null,
@@ -265,12 +274,15 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     const memory = memoryOf(uuid);
     if (memory.busy) return;
     memory.busy = true;
+    // Another second copy does not wait for what the former one did.
+    if (memory.failing !== null && memory.failing.pair !== mirrored.mirror.since)
+      Object.assign(memory, { failing: null, problem: '', ask_at_ms: 0, rest_ms: rest_min_ms });
     const done = async (): Promise<void> => {
       const job = jobs?.find((one) => one.disk === uuid);
       memory.job = job ?? memory.job;
       const gate = gateOf(uuid, statuses);
       if (gate?.mode === 'relay' && gate.waiting_ms > 0)
-        memory.problem = writeProblem(gate.reason) || memory.problem;
+        noteProblem(mirrored, memory, writeProblem(gate.reason));
       else if (mirrored.mirror.in_sync.length > 1) memory.problem = '';
       const rate_bytes_s = resyncRate(state, deps.node_uuid);
       if (job?.state === 'copying' && memory.rate_bytes_s !== null && memory.rate_bytes_s !== rate_bytes_s) {
@@ -285,6 +297,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     };
     done()
       .catch((error: Error) => {
+        noteProblem(mirrored, memory, followProblem(error.message));
         if (stopped || error.message === memory.last_error) return;
         memory.last_error = error.message;
         env.log('warn', 'a mirrored disk', {
@@ -296,6 +309,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       .finally(() => {
         memory.busy = false;
       });
+  }
+
+  function noteProblem({ mirror }: MirroredDisk, memory: Memory, problem: string): void {
+    if (problem === '') return;
+    memory.problem = problem;
+    if (mirror.in_sync.length < 2) memory.failing = failedAgain(memory.failing, mirror.since, env.now_ms());
   }
 
   async function viewOf(
@@ -387,6 +406,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
           if_disk_epoch: mirror.epoch,
         });
         memory.problem = '';
+        memory.failing = null;
         memory.rest_ms = rest_min_ms;
         env.log('info', 'a mirrored disk is in sync', { instance: instance.name, disk: uuid });
     }
@@ -457,11 +477,15 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       ownMirrored()
         .flatMap(({ disks }) => disks)
         .flatMap((uuid): readonly MirrorLeft[] => {
-          const { job = null, problem = '' } = memories.get(uuid) ?? {};
+          const { job = null, problem = '', failing = null } = memories.get(uuid) ?? {};
           const disk = state.get('disks', uuid);
           if (disk?.mirror?.in_sync.length !== 1 || (job?.state !== 'copying' && problem === '')) return [];
           const left_bytes = job?.left_bytes ?? disk.size * bytes_per_mib;
-          return [{ disk: uuid, left_bytes, ...(problem === '' ? {} : { problem }) }];
+          if (problem === '') return [{ disk: uuid, left_bytes }];
+          const { since } = disk.mirror;
+          const patience_ms = copyPatienceMs(state.get('cluster', cluster_key)?.ha ?? default_ha);
+          const hopeless = keepsFailing(failing, since, env.now_ms(), patience_ms);
+          return [{ disk: uuid, left_bytes, problem, ...(hopeless && { keeps_failing: since }) }];
         }),
     wake,
     stop() {

@@ -5,6 +5,7 @@
  */
 import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
+import { openChoice } from '../../config/sound-copy.ts';
 import type { GuestMirror } from '../../drivers/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { storageOf } from '../drivers.ts';
@@ -32,6 +33,9 @@ export async function prepareMirrors(
   const sockets = new Map<string, GuestMirror>();
   const { mirror } = world.drivers;
   const instance = world.state.get('instances', uuid);
+  // A recovery has left its copies alone already: the log would not be asked.
+  const choice = instance && openChoice(world.state, instance);
+  if (choice) throw new Error(choice);
   // Whoever led it before, wherever it lives on, writes here no more. Nobody follows another while the instance is his own.
   const doors = disksOf(world, instance, concerns);
   const [{ disks, even_in }] = await Promise.all([

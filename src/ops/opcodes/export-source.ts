@@ -1,9 +1,10 @@
 /** The instance whose disks are copied to a backup or to another cluster: its guest is down meanwhile. */
+import { unfitSource } from '../../config/sound-copy.ts';
 import type { RunContext } from '../op-context.ts';
 import { wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
 import { startGuest, stopGuest } from './instance-steps.ts';
-import { type InstanceFacts, instanceFacts } from './lookup.ts';
+import { type InstanceFacts, instanceFacts, needInstance } from './lookup.ts';
 import { awaitDown } from './need-down.ts';
 
 export interface ExportSource {
@@ -21,6 +22,8 @@ export function exportFacts({ state }: RunContext, { instance, shutdown }: Expor
   const facts = instanceFacts(state, instance);
   if (facts.node_offline)
     throw new OpError('OpPrereqError', `node ${facts.node_name} is marked offline`, 'wrong_state');
+  const unfit = unfitSource(state, needInstance(state, facts.uuid));
+  if (unfit !== null) throw new OpError('OpPrereqError', unfit, 'wrong_state');
   if (facts.admin_state === 'up' && !shutdown)
     throw wrongInput(
       `instance ${facts.name} is up, and shutdown is false: expected true, since a disk that is written has no copy of one moment`,

@@ -7,7 +7,7 @@
 import type { StateView } from '../../config/api.ts';
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Instance, LockRequest, Node } from '../../config/model.ts';
-import { soundNodeIn } from '../../config/sound-copy.ts';
+import { openChoice, soundNodeIn } from '../../config/sound-copy.ts';
 import { explainRefusals } from '../../placement/placement-ask.ts';
 import type { RunContext } from '../op-context.ts';
 import { wrongInput } from '../params.ts';
@@ -99,6 +99,8 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   const sound = soundNodeIn(state, instance);
   if (sound !== null)
     refuse(`has a disk that has failed on its node: expected a failover to ${sound.name} first`);
+  const choice = openChoice(state, instance);
+  if (choice !== null) throw new OpError('OpPrereqError', choice, 'wrong_state');
   const changed = { ...instance, disk_template };
   checkHvConflicts(clusterOf(state), changed);
   const ignored = checkPolicy(state, instance, changed, given.ignore_ipolicy);

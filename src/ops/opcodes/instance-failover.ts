@@ -9,11 +9,14 @@
  */
 
 import { doubtedCopy } from '../../config/apply-mirror.ts';
+import { unseenNodes } from '../../config/apply-recover.ts';
 import type { Command } from '../../config/commands.ts';
 import { loggedLease } from '../../config/fencing.ts';
 import { horizonMs } from '../../config/horizon.ts';
+import { meta_key } from '../../config/keys.ts';
 import type { Evidence, Node, Owner } from '../../config/model.ts';
 import { outlivesItsHost } from '../../config/protected.ts';
+import { openChoice } from '../../config/sound-copy.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
@@ -138,8 +141,16 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
     );
   }
   const doubted = doubtedCopy(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []));
-  if (doubted !== null && (named ?? doubted) === doubted) return planOnWord(ctx, given, facts, doubted);
-  const { node: target, warning } = await pickTarget(ctx, instance, given.target, rebooted);
+  const on_word = doubted !== null && (named ?? doubted) === doubted;
+  if (on_word && unseenNodes(state.get('meta', meta_key)?.recovery).has(facts.owner.node))
+    return planOnWord(ctx, given, facts, doubted);
+  // The owner is there, and its copy has failed.
+  const choice = openChoice(state, instance);
+  const chosen = choice !== null && on_word && given.ignore_consistency;
+  if (choice !== null && !chosen) throw new OpError('OpPrereqError', choice, 'wrong_state');
+  const { node: target, warning } = chosen
+    ? await pickCopy(ctx, instance, new Set([doubted]), needNode(state, doubted), false)
+    : await pickTarget(ctx, instance, given.target, rebooted);
   const source = rebooted
     ? 'rebooted'
     : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
@@ -151,6 +162,7 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
     source,
     warning,
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy || given.skein_repair),
+    ...(chosen && { doubted: true }),
   };
 }
 

@@ -3,6 +3,7 @@
  * they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its host brings them up to date.
  */
 import { mirror_template } from '../../config/apply-mirror.ts';
+import { lastingProblem } from '../disk-troubles.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
@@ -42,7 +43,7 @@ interface ReplaceParams {
   /** null with `replace_new_secondary`: one is chosen. */
   readonly node: string | null;
   readonly ignore_ipolicy: boolean;
-  /** Submitted because the host of the second copy is lost: not done any more if that is back. */
+  /** Submitted because the host of the second copy is lost, or cannot write it: not done any more if that is over. */
   readonly skein_repair: boolean;
 }
 
@@ -198,7 +199,9 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   const instance = needInstance(ctx.state, facts.uuid);
   const nodes = ctx.state.get('disks', instance.disks[0] ?? '')?.mirror?.nodes ?? [];
   const from = nodes.find((node) => node !== facts.owner.node) ?? null;
-  if (given.skein_repair && from !== null && ctx.ports.evidence(from) === null) return null;
+  const mirrorOf = (disk: string) => ctx.state.get('disks', disk)?.mirror;
+  const fails = lastingProblem(instance, mirrorOf, ctx.ports.live(facts.owner.node)) !== null;
+  if (given.skein_repair && !fails && from !== null && ctx.ports.evidence(from) === null) return null;
   if (given.mode === 'replace_on_secondary') {
     if (from === null)
       throw new OpError('OpPrereqError', `instance ${facts.name} has no second copies`, 'wrong_state');
