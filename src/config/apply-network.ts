@@ -146,23 +146,17 @@ export function withGivenAddresses(
 ): readonly Nic[] {
   /** Its own, as they are given, by network. */
   const own = new Map<string, string[]>();
+  const ownerOf = (network: string, address: string): typeof instance | undefined => {
+    if (own.get(network)?.includes(address)) return instance;
+    const other = draft.holder('instances', `address ${network} ${address}`);
+    return other?.uuid === instance.uuid ? undefined : other;
+  };
   const take = ({ uuid, name }: Network, address: string): string => {
-    const known = own.get(uuid) ?? [];
-    const other = draft.holder('instances', `address ${uuid} ${address}`);
-    const owner = known.includes(address) ? instance : other?.uuid === instance.uuid ? undefined : other;
+    const owner = ownerOf(uuid, address);
     if (owner !== undefined)
       refuse('exists', `the address ${address} of network ${name} is taken by instance ${owner.name}`);
-    own.set(uuid, [...known, address]);
+    own.set(uuid, [...(own.get(uuid) ?? []), address]);
     return address;
-  };
-  const in_use = new Map<string, Map<string, string>>();
-  const usedIn = (network: string): Map<string, string> => {
-    const others = (): Instance[] =>
-      [...draft.values('instances')].filter(({ uuid }) => uuid !== instance.uuid);
-    const used = in_use.get(network) ?? addressesInUse(others(), network);
-    in_use.set(network, used);
-    for (const address of own.get(network) ?? []) used.set(address, instance.name);
-    return used;
   };
   // First those that were named, so that none of them is drawn for another NIC.
   const named = instance.nics.map((nic) => {
@@ -187,7 +181,7 @@ export function withGivenAddresses(
     const network = draft.network(nic.network);
     const addresses = addressesOf(nic).map((address) => {
       if (!isWish(address)) return address;
-      const free = nextFree(network, usedIn(network.uuid), address);
+      const free = nextFree(network, (each) => ownerOf(network.uuid, each) !== undefined, address);
       return take(
         network,
         free ?? refuse('full', `network ${network.name} has no free address for ${address}`),

@@ -92,12 +92,13 @@ function freeRanges(network: Pool, used: ReadonlyMap<string, unknown>, four: boo
 /** The lowest address that is free; null: there is none. */
 export function nextFree(
   network: Pool,
-  used: ReadonlyMap<string, unknown>,
+  isUsed: (address: string) => boolean,
   wish: AddressWish,
 ): string | null {
   const four = wish === 'pool' ? network.network !== null : wish === 'pool4';
-  const [free] = freeRanges(network, used, four);
-  return free === undefined ? null : addressText(free.first);
+  for (const { first, last } of freeRanges(network, new Map(), four))
+    for (let at = first; at <= last; at++) if (!isUsed(addressText(at))) return addressText(at);
+  return null;
 }
 
 /** Of IPv4; null: the network has none. */

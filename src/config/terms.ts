@@ -5,11 +5,14 @@ import { addressesOf } from './pool.ts';
 /** The tables that have terms. */
 export type Indexed = 'instances' | 'disks';
 
-/** `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON. */
-export type Term = `${'name' | 'short' | 'mac' | 'address' | 'place'} ${string}`;
+/**
+ * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON.
+ * `owner`: the uuid of the node that owns an instance. `stale`: that of one with a copy of a disk that it is to remove.
+ */
+export type Term = `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale'} ${string}`;
 
-function instanceTerms({ name, nics }: Instance): readonly Term[] {
-  const terms: Term[] = [`name ${name}`];
+function instanceTerms({ name, nics, owner }: Instance): readonly Term[] {
+  const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
   for (const nic of nics) {
     terms.push(`mac ${nic.mac}`);
@@ -19,8 +22,10 @@ function instanceTerms({ name, nics }: Instance): readonly Term[] {
   return terms;
 }
 
-const diskTerms = ({ dev_type, logical_id }: Disk): readonly Term[] =>
-  dev_type === 'sharedfile' ? [`place ${JSON.stringify(logical_id)}`] : [];
+const diskTerms = ({ dev_type, logical_id, mirror }: Disk): readonly Term[] =>
+  dev_type === 'sharedfile'
+    ? [`place ${JSON.stringify(logical_id)}`]
+    : (mirror?.stale ?? []).map((node): Term => `stale ${node}`);
 
 /** By table: all that an object is found by. */
 export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonly Term[] } = {

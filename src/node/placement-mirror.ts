@@ -2,22 +2,19 @@
  * What a placement worker is sent, and the copy of the cluster that it keeps. A viewer hands out the same row as long as
  * nothing of it has changed (placement-view.ts): only rows that are other objects than those sent last go over. Pure.
  *
- * The order of rows is sent only when it changes. Whoever lost the copy begins anew with {@link createMirrorSender}.
+ * Whoever lost the copy begins anew with {@link createMirrorSender}.
  */
 
 import type { PlacementCluster } from '../placement/cluster.ts';
 import type { PlacementAnswer, PlacementAsk, PlacementView, Refusal } from '../placement/placement-ask.ts';
 import type { Report, ReportResults } from '../placement/reports.ts';
 
-interface Keyed {
-  readonly uuid: string;
-}
-
-/** Rows that changed, and the order of all if that did. */
+/** A list, told by the one before it. */
 export interface ListDiff<T> {
+  /** The new ones, in order. */
   readonly rows: readonly T[];
-  /** uuids; null: as before. */
-  readonly order: readonly string[] | null;
+  /** Of each row, where it was; -1: it is new. */
+  readonly from: Int32Array;
 }
 
 export interface ViewDiff {
@@ -61,18 +58,18 @@ export function createMirrorSender(): MirrorSender {
   };
 }
 
-function createListSender<T extends Keyed>(): (list: readonly T[]) => ListDiff<T> {
+function createListSender<T>(): (list: readonly T[]) => ListDiff<T> {
   let sent: readonly T[] = [];
   return (list) => {
-    const before = sent;
+    // Rows keep their order, so each is found at once; one that does not is sent again.
+    let next = 0;
+    const from = list.map((row) => {
+      const at = sent.indexOf(row, next);
+      if (at !== -1) next = at + 1;
+      return at;
+    });
     sent = list;
-    const reordered = list.length !== before.length || list.some(({ uuid }, at) => uuid !== before[at]!.uuid);
-    if (!reordered) return { rows: list.filter((row, at) => row !== before[at]), order: null };
-    const known = new Map(before.map((row) => [row.uuid, row]));
-    return {
-      rows: list.filter((row) => known.get(row.uuid) !== row),
-      order: list.map(({ uuid }) => uuid),
-    };
+    return { rows: list.filter((_, at) => from[at] === -1), from: new Int32Array(from) };
   };
 }
 
@@ -98,16 +95,11 @@ export function createMirror(): Mirror {
   };
 }
 
-function createListCopy<T extends Keyed>(): (diff: ListDiff<T>) => readonly T[] {
-  let order: readonly string[] = [];
-  let rows = new Map<string, T>();
-  return (diff) => {
-    for (const row of diff.rows) rows.set(row.uuid, row);
-    if (diff.order !== null) {
-      ({ order } = diff);
-      rows = new Map(order.map((uuid) => [uuid, rows.get(uuid)!]));
-      return [...rows.values()];
-    }
-    return order.map((uuid) => rows.get(uuid)!);
+function createListCopy<T>(): (diff: ListDiff<T>) => readonly T[] {
+  let list: readonly T[] = [];
+  return ({ rows, from }) => {
+    let next = 0;
+    list = Array.from(from, (at) => (at === -1 ? rows[next++]! : list[at]!));
+    return list;
   };
 }

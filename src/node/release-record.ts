@@ -11,7 +11,7 @@ import type { Env } from './real-env.ts';
 
 export interface ReleaseRecordDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
-  readonly state: Pick<StateView, 'get' | 'list'>;
+  readonly state: Pick<StateView, 'get' | 'find'>;
   readonly keeper: Pick<KeeperClient, 'boot' | 'released'>;
   readonly node_uuid: string;
   isCurrent(): boolean;
@@ -43,8 +43,8 @@ export function createReleaseRecord(deps: ReleaseRecordDeps): ReleaseRecord {
   function untold(): Release['epochs'] {
     const { released } = keeper;
     if (Object.keys(released).length === 0) return [];
-    return state.list('instances').flatMap(({ uuid, owner, released: told }) => {
-      const over = owner.node === deps.node_uuid && owner.boot === keeper.boot;
+    return state.find('instances', `owner ${deps.node_uuid}`).flatMap(({ uuid, owner, released: told }) => {
+      const over = owner.boot === keeper.boot;
       if (!over || owner.epoch > (released[uuid] ?? 0) || told !== undefined) return [];
       return [{ uuid, epoch: owner.epoch }];
     });

@@ -34,15 +34,20 @@ export interface PlacementViewer {
 /** Templates whose data is on the primary node, and of mirrored ones on the secondary as well. */
 const local_templates: ReadonlySet<string> = new Set(['file', 'plain', 'mirror']);
 
+type SizedDisks = readonly Pick<Disk, 'size' | 'mirror'>[];
+
 interface InstanceEntry {
-  readonly made_of: readonly unknown[];
+  readonly cluster: Cluster;
+  readonly disks: SizedDisks;
+  /** The table of disks when they were last looked up. */
+  all_disks: readonly Disk[];
   readonly row: PlacementInstance;
 }
 
 export function createPlacementViewer(state: StateView): PlacementViewer {
   let groups = new Map<string, { readonly made_of: readonly unknown[]; readonly row: PlacementGroup }>();
   let nodes = new Map<string, PlacementNode>();
-  let instances = new Map<string, InstanceEntry>();
+  const instances = new WeakMap<ChosenInstance, InstanceEntry>();
 
   return {
     view(live, choices) {
@@ -84,11 +89,11 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
       const promised_mib = node_list.map(() => 0);
       const promised_disk_mib = node_list.map(() => 0);
 
-      const next_instances: typeof instances = new Map();
+      const all_disks = state.list('disks');
       const instance_rows: PlacementInstance[] = [];
       const add = (
         instance: ChosenInstance,
-        disks: readonly Pick<Disk, 'size'>[],
+        disks: SizedDisks,
         node: string,
         starts: boolean,
         unmade_mib: number,
@@ -99,16 +104,19 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         const secondary = (second === undefined ? undefined : node_at.get(second)) ?? -1;
         const used_mib = guests[primary]!.get(instance.uuid);
         const status = statusOf(instance, used_mib !== undefined, starts);
-        const before = instances.get(instance.uuid);
-        const made_of = [instance, cluster, primary, secondary, status, ...disks];
-        const entry =
-          before && sameParts(before.made_of, made_of)
-            ? before
-            : {
-                made_of,
-                row: { ...wantedInstance(cluster, instance, disks, status), primary, secondary },
-              };
-        next_instances.set(instance.uuid, entry);
+        let entry = instances.get(instance);
+        if (
+          entry?.cluster !== cluster ||
+          entry.row.primary !== primary ||
+          entry.row.secondary !== secondary ||
+          entry.row.status !== status ||
+          !sameParts(entry.disks, disks)
+        ) {
+          const row = { ...wantedInstance(cluster, instance, disks, status), primary, secondary };
+          entry = { cluster, disks, all_disks, row };
+          instances.set(instance, entry);
+        }
+        entry.all_disks = all_disks;
         instance_rows.push(entry.row);
         if (status === 'running')
           promised_mib[primary]! += Math.max(0, entry.row.memory_mib - (used_mib ?? 0));
@@ -125,7 +133,11 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         promised_mib[at]! += Math.max(0, fillBeParams(cluster, instance).maxmem - used_mib);
       };
       for (const instance of state.list('instances')) {
-        const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+        const known = instances.get(instance);
+        const disks: SizedDisks =
+          known?.all_disks === all_disks
+            ? known.disks
+            : instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
         const made = making.get(instance.uuid);
         const node = moves.get(instance.uuid) ?? instance.owner.node;
         const copies = disks[0]?.mirror?.nodes;
@@ -160,7 +172,6 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
 
       groups = next_groups;
       nodes = next_nodes;
-      instances = next_instances;
       return {
         cluster: {
           groups: group_rows,
@@ -180,7 +191,7 @@ function sizeOf(disks: readonly Pick<Disk, 'size'>[]): number {
 }
 
 function sameParts(a: readonly unknown[], b: readonly unknown[]): boolean {
-  return a.length === b.length && a.every((part, at) => part === b[at]);
+  return a === b || (a.length === b.length && a.every((part, at) => part === b[at]));
 }
 
 /** The first of the two if all their fields are the same. */

@@ -16,12 +16,11 @@ const lock_prefix = 'instance/';
 
 interface Names {
   readonly of: readonly Instance[];
-  readonly uuids: ReadonlyMap<string, string>;
   /** What was found of each job by these names. */
   readonly of_jobs: WeakMap<Job, readonly string[]>;
 }
 
-export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get'>): JobWatch {
+export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get' | 'find'>): JobWatch {
   const ended_at_ms = new Map<string, number>();
   let were_busy: ReadonlySet<string> = new Set();
   let highest_job = 0;
@@ -31,12 +30,11 @@ export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get'>)
   /** Jobs change much more often than instances, and of a long queue only few at a time. */
   function namesOfNow(): Names {
     const of = state.list('instances');
-    if (names?.of !== of)
-      names = { of, uuids: new Map(of.map(({ name, uuid }) => [name, uuid])), of_jobs: new WeakMap() };
+    if (names?.of !== of) names = { of, of_jobs: new WeakMap() };
     return names;
   }
   function uuidsOf(job: Job): readonly string[] {
-    const { uuids, of_jobs } = namesOfNow();
+    const { of_jobs } = namesOfNow();
     const known = of_jobs.get(job);
     if (known) return known;
     const words = [
@@ -45,7 +43,9 @@ export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get'>)
       ),
       ...job.ops.map((op) => op.input['instance_name'] ?? op.input['instance_uuid']),
     ];
-    const found = words.filter((word) => typeof word === 'string').map((word) => uuids.get(word) ?? word);
+    const found = words
+      .filter((word) => typeof word === 'string')
+      .map((word) => state.find('instances', `name ${word}`)[0]?.uuid ?? word);
     of_jobs.set(job, found);
     return found;
   }

@@ -129,30 +129,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     return fresh;
   }
 
-  let seen: readonly [readonly unknown[], readonly unknown[]] = [[], []];
-  let own: readonly Instance[] = [];
-  let stale: readonly Disk[] = [];
-  /** Looked up anew only when an instance or a disk has changed. */
-  function ownMirrored(): readonly Instance[] {
-    const now = [state.list('instances'), state.list('disks')] as const;
-    if (now[0] !== seen[0] || now[1] !== seen[1]) {
-      own = findOwn();
-      stale = now[1].filter(({ mirror }) => mirror?.stale?.includes(deps.node_uuid) === true);
-    }
-    seen = now;
-    return own;
-  }
-  const staleHere = (): readonly Disk[] => {
-    ownMirrored();
-    return stale;
-  };
+  const staleHere = (): readonly Disk[] => state.find('disks', `stale ${deps.node_uuid}`);
   const hasWork = () => ownMirrored().length > 0 || staleHere().length > 0;
-  const findOwn = () =>
+  const ownMirrored = (): readonly Instance[] =>
     state
-      .list('instances')
-      .filter(
-        ({ owner, disks }) => disks.length > 0 && owner.node === deps.node_uuid && owner.boot === deps.boot,
-      )
+      .find('instances', `owner ${deps.node_uuid}`)
+      .filter(({ owner, disks }) => disks.length > 0 && owner.boot === deps.boot)
       .filter(({ disks }) => state.get('disks', disks[0]!)?.mirror !== undefined);
 
   /** Guests of this host that run under the epoch of now, with their mirrored disks. */
