@@ -9,6 +9,7 @@ import { type OsParameterOptions, osParametersOf } from '../os-parameters.ts';
 import type { Wrap } from '../register.ts';
 import type { Session } from '../session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../submit.ts';
+import { addAllocatorCommand } from './allocator.ts';
 import { readJsonList } from './json-file.ts';
 import { testJobQueue } from './test-jobqueue.ts';
 
@@ -57,6 +58,7 @@ async function submitFiles(session: Session, paths: readonly string[], options: 
 
 export function addDebugCommands(debug: Command, wrap: Wrap): void {
   debug.description('tests and looks inside');
+  addAllocatorCommand(debug, wrap);
   addSubmitOptions(debug.command('delay'))
     .description('a job that only waits')
     .argument('<seconds>')

@@ -3,8 +3,6 @@ import type { GanetiNoun } from './program.ts';
 
 type Reasons = Readonly<Record<string, readonly [why: string, next: string]>>;
 
-const allocator = ['the allocator is a program of its own here', 'hail FILE'] as const;
-
 export const missing: Readonly<Record<GanetiNoun, Reasons>> = {
   cluster: {},
   node: {
@@ -14,8 +12,6 @@ export const missing: Readonly<Record<GanetiNoun, Reasons>> = {
   instance: {},
   backup: {},
   debug: {
-    iallocator: allocator,
-    allocator,
     metad: ['there is no such daemon', 'skein status'],
     wconfd: ['there is no such daemon', 'skein raft status'],
   },

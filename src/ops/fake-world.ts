@@ -529,7 +529,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       placement: {
         ...desk,
         report: async (ask) =>
-          ask.type === 'evacuation' || ask.type === 'stranded'
+          ask.type === 'evacuation' || ask.type === 'stranded' || ask.type === 'allocator'
             ? desk.report(ask)
             : (pretendedReport(state, ask) as never),
       },

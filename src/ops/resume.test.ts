@@ -952,6 +952,11 @@ const scenarios: readonly Scenario[] = [
       ),
   },
   {
+    name: 'test-allocator',
+    op: { OP_ID: 'OP_TEST_ALLOCATOR', direction: 'in', mode: 'allocate', name: 'new' },
+    check: (w) => assert.match(String(w.job(1).ops[0]!.result), /"type":"allocate","name":"new"/),
+  },
+  {
     name: 'test-osparams',
     op: { OP_ID: 'OP_TEST_OS_PARAMS', osparams_secret: { pin: 'sealed1:abc' } },
     check: (w) => assert.match(JSON.stringify(w.state.list('jobs')[0]?.ops[0]?.log), /OS parameters: pin/),

@@ -285,7 +285,8 @@ function checkNicMode(instance: string, nic: Fields): void {
 
 const nic_modes: readonly string[] = ['bridged', 'routed', 'openvswitch', 'ext'];
 
-const request_types = [
+/** All that an allocator can be asked. */
+export const request_types = [
   'allocate',
   'relocate',
   'node-evacuate',
@@ -294,7 +295,8 @@ const request_types = [
   'allocate-secondary',
 ] as const;
 
-function readRequest(fields: Fields, cluster: PlacementCluster): AllocatorRequest {
+/** The part `request` of a message. Throws {@link InputError}. */
+export function readRequest(fields: Fields, cluster: PlacementCluster): AllocatorRequest {
   const text = textField(fields, 'type');
   const type = request_types.find((one) => one === text);
   switch (type) {

@@ -4,6 +4,7 @@
  * Pure; plain data in and out, so that a thread can do it.
  */
 
+import { type AllocatorTrial, tryAllocator } from './allocator-trial.ts';
 import { type BalancePlan, type BalancePlanRequest, balancePlan } from './balance-plan.ts';
 import { type ClusterReport, type ReportAsk, reportCluster } from './cluster-report.ts';
 import { type EvacuationPlan, type EvacuationRequest, evacuationPlan } from './evacuation-plan.ts';
@@ -12,6 +13,7 @@ import { type RebootPlanAnswer, type RebootPlanRequest, rebootPlan } from './reb
 import { type Stranded, strandedBy } from './stranded.ts';
 
 export type Report =
+  | ({ readonly type: 'allocator' } & AllocatorTrial)
   | ({ readonly type: 'capacity' } & ReportAsk)
   | { readonly type: 'stranded'; readonly nodes: readonly string[] }
   | ({ readonly type: 'reboots' } & RebootPlanRequest)
@@ -19,6 +21,7 @@ export type Report =
   | ({ readonly type: 'evacuation' } & EvacuationRequest);
 
 export interface ReportResults {
+  readonly allocator: string;
   readonly capacity: ClusterReport;
   readonly stranded: readonly Stranded[];
   readonly reboots: RebootPlanAnswer;
@@ -31,6 +34,8 @@ export type ReportOf<R extends Report> = ReportResults[R['type']];
 export function makeReport<R extends Report>(view: PlacementView, ask: R): ReportOf<R>;
 export function makeReport(view: PlacementView, ask: Report): ReportResults[keyof ReportResults] {
   switch (ask.type) {
+    case 'allocator':
+      return tryAllocator(view.cluster, ask);
     case 'capacity':
       return reportCluster(view, ask);
     case 'stranded':

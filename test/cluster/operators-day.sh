@@ -59,6 +59,7 @@ gnt-cluster queue drain
 status 1 gnt-instance stop db1
 gnt-cluster queue undrain
 gnt-debug test-jobqueue
+gnt-debug allocator -m allocate new1 | grep '"name":"new1"' >/dev/null
 gnt-debug test-osparams --os-parameters-secret pin=4711 2>&1 | grep -q 'pin (4 characters)'
 jobs=$(gnt-job list --no-headers -o id,status,summary)
 gnt-job autoarchive all

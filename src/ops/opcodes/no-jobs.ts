@@ -11,6 +11,5 @@ export const no_jobs: ReadonlyMap<string, string> = new Map([
   ['OP_OS_DIAGNOSE', read('/2/os, or gnt-os diagnose')],
   ['OP_EXT_STORAGE_DIAGNOSE', 'there is no disk template ext yet, and so no provider'],
   ['OP_CLUSTER_POST_INIT', 'the host that founds a cluster runs the hooks of cluster-init by itself'],
-  ['OP_TEST_ALLOCATOR', 'placement is built in; use dry_run, or hail FILE'],
   ['OP_TEST_DUMMY', 'it belongs to the unit tests of Ganeti; use OP_TEST_DELAY or OP_TEST_JQUEUE'],
 ]);

@@ -82,6 +82,7 @@ const good: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   },
   OP_NODE_EVACUATE: { node_name: 'node1', mode: 'all' },
   OP_OOB_COMMAND: { node_names: ['node1'], command: 'health' },
+  OP_TEST_ALLOCATOR: { direction: 'in', mode: 'relocate', name: 'web' },
 };
 
 test('whatever an opcode is given, it is read or refused in words, and nothing else happens', (t) => {

@@ -66,6 +66,7 @@ import { oobCommand } from './oob-command.ts';
 import { restrictedCommand } from './restricted-command.ts';
 import { tagsDel, tagsGet, tagsSet } from './tags.ts';
 import { tagsSearch } from './tags-search.ts';
+import { testAllocator } from './test-allocator.ts';
 import { testDelay } from './test-delay.ts';
 import { testJqueue } from './test-jqueue.ts';
 import { testOsParams } from './test-os-params.ts';
@@ -153,6 +154,7 @@ const all: readonly Opcode<unknown>[] = [
   erased(tagsGet),
   erased(tagsSearch),
   erased(tagsSet),
+  erased(testAllocator),
   erased(testDelay),
   erased(testJqueue),
   erased(testOsParams),

@@ -1,0 +1,70 @@
+/** `gnt-debug iallocator`. */
+import type { Command } from 'commander';
+import type { OpInput } from '../../src/config/model.ts';
+import { parseWhole } from '../key-values.ts';
+import type { Wrap } from '../register.ts';
+import { parseSize } from '../sizes.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../submit.ts';
+
+type Options = SubmitOptions &
+  Record<
+    'dir' | 'mode' | 'memory' | 'disks' | 'nics' | 'vcpus' | 'evacMode' | 'spindleUse' | 'count',
+    string
+  > &
+  Partial<Record<'iallocator' | 'diskTemplate' | 'tags' | 'targetGroups', string>>;
+
+const listOf = (text = ''): readonly string[] => (text === '' ? [] : text.split(','));
+
+function opOf(names: readonly string[], options: Options): OpInput {
+  return {
+    OP_ID: 'OP_TEST_ALLOCATOR',
+    direction: options.dir,
+    mode: options.mode,
+    name: names[0],
+    instances: names,
+    iallocator: options.iallocator ?? null,
+    memory: parseSize(options.memory, '--memory'),
+    vcpus: parseWhole(options.vcpus, '--vcpus'),
+    disk_template: options.diskTemplate ?? null,
+    disks: listOf(options.disks).map((size) => ({ size: parseSize(size, '--disks') })),
+    nics: listOf(options.nics).map(() => ({})),
+    tags: listOf(options.tags),
+    evac_mode: options.evacMode,
+    target_groups: listOf(options.targetGroups),
+    spindle_use: parseWhole(options.spindleUse, '--spindle-use'),
+    count: parseWhole(options.count, '--count'),
+  };
+}
+
+/** To `gnt-debug`. */
+export function addAllocatorCommand(debug: Command, wrap: Wrap): void {
+  addSubmitOptions(debug.command('iallocator'))
+    .alias('allocator')
+    .description('what an allocator would be asked about this cluster, or what hail answers')
+    .argument('<instances...>')
+    .option('--dir <direction>', 'in: the request; out: the answer', 'in')
+    .option('-I, --iallocator <name>', 'hail')
+    .option(
+      '-m, --mode <mode>',
+      'allocate, multi-allocate, allocate-secondary, relocate, node-evacuate or change-group',
+      'relocate',
+    )
+    .option('--memory <size>', 'of a new instance', '128')
+    .option('-p, --vcpus <n>', 'its CPUs', '1')
+    .option('-t, --disk-template <template>', 'of its disks')
+    .option('--disks <sizes>', 'SIZE,…', '4096,4096')
+    .option('--nics <nics>', 'MAC,…; only their number counts', 'auto')
+    .option('--tags <tags>', 'TAG,…')
+    .option('--spindle-use <n>', 'how much it asks of disks', '1')
+    .option('-o, --os-type <os>', 'accepted for Ganeti’s sake')
+    .option('--count <n>', 'of instances in multi-allocate', '2')
+    .option('--evac-mode <mode>', 'primary-only, secondary-only or all', 'all')
+    .option('--target-groups <groups>', 'of change-group: GROUP,…')
+    .action(
+      wrap((session, names: string[], options: Options) =>
+        submitJobs(session, [[opOf(names, options)]], options, {
+          onSuccess: ({ ops }) => session.print(String(ops[0]?.result)),
+        }),
+      ),
+    );
+}

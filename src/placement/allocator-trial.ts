@@ -1,0 +1,30 @@
+/** A request of the IAllocator protocol about the cluster as it is: the message, or what hail answers to it. */
+import { runAllocator } from './allocator.ts';
+import type { PlacementCluster } from './cluster.ts';
+import { formatAnswer } from './iallocator-answer.ts';
+import { readRequest } from './iallocator-format.ts';
+import { formatAllocatorInput, type MessageNames } from './iallocator-format-write.ts';
+import { fieldsOf } from './json-fields.ts';
+
+/** What is asked. */
+export interface AllocatorTrial {
+  /** `in`: the message. `out`: the answer. */
+  readonly direction: 'in' | 'out';
+  /** As in a message. */
+  readonly request: object;
+  readonly names: MessageNames;
+}
+
+/** As JSON. @throws InputError */
+export function tryAllocator(cluster: PlacementCluster, trial: AllocatorTrial): string {
+  const request = readRequest(fieldsOf(trial.request, 'the request'), cluster);
+  if (trial.direction === 'out') return formatAnswer(runAllocator({ cluster, request }).answer);
+  return JSON.stringify(JSON.parse(formatAllocatorInput(cluster, request, trial.names)), forGaneti);
+}
+
+/** Other allocators know mirrored disks as `drbd`. */
+function forGaneti(key: string, value: unknown): unknown {
+  const theirs = (template: unknown) => (template === 'mirror' ? 'drbd' : template);
+  if (key === 'disk-templates' && Array.isArray(value)) return value.map(theirs);
+  return key === 'disk_template' ? theirs(value) : value;
+}
