@@ -171,3 +171,8 @@ export const scaled_ha: HaParams = {
   fix_storage_after_ms: 120_000,
   drain_after_losses: 0,
 };
+
+/** What `hv_state` may say of a hypervisor. */
+export const hv_state_keys = ['mem_total', 'mem_node', 'mem_hv', 'cpu_total', 'cpu_node'];
+/** What `disk_state` may say of a storage. */
+export const disk_state_keys = ['disk_total', 'disk_reserved', 'disk_overhead'];

@@ -15,6 +15,7 @@ import {
   takeNicParams,
   takePrivateParams,
 } from './parameters.ts';
+import { takeState } from './static-state.ts';
 
 const about = 'the cluster';
 
@@ -53,7 +54,7 @@ export function clusterParameters(
   notes: Notes,
 ): { readonly [parameter: string]: unknown } {
   noteIdleSettings(cluster, notes);
-  const sets: Record<string, unknown> = {};
+  const sets: Record<string, unknown> = takeState(cluster, about, notes);
   const put = (key: string, value: object): void => {
     if (Object.keys(value).length > 0) sets[key] = value;
   };
@@ -121,8 +122,10 @@ export function settled(
     hidden_os: _,
     blacklisted_os: __,
     osparams_private_cluster: ___,
+    hv_state: _hv,
+    disk_state: _disk,
     ...changes
-  } = parameters as Partial<Cluster>;
+  } = parameters as Partial<Cluster> & ReturnType<typeof takeState>;
   return {
     ...changes,
     ...(changes.beparams === undefined ? {} : { beparams: { ...beparams, ...changes.beparams } }),

@@ -32,6 +32,7 @@ const record = <T extends z.ZodType>(of: T) =>
 const tags = list(z.string());
 const set = record(scalar);
 const sets = record(params);
+const states = { hv_state_static: sets, disk_state_static: record(sets) };
 const time = optional(z.number().min(0));
 
 const item = { uuid: z.string().min(1), serial_no: z.int().min(1), ctime: time, mtime: time, tags };
@@ -74,6 +75,7 @@ const instance = z.looseObject({
 
 const node = z.looseObject({
   ...item,
+  ...states,
   name: z.string().min(1),
   primary_ip: z.string().min(1),
   secondary_ip: optional(z.string()),
@@ -89,6 +91,7 @@ const ipolicy = record(z.unknown());
 
 const group = z.looseObject({
   ...item,
+  ...states,
   name: z.string().min(1),
   alloc_policy: z.enum(['preferred', 'last_resort', 'unallocable']),
   ndparams: set,
@@ -112,6 +115,7 @@ const network = z.looseObject({
 
 const cluster = z.looseObject({
   ...item,
+  ...states,
   cluster_name: z.string().min(1),
   master_ip: optional(z.string()),
   mac_prefix: z.string(),

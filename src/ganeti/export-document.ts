@@ -9,6 +9,7 @@ import type { Disk, GroupIPolicy, Instance, Network, Node, NodeGroup, Params } f
 import { fillBeParams, fillHvParams, fillNicParams } from '../config/params.ts';
 import { addressesInUse, prefixesOf, reservedRanges } from '../config/pool.ts';
 import { createNotes, type Note, type Notes } from './notes.ts';
+import { stateThere } from './static-state.ts';
 import type { Present } from './trial.ts';
 
 export const releases = { '2.16': 2_160_000, '3.0': 3_000_000, '3.1': 3_010_000 } as const;
@@ -57,9 +58,9 @@ export function exportDocument(present: Present, release: Release, master: strin
       serial_no: present.cluster.serial_no,
       ctime: present.cluster.ctime,
       mtime: newest,
-      cluster: clusterThere(present, leading),
-      nodegroups: table(present.groups, (group) => groupThere(group, known)),
-      nodes: table(present.nodes, nodeThere),
+      cluster: clusterThere(present, leading, notes),
+      nodegroups: table(present.groups, (group) => groupThere(group, known, notes)),
+      nodes: table(present.nodes, (node) => nodeThere(node, notes)),
       instances: table(present.instances, (instance) => instanceThere(present, instance, known, notes)),
       disks: table(present.disks, (disk) => diskThere(present, disk)),
       networks: table(networks, (network) => networkThere(network, present.instances)),
@@ -75,7 +76,7 @@ function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy): object {
   return { ...policy, 'disk-templates': [...new Set(allowed.map(templateThere))] };
 }
 
-function clusterThere({ cluster }: Present, master: Node): object {
+function clusterThere({ cluster }: Present, master: Node, notes: Notes): object {
   const hvparams = cluster.enabled_hypervisors.map((hypervisor) => [
     hypervisor,
     fillHvParams(cluster, { hypervisor, os: '', hvparams: {} }),
@@ -109,6 +110,7 @@ function clusterThere({ cluster }: Present, master: Node): object {
     hidden_os: cluster.hidden_os ?? [],
     blacklisted_os: cluster.blacklisted_os ?? [],
     enabled_user_shutdown: cluster.enabled_user_shutdown ?? false,
+    ...stateThere(cluster, 'the cluster', notes),
     ...fixed_settings,
   };
 }
@@ -136,8 +138,6 @@ const fixed_settings = {
   zeroing_image: '',
   instance_communication_network: '',
   compression_tools: ['gzip', 'gzip-fast', 'gzip-slow'],
-  hv_state_static: {},
-  disk_state_static: {},
   data_collectors: Object.fromEntries(
     ['cpu-avg-load', 'xen-cpu-avg-load', 'diskstats', 'drbd', 'inst-status-xen', 'lv'].map((name) => [
       name,
@@ -147,7 +147,7 @@ const fixed_settings = {
   rsahostkeypub: '',
 };
 
-function groupThere(group: NodeGroup, networks: ReadonlySet<string>): object {
+function groupThere(group: NodeGroup, networks: ReadonlySet<string>, notes: Notes): object {
   const connections = Object.entries(group.networks ?? {}).filter(([uuid]) => networks.has(uuid));
   return {
     ...aged(group),
@@ -157,13 +157,12 @@ function groupThere(group: NodeGroup, networks: ReadonlySet<string>): object {
     ndparams: group.ndparams,
     diskparams: {},
     ipolicy: policyThere(group.ipolicy ?? {}),
-    hv_state_static: {},
-    disk_state_static: {},
+    ...stateThere(group, `node group ${group.name}`, notes),
     networks: Object.fromEntries(connections),
   };
 }
 
-function nodeThere(node: Node): object {
+function nodeThere(node: Node, notes: Notes): object {
   return {
     ...aged(node),
     tags: node.tags,
@@ -178,8 +177,7 @@ function nodeThere(node: Node): object {
     vm_capable: node.vm_capable,
     ndparams: node.ndparams,
     powered: node.powered ?? true,
-    hv_state_static: {},
-    disk_state_static: {},
+    ...stateThere(node, `node ${node.name}`, notes),
   };
 }
 

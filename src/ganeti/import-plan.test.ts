@@ -5,6 +5,7 @@ import { withoutSecrets } from '../config/secrets.ts';
 import { createFakeWorld, type FakeWorld } from '../ops/fake-world.ts';
 import { ended, lead, settle } from '../ops/test-harness.ts';
 import { parseDocument } from './document.ts';
+import { exportDocument } from './export-document.ts';
 import { type ImportPlan, planImport } from './import-plan.ts';
 import { takeoverSteps } from './takeover-steps.ts';
 import {
@@ -91,6 +92,35 @@ test("the cluster's policy keeps out what it kept out; rules of the queue are na
   await carryOut(world, planned);
   assert.deepEqual(presentIn(world.state).cluster.ipolicy?.['disk-templates'], ['file']);
   assert.deepEqual(noteOf(planned, /skein filter add/), ['job filter f1']);
+});
+
+test('hv_state and disk_state come in and go out, as far as both know them', async () => {
+  const document = ganetiDocument(3, 1);
+  const world = worldOf(3, document);
+  const node = document.nodes[uuidOf('b0b0', 0)];
+  const stateOf = (at: number) => ({
+    hv_state_static: { kvm: { mem_node: at } },
+    disk_state_static: { plain: { vg: { disk_reserved: at } } },
+  });
+  for (const [at, each] of [document.cluster, document.nodegroups[group_uuid], node].entries())
+    Object.assign(each, stateOf(at));
+  Object.assign(node.hv_state_static, { lxc: { mem_node: 1 }, fake: { mem_node: -1 } });
+  const planned = plan(world, document);
+  for (const left of [/hv_state of lxc/, /hv_state of fake/])
+    assert.deepEqual(noteOf(planned, left), [`node ${node.name}`]);
+  await carryOut(world, planned);
+  const out = parseDocument(
+    JSON.stringify(exportDocument(presentIn(world.state), '3.0', node.name).document),
+  );
+  const there = [
+    out.cluster,
+    out.nodegroups[group_uuid]!,
+    Object.values(out.nodes).find(({ name }) => name === node.name)!,
+  ];
+  assert.deepEqual(
+    there.map(({ hv_state_static, disk_state_static }) => ({ hv_state_static, disk_state_static })),
+    [0, 1, 2].map(stateOf),
+  );
 });
 
 test('whoever is interrupted after any job goes on from there', async () => {

@@ -15,6 +15,7 @@ import { takeNdParams } from './parameters.ts';
 import { planInstances } from './plan-instances.ts';
 import { planNetworksAndGroups } from './plan-networks.ts';
 import { type Fate, former_suffix, type ImportStep, type Planning, type WaitingGuest } from './planning.ts';
+import { takeState } from './static-state.ts';
 import { createTrial, type Present } from './trial.ts';
 
 export interface ImportPlan {
@@ -113,6 +114,7 @@ function planNodes({ document, members, trial, notes, step }: Planning): void {
     const ndparams = takeNdParams(given.ndparams, about, notes);
     const secondary_ip = given.secondary_ip || given.primary_ip;
     const changes = {
+      ...takeState(given, about, notes),
       ...(Object.keys(ndparams).length === 0 ? {} : { ndparams }),
       ...(secondary_ip === node.secondary_ip ? {} : { secondary_ip }),
       ...(given.vm_capable === false && node.vm_capable ? { vm_capable: false } : {}),

@@ -6,6 +6,7 @@ import { takeNetwork } from './networks.ts';
 import type { Notes } from './notes.ts';
 import { takeNdParams, takeNicParams } from './parameters.ts';
 import { type Fate, former_suffix, type Planning } from './planning.ts';
+import { takeState } from './static-state.ts';
 import { kept } from './take-instance.ts';
 import type { Addition, Trial } from './trial.ts';
 
@@ -89,6 +90,7 @@ function takeGroup(
       { mode: 'bridged', link: '', vlan: '', ...takeNicParams(nicparams, about, notes) },
     ]);
   const ipolicy = policyParts(given.ipolicy, trial.present().cluster, about, notes);
+  const { hv_state, disk_state } = takeState(given, about, notes);
   return {
     uuid: given.uuid,
     tags: given.tags,
@@ -96,6 +98,8 @@ function takeGroup(
     alloc_policy: given.alloc_policy,
     ndparams: takeNdParams(given.ndparams, about, notes),
     diskparams: {},
+    ...(hv_state && { hv_state_static: hv_state }),
+    ...(disk_state && { disk_state_static: disk_state }),
     ...(Object.keys(ipolicy).length === 0 ? {} : { ipolicy }),
     ...(networks.length === 0 ? {} : { networks: Object.fromEntries(networks) }),
   };

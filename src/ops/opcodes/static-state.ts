@@ -1,10 +1,9 @@
 /** The parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. `default` takes one setting back. */
+import { disk_state_keys, hv_state_keys } from '../../config/defaults.ts';
 import type { Params, StaticState } from '../../config/model.ts';
 import { isObject, nullable, type Param } from '../params.ts';
 import { known_hypervisors, mapValues, mergeByName, type ParamSets, sizeMib } from './param-check.ts';
 
-const hv_keys = ['mem_total', 'mem_node', 'mem_hv', 'cpu_total', 'cpu_node'];
-const disk_keys = ['disk_total', 'disk_reserved', 'disk_overhead'];
 /** `plain` is the one that Ganeti has. */
 const templates = ['plain', 'file', 'sharedfile', 'mirror'];
 
@@ -25,17 +24,17 @@ function readAmount(value: unknown): Params[string] | undefined {
 }
 
 const hvState: Param<ParamSets> = {
-  expected: `by hypervisor (${known_hypervisors.join(', ')}) whole numbers for ${hv_keys.join(', ')}`,
+  expected: `by hypervisor (${known_hypervisors.join(', ')}) whole numbers for ${hv_state_keys.join(', ')}`,
   required: true,
-  read: (value) => readEach(value, known_hypervisors, (set) => readEach(set, hv_keys, readAmount)),
+  read: (value) => readEach(value, known_hypervisors, (set) => readEach(set, hv_state_keys, readAmount)),
 };
 
 const diskState: Param<Readonly<Record<string, ParamSets>>> = {
-  expected: `by kind of storage (${templates.join(', ')}) and its name MiB for ${disk_keys.join(', ')}`,
+  expected: `by kind of storage (${templates.join(', ')}) and its name MiB for ${disk_state_keys.join(', ')}`,
   required: true,
   read: (value) =>
     readEach(value, templates, (named) =>
-      readEach(named, null, (set) => readEach(set, disk_keys, readAmount)),
+      readEach(named, null, (set) => readEach(set, disk_state_keys, readAmount)),
     ),
 };
 

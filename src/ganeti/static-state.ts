@@ -1,0 +1,53 @@
+/** `hv_state` and `disk_state` of the cluster, a group or a node, on their way in and out. */
+import { disk_state_keys, hv_state_keys } from '../config/defaults.ts';
+import type { Params, StaticState } from '../config/model.ts';
+import type { Notes } from './notes.ts';
+import { hypervisors_here } from './parameters.ts';
+
+type Sets = Readonly<Record<string, Params>>;
+
+/** As the parameters of opcodes; absent where there is nothing. */
+export function takeState(
+  { hv_state_static = {}, disk_state_static = {} }: StaticState,
+  about: string,
+  notes: Notes,
+): { readonly hv_state?: Sets; readonly disk_state?: { readonly plain: Sets } } {
+  function taken(what: string, sets: Sets, keys: readonly string[], isKnown: (name: string) => boolean) {
+    const kept = Object.entries(sets).filter(([name, set]) => {
+      const fits = Object.entries(set).every(
+        ([key, value]) => keys.includes(key) && Number.isSafeInteger(value) && Number(value) >= 0,
+      );
+      if (!isKnown(name)) notes.add(about, `${what} of ${name} is left out: there is none here`);
+      else if (!fits)
+        notes.add(about, `${what} of ${name} is left out: expected whole numbers for ${keys.join(', ')}`);
+      return fits && isKnown(name);
+    });
+    return kept.length === 0 ? null : Object.fromEntries(kept);
+  }
+  const hv_state = taken('hv_state', hv_state_static, hv_state_keys, (name) =>
+    hypervisors_here.includes(name),
+  );
+  const plain = taken(
+    'disk_state',
+    ofPlain(disk_state_static, about, notes) ?? {},
+    disk_state_keys,
+    () => true,
+  );
+  return { ...(hv_state && { hv_state }), ...(plain && { disk_state: { plain } }) };
+}
+
+/** As the fields of Ganeti's objects. */
+export function stateThere(
+  { hv_state_static = {}, disk_state_static = {} }: StaticState,
+  about: string,
+  notes: Notes,
+): StaticState {
+  const plain = ofPlain(disk_state_static, about, notes);
+  return { hv_state_static, disk_state_static: plain ? { plain } : {} };
+}
+
+function ofPlain({ plain, ...others }: Readonly<Record<string, Sets>>, about: string, notes: Notes) {
+  for (const kind of Object.keys(others))
+    notes.add(about, `disk_state of ${kind} is left out: Ganeti has it of plain only`);
+  return plain;
+}
