@@ -7,6 +7,7 @@
 import { isFinal } from '../config/job-status.ts';
 import { jobKey } from '../config/keys.ts';
 import type { JobOp, OpInput } from '../config/model.ts';
+import { opcodeReasons } from '../config/reason-trail.ts';
 import type { RunContext } from './op-context.ts';
 
 export interface ChildEnd {
@@ -16,6 +17,8 @@ export interface ChildEnd {
 }
 
 const poll_ms = 500;
+/** Lines of a trail that are handed down: a thousand jobs with them are one entry of the log. */
+const most_inherited = 20;
 
 /**
  * Submits one job for each op, or for several that are done one after the other, all or none, once. To their ids, or to
@@ -29,12 +32,15 @@ export async function submitChildren(
   why: string,
 ): Promise<readonly number[]> {
   const request_id = `job-${ctx.job}-${ctx.op}-${name}`;
+  const parent = ctx.state.get('jobs', jobKey(ctx.job));
+  const inherited = parent ? [...parent.reason.slice(0, most_inherited), opcodeReasons(parent)[ctx.op]!] : [];
+  const reason = [...inherited, ['skein', why, 0] as const];
   await ctx.commit(`submit-${name}`, [
     {
       type: 'job-submit',
       time: ctx.wall(),
       request_id,
-      jobs: ops.map((op) => ({ ops: [op].flat(), priority: 0, depends: [], reason: [['skein', why, 0]] })),
+      jobs: ops.map((op) => ({ ops: [op].flat(), priority: 0, depends: [], reason })),
     },
   ]);
   return ctx.learn(`jobs-${name}`, () => ctx.state.get('requests', request_id)?.jobs ?? []);

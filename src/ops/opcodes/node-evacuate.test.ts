@@ -67,7 +67,7 @@ test('all leave, one job each, what ran runs on and what stood still does so; th
   assert.deepEqual(result, { jobs: children.map(({ id }) => [true, id]), moved: 2 });
   assert.ok(children.every(({ status: ended_as }) => ended_as === 'success'));
   assert.deepEqual(
-    children.map(({ reason }) => reason[0]?.[1]),
+    children.map(({ reason }) => reason.at(-1)?.[1]),
     Array(2).fill(`evacuation ${job} of node n1`),
   );
   assert.deepEqual(

@@ -45,7 +45,7 @@ test('what is up is migrated, by jobs of one submission that are not waited for'
     })),
   );
   assert.equal(new Set(children.map(({ request_id }) => request_id)).size, 1);
-  assert.equal(children[0]!.reason[0]?.[1], `migration ${job} of node n1`);
+  assert.equal(children[0]!.reason.at(-1)?.[1], `migration ${job} of node n1`);
   for (const name of ['db', 'web']) {
     assert.equal(runsOn(world, name).length, 1);
     assert.notEqual(runsOn(world, name)[0], node_uuid(1));

@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createFakeWorld } from './fake-world.ts';
+import { ended, lead, settle } from './test-harness.ts';
+
+test('a job has the reasons of the one that made it, whose rate limit does not shut it out', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web');
+  const ops = [{ OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'all' }];
+  const reason = [['gnt:user', 'rate-limit:1:fan', 5] as const];
+  world.apply({
+    type: 'job-submit',
+    time: 1,
+    request_id: 'r',
+    jobs: [{ ops, priority: 0, depends: [], reason }],
+  });
+  lead(world, 1);
+  await settle(world, () => ended(world, 1));
+  assert.equal(world.job(1).status, 'success');
+  assert.deepEqual(world.job(2).reason, [
+    ...reason,
+    ['gnt:opcode:node_evacuate', 'job=1;index=0', 1e9],
+    ['skein', 'evacuation 1 of node n1', 0],
+  ]);
+});
