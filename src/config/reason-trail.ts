@@ -9,3 +9,6 @@ export function opcodeReasons(job: Pick<Job, 'id' | 'ops' | 'received_timestamp'
     Math.round(job.received_timestamp * 1e9),
   ]);
 }
+
+/** The source of the line that names the token by which a job came. No client of the remote API can choose sources. */
+export const token_source = 'skein:token';

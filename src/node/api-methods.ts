@@ -15,6 +15,7 @@ import { shownJob } from '../config/secrets.ts';
 import { checkId } from '../config/validate.ts';
 import { diskTroubles } from '../ops/disk-troubles.ts';
 import { findNamed, findNamedInstance } from '../ops/full-names.ts';
+import { withLookedUpNames } from '../ops/looked-up-names.ts';
 import { maintenance_id } from '../ops/opcodes/maintenance-run.ts';
 import { no_jobs } from '../ops/opcodes/no-jobs.ts';
 import { type ApiContext, ApiFailure, type ApiHandler } from './api-server.ts';
@@ -37,9 +38,12 @@ import { readState } from './read-state.ts';
 import { remoteMethods } from './remote-methods.ts';
 import { reportMethods } from './report-methods.ts';
 import { vouchLook } from './vouch.ts';
+import { within } from './within.ts';
 
 const read_timeout_ms = 10_000;
 const submit_timeout_ms = 30_000;
+/** For all names of one submission. */
+const look_up_timeout_ms = 20_000;
 /** Watchers of progress ask a new leader again after this. */
 const progress_retry_ms = 500;
 
@@ -140,10 +144,25 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
       depends: job.depends ?? [],
       reason: job.reason ?? [],
     }));
+    const until_ms = env.now_ms() + look_up_timeout_ms;
+    const named = await withLookedUpNames(full, (name) =>
+      within(
+        env.after,
+        member.measures.lookUpName(name, false),
+        Math.max(0, until_ms - env.now_ms()),
+        'the resolver',
+      ).catch((error: Error) => {
+        throw new ApiFailure(
+          'invalid',
+          `${name} cannot be looked up: ${error.message}`,
+          `getent ahosts ${name}`,
+        );
+      }),
+    );
     // The request id makes this safe to repeat across leaders.
     const ids = (await leader.call(
       'lead.submit',
-      { request_id, jobs: full },
+      { request_id, jobs: named },
       { timeout_ms: submit_timeout_ms, repeat: true },
     )) as number[];
     return { jobs: ids };

@@ -88,6 +88,7 @@ export interface Member {
   readonly placement: PlacementService;
   /** null: this host keeps none. */
   readonly archive: Pick<JobArchive, 'read'> | null;
+  readonly measures: Pick<Host['measures'], 'lookUpName'>;
   readonly opcodeNames: readonly string[];
   /** Tests only; null in a real agent. */
   readonly crash: CrashPoint | null;
@@ -720,6 +721,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     node_uuid: file.node_uuid,
     placement,
     archive,
+    measures: host.measures,
     opcodeNames: [...opcodes.keys()],
     crash: deps.crash,
     liveNodes: () => (duties ? duties.live() : live_from_leader),

@@ -5,6 +5,7 @@
 import { isAmong, namesAllowed, right_kinds } from '../../config/api-token.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
+import { token_source } from '../../config/reason-trail.ts';
 import type { ApiMethods } from '../api-types.ts';
 import type { QueryAnswer } from '../query/types.ts';
 import type { Guard } from './cluster-api.ts';
@@ -14,11 +15,9 @@ import { type Bearer, lacks, mayAll, needAll, permitOp } from './token-ops.ts';
 type Params<M extends keyof ApiMethods> = ApiMethods[M]['params'];
 type Pass = Parameters<Guard>[2];
 
-/** In a job's reasons, whose sources no client of the remote API can choose. */
-const source = 'skein:token';
 const markOf = ({ token }: Bearer) => `${token.name} ${token.uuid}`;
 const isOwn = (who: Bearer, reason: Job['reason']) =>
-  reason.some(([from, text]) => from === source && text === markOf(who));
+  reason.some(([from, text]) => from === token_source && text === markOf(who));
 
 function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
   const job = id > 0 ? who.state.get('jobs', jobKey(id)) : undefined;
@@ -66,7 +65,7 @@ function permitJobs(who: Bearer, params: Params<'submit'>): Params<'submit'> {
     const { priority = 0, depends = [], reason = [] } = job;
     if (priority < 0) needAll(who, 'cluster', 'modify', `the priority ${priority}`);
     for (const other of depends) needJob(who, 'read', other.job);
-    const mark = [source, markOf(who), reason.at(-1)?.[2] ?? 0] as const;
+    const mark = [token_source, markOf(who), reason.at(-1)?.[2] ?? 0] as const;
     return { ...job, ops: job.ops.map((op) => permitOp(who, op)), reason: [...reason, mark] };
   });
   return { ...params, jobs };

@@ -106,6 +106,10 @@ function readAddresses(what: string, value: unknown, in_network: boolean): reado
   for (const ip of ips) {
     if (isWish(ip) && in_network) continue;
     if (isWish(ip)) throw wrongInput(`${what}: ip is ${ip}: expected a network beside it, or an address`);
+    if (ip === 'auto')
+      throw wrongInput(
+        `${what}: ip is auto: expected an address, or a new instance with name_check (--name-check) whose own name has one`,
+      );
     const wrong = checkIp(ip);
     if (wrong !== null) throw wrongInput(`${what}: ${wrong}`);
   }

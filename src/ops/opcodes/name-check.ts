@@ -12,6 +12,10 @@ export interface NameChecks {
   readonly ip_check: boolean;
 }
 
+/** Whether it is the name that was found, or its first parts: no alias. */
+export const isOwnName = (name: string, full_name: string): boolean =>
+  `${full_name.toLowerCase()}.`.startsWith(`${name}.`);
+
 /** @param node that asks: the instance's, which the job needs anyway, whoever leads. @throws OpError */
 export async function checkName(
   ctx: RunContext,
@@ -28,7 +32,7 @@ export async function checkName(
       'resolver_error',
     );
   const { full_name, address, in_use } = found;
-  if (!`${full_name.toLowerCase()}.`.startsWith(`${name}.`))
+  if (!isOwnName(name, full_name))
     throw wrongInput(`the name ${name} stands for ${full_name}: expected a name of its own`);
   if (in_use)
     throw new OpError(
