@@ -26,29 +26,41 @@ const grace_ms = 3_000;
 
 const fileOf = (data_dir: string) => join(data_dir, 'fence-test.json');
 
-/** Never resolves: the host is reset, or this rejects. */
-export async function runFenceTest(options: {
+interface Tested {
   readonly watchdog: Watchdog;
-  readonly data_dir: string;
   readonly boot: number;
   readonly now_ms: () => number;
-}): Promise<never> {
-  const { watchdog, boot, now_ms } = options;
+}
+
+/** Never resolves: the host is reset, or this rejects. */
+export function runFenceTest(options: Tested & { readonly data_dir: string }): Promise<never> {
   const path = fileOf(options.data_dir);
+  return timeReset(
+    options,
+    (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    (test) => (test === null ? rmSync(path, { force: true }) : writeWhole(path, test)),
+  );
+}
+
+/** {@link runFenceTest} with any timer and disk. @param keep durably, for the next boot; null: nothing */
+export async function timeReset(
+  { watchdog, boot, now_ms }: Tested,
+  sleep: (ms: number) => Promise<void>,
+  keep: (test: FenceTest | null) => void,
+): Promise<never> {
   const { facts } = watchdog;
   if (facts === null) throw new Error('this host has no watchdog that can be used');
   const { identity, timeout_ms } = facts;
-  const note = (lived_ms: number) =>
-    writeWhole(path, { identity, timeout_ms, boot, lived_ms } satisfies FenceTest);
+  const note = (lived_ms: number) => keep({ identity, timeout_ms, boot, lived_ms });
   note(0);
   watchdog.runOut();
   const since_ms = now_ms();
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, stamp_ms));
+    await sleep(stamp_ms);
     const lived_ms = Math.round(now_ms() - since_ms);
     if (lived_ms > 2 * timeout_ms + grace_ms) {
       watchdog.giveUpTest();
-      rmSync(path, { force: true });
+      keep(null);
       throw new Error(
         `the watchdog (${identity}) did not reset this host within ${lived_ms} ms; its timeout is ${timeout_ms} ms`,
       );
@@ -67,6 +79,11 @@ export function readFenceTest(data_dir: string, boot: number): FenceTest | null 
     if ((error as NodeJS.ErrnoException).code === 'ENOENT' || error instanceof SyntaxError) return null;
     throw error;
   }
+  return asProof(found, boot);
+}
+
+/** What a test has kept, if it proves the watchdog to this boot; else null. */
+export function asProof(found: FenceTest, boot: number): FenceTest | null {
   const late_by_ms = found.lived_ms - found.timeout_ms;
   return found.boot < boot && late_by_ms >= -early_ms && late_by_ms <= late_ms ? found : null;
 }

@@ -98,6 +98,7 @@ export class Keeper {
     this.#watchdog = new Watchdog({
       device: options.watchdog,
       now_ms: options.now_ms,
+      after,
       lease: () => this.#lease,
       guarded: () => (this.#armed ? this.#table.guarded() : { present: 0, unproven: 0 }),
       log: options.log,
@@ -105,10 +106,7 @@ export class Keeper {
     this.#master = new MasterGuard(
       {
         now_ms: options.now_ms,
-        after(delay_ms, fn) {
-          const timer = setTimeout(fn, delay_ms);
-          return () => clearTimeout(timer);
-        },
+        after,
         driver: options.masterIpDriver,
         persist: (master) => this.#save((file) => ({ ...file, master })),
         onDropped: (params, error) => this.#agent.send({ type: 'master-dropped', params, error }),
@@ -509,6 +507,11 @@ export class Keeper {
 /** A step's program has no epoch to release, and no other agent can save it. */
 function isGuardedGuest(process: KeptProcess): boolean {
   return process.protected && process.tag !== '';
+}
+
+function after(delay_ms: number, fn: () => void): () => void {
+  const timer = setTimeout(fn, delay_ms);
+  return () => clearTimeout(timer);
 }
 
 function delay(ms: number): Promise<void> {

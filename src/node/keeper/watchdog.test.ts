@@ -34,6 +34,10 @@ function setUp(t: { after(fn: () => void): void }, open: () => void = () => unde
   const watchdog = new Watchdog({
     device,
     now_ms: () => clock.now_ms,
+    after(delay_ms, fn) {
+      const timer = setTimeout(fn, delay_ms);
+      return () => clearTimeout(timer);
+    },
     lease: () => lease,
     guarded: () => world.guarded,
     log: (message) => did.push(message),

@@ -27,6 +27,8 @@ export function watchdogAction(
 export interface WatchdogOptions {
   readonly device: WatchdogDevice | null;
   readonly now_ms: () => number;
+  /** Sets a timer; answers what cancels it. */
+  readonly after: (delay_ms: number, fn: () => void) => () => void;
   readonly lease: () => FenceLease;
   readonly guarded: () => Guarded;
   readonly log: (message: string, fields?: Record<string, unknown>) => void;
@@ -39,7 +41,7 @@ export class Watchdog {
   readonly #options: WatchdogOptions;
   #runs = false;
   #starves = false;
-  #timer: NodeJS.Timeout | null = null;
+  #cancel: () => void = () => undefined;
   /** A test wants it to run out. */
   #testing = false;
 
@@ -77,7 +79,7 @@ export class Watchdog {
       device?.stop();
       this.#runs = false;
       this.#starves = false;
-      if (this.#timer !== null) clearTimeout(this.#timer);
+      this.#cancel();
       return;
     }
     if (action === 'pet') this.#pet();
@@ -115,7 +117,7 @@ export class Watchdog {
   }
 
   #wait(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.tend(), (this.facts?.timeout_ms ?? 0) / pets);
+    this.#cancel();
+    this.#cancel = this.#options.after((this.facts?.timeout_ms ?? 0) / pets, () => this.tend());
   }
 }
