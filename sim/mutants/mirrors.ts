@@ -261,6 +261,12 @@ export const mirror_mutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'mirror-counts-after-a-recovery',
+    danger: 'A guest is started from a copy that the lost voters had let it go on without.',
+    simulator: 'scenarios',
+    edits: [{ file: 'src/config/apply-recover.ts', find: 'recoverMirrors(draft, node, time);', replace: '' }],
+  },
+  {
     name: 'mirror-followed-under-a-guest',
     danger: 'A copy is brought up to date while a former guest on its host can still write it.',
     simulator: 'scenarios',
