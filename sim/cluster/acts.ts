@@ -32,6 +32,8 @@ export type Act =
       readonly host: string;
       readonly ms: number;
     }
+  /** No signal ends its guests for so long. */
+  | { readonly do: 'block-kills'; readonly host: string; readonly ms: number }
   | { readonly do: 'cut' | 'heal'; readonly ways: string }
   /** Times as long as usual: 1 is usual. */
   | { readonly do: 'slow-disk'; readonly host: string; readonly times: number }
@@ -250,6 +252,10 @@ export class Acts {
       case 'freeze-host':
         host.freezeHost(act.ms);
         return true;
+      case 'block-kills':
+        cluster.note(host.name, `no signal ends a guest for ${act.ms} ms`);
+        host.kernel?.blockKills(act.ms);
+        return host.power;
       case 'slow-disk':
         cluster.note(host.name, act.times === 1 ? 'disk as usual' : `disk ${act.times} times slower`);
         host.disk_slowness = act.times;

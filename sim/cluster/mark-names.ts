@@ -50,6 +50,7 @@ export const mark_names = [
   'keeper refused what it had released',
   'failover by released',
   'keeper dropped the address',
+  'watchdog reset a host',
   'guest paused',
   'guest resumed',
   'guest started',

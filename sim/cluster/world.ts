@@ -66,6 +66,8 @@ export interface HostHabits {
   readonly start_fails: number;
   /** Chance that an out-of-band program gives no answer, at once or after a while; absent: none. */
   readonly oob_fails?: number;
+  /** W of each host's hardware watchdog; absent: they have none. */
+  readonly watchdog_ms?: number;
 }
 
 export interface World {

@@ -10,6 +10,7 @@ import { relay_mutants } from './relays.ts';
 import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
 import { storage_mutants } from './storage.ts';
+import { watchdog_mutants } from './watchdogs.ts';
 
 export const mutants: readonly Mutant[] = [
   ...election_mutants,
@@ -22,4 +23,5 @@ export const mutants: readonly Mutant[] = [
   ...latecomer_mutants,
   ...mirror_mutants,
   ...repair_mutants,
+  ...watchdog_mutants,
 ];

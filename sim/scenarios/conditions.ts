@@ -8,6 +8,7 @@
  *   web is in sync                                  every copy of its mirrored disks counts
  *   web has a copy on n3                            of its mirrored disks, whether it counts or not
  *   node n2 is member | lost | fenced | returning | drained | ailing | gone | vouched | disarmed      in the configuration
+ *   node n2 is proven                               its label is `watchdog`, not `time only`
  *   n2 votes | n2 holds the address | n2 has power | n2 is in | n2 stands down
  *   n2 has a lease                                  by its own agent, which may start guests
  *   n2 is heard in an old boot                      the leader goes by a report of a boot that the log says is over
@@ -19,6 +20,7 @@
  * hold, turned round or not. They only look.
  */
 import type { StateView } from '../../src/config/api.ts';
+import { timeOnlyReason } from '../../src/config/fencing.ts';
 import type { Job } from '../../src/config/model.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import { notConverged } from '../cluster/convergence.ts';
@@ -82,7 +84,7 @@ function meaning(cluster: SimCluster, words: string): Look | null {
       (name) => inState(cluster, (state) => instanceOf(state, name)?.memory_from !== undefined),
     ],
     [
-      /^node (\S+) is (member|lost|fenced|returning|drained|ailing|gone|vouched|disarmed)$/,
+      /^node (\S+) is (member|lost|fenced|returning|drained|ailing|gone|vouched|disarmed|proven)$/,
       (name, what) => ofNode(cluster, name, what),
     ],
     [/^(\S+) is gone$/, (name) => inState(cluster, (state) => instanceOf(state, name) === undefined)],
@@ -162,6 +164,7 @@ function ofNode(cluster: SimCluster, name: string, what: string): Look {
     const node = state.list('nodes').find((one) => one.name === name);
     if (node === undefined) return what === 'gone';
     if (what === 'vouched') return node.word !== undefined;
+    if (what === 'proven') return timeOnlyReason(node) === '';
     if (what === 'ailing') return node.ailing !== undefined;
     if (what === 'disarmed') return node.disarmed !== undefined;
     return what === 'drained' ? node.drained : node.health === what;

@@ -28,7 +28,7 @@ const act = z.discriminatedUnion('do', [
     host,
   }),
   z.strictObject({ do: z.enum(['isolate', 'rejoin']), host }),
-  z.strictObject({ do: z.enum(['freeze-agent', 'freeze-keeper', 'freeze-host']), host, ms }),
+  z.strictObject({ do: z.enum(['freeze-agent', 'freeze-keeper', 'freeze-host', 'block-kills']), host, ms }),
   z.strictObject({ do: z.enum(['cut', 'heal']), ways }),
   z.strictObject({ do: z.literal('slow-disk'), host, times: z.number().min(1) }),
   z.strictObject({
@@ -110,6 +110,7 @@ const cluster = z.strictObject({
       start_fails: chance.default(0),
       migrations_fail: chance.default(0),
       oob_fails: chance.default(0),
+      watchdog_ms: z.exactOptional(ms),
       raft_limits: z.exactOptional(
         z.strictObject({
           compaction: z.strictObject({ every_entries: count_of, keep_entries: count_of }),

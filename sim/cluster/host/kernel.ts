@@ -60,10 +60,13 @@ export class Kernel {
   /** Of mirrored disks; its keeper's. */
   gate = new SimGate();
   #on = true;
+  #unkillable_until_ms = 0;
   /** What is to happen when the host, which stands still, goes on. */
   #held: (() => void)[] = [];
   /** Told when a guest's process has ended. */
   onExit: (guest: SimGuest, signal: string | null, code: number | null) => void = () => undefined;
+  /** The same of a program that ends while its agent lives. */
+  onProgramExit: () => void = () => undefined;
   /** Told some milliseconds before the keeper is asked to start a guest that it is to guard. */
   onGuardedStart: () => void = () => undefined;
 
@@ -136,6 +139,15 @@ export class Kernel {
     return this.#next_pid++;
   }
 
+  endProgram(pid: number): void {
+    if (this.#programs.delete(pid)) this.onProgramExit();
+  }
+
+  /** For so long no signal ends a guest, as when it waits for a device; at worst, as here, it runs on meanwhile. */
+  blockKills(duration_ms: number): void {
+    this.#unkillable_until_ms = this.#world.time.now_ms + duration_ms;
+  }
+
   /** A command arrives at a guest's monitor: it acts now, or when the guest is thawed. */
   command(guest: SimGuest, act: () => void): void {
     if (guest.gone) return;
@@ -157,7 +169,8 @@ export class Kernel {
   kill(guest: SimGuest, delay_ms: number): void {
     if (guest.dying || guest.gone) return;
     guest.dying = true;
-    this.#world.time.after(delay_ms, () => this.end(guest, 'SIGKILL'));
+    const { time } = this.#world;
+    time.after(Math.max(delay_ms, this.#unkillable_until_ms - time.now_ms), () => this.end(guest, 'SIGKILL'));
   }
 
   /** Its process has ended. @param code 0: it shut itself down */

@@ -163,7 +163,7 @@ function createSimOs(
   ): Promise<void> {
     const program = { agent: proc, step: stepOf(run.guest.uuid), adopted: false, writes: false };
     const pid = kernel.spawnProgram(program);
-    const end = () => void kernel.programs.delete(pid);
+    const end = () => kernel.endProgram(pid);
     if (signal.aborted) end();
     signal.addEventListener('abort', end);
     try {

@@ -21,10 +21,13 @@ import { SimDisk } from './sim-disk.ts';
 import { createSimDrivers } from './sim-drivers.ts';
 import { type KeeperFile, SimKeeper } from './sim-keeper.ts';
 import { type HostClock, SimProcess } from './sim-process.ts';
+import { SimWatchdog } from './sim-watchdog.ts';
 import { SimImage, SimRecords } from './stores.ts';
 import { watchMesh } from './watched-mesh.ts';
 
 const total_disk_mib = 1_000_000;
+/** From a reset until the keeper starts. */
+const reset_ms = 20_000;
 
 interface Life {
   readonly proc: SimProcess;
@@ -70,11 +73,12 @@ export class SimHost {
   readonly #clock: HostClock & { rate: number };
   /** What the clock showed when its rate was set, and when that was. */
   #clock_from = { shown_ms: 1_000, at_ms: 0 };
-  readonly #keeper_file: KeeperFile = { boot: 0, master: null, released: {} };
+  readonly #keeper_file: KeeperFile = { boot: 0, master: null, released: {}, fence_test: null };
   readonly #told: HostTold;
   readonly #former_rates: { readonly rate: number; readonly until_ms: number }[] = [];
   #booted_ms = 0;
   #kernel: Kernel | null = null;
+  #watchdog: SimWatchdog | null = null;
   #keeper: Life | null = null;
   #agent: { readonly proc: SimProcess; readonly life: SimAgent } | null = null;
   #agents = 0;
@@ -183,6 +187,9 @@ export class SimHost {
     this.#booted_ms = this.#world.time.now_ms;
     this.#clock_from = { shown_ms: 1_000, at_ms: this.#booted_ms };
     this.#kernel = new Kernel(this.#world, this.name);
+    const { watchdog_ms } = this.#world.habits;
+    if (watchdog_ms !== undefined)
+      this.#watchdog = new SimWatchdog(this.#world, this.#kernel, watchdog_ms, () => this.#reset());
     this.#world.mirrors.joined(this.#kernel, this.mirrors);
     this.#note(`power on, boot ${this.#boots}`);
     this.#startKeeper(this.#kernel);
@@ -205,6 +212,15 @@ export class SimHost {
     );
   }
 
+  #reset(): void {
+    const boots = this.#boots;
+    this.#note('is reset by its watchdog');
+    this.powerOff();
+    this.#world.time.after(reset_ms, () => {
+      if (this.#boots === boots) this.powerOn();
+    });
+  }
+
   /** In order, but without a word to anybody before: what runs is ended, and others are told. */
   shutDown(): void {
     const kernel = this.#kernel;
@@ -225,6 +241,7 @@ export class SimHost {
     this.powerOff();
     for (const store of [this.log_disk, this.image, this.journal, this.membership]) store.wipe();
     this.#boots = 0;
+    this.#keeper_file.fence_test = null;
     this.#note('is wiped');
   }
 
@@ -248,6 +265,7 @@ export class SimHost {
     const life = this.#keeper;
     if (kernel === null || life === null) return;
     this.#note('keeper killed');
+    life.keeper.struck();
     if (life.proc.frozen) this.#world.watcher.keeperStoodStill(this.name);
     this.#endKeeper();
     this.#endAgent(false);
@@ -281,6 +299,7 @@ export class SimHost {
     const life = this.#keeper;
     if (life === null || this.#frozen || life.proc.frozen) return;
     this.#note(`keeper frozen for ${Math.round(duration_ms)} ms`);
+    life.keeper.struck();
     life.proc.freeze();
     this.#world.time.after(duration_ms, () => {
       if (life.proc.ended) return;
@@ -304,6 +323,7 @@ export class SimHost {
     this.#note(`host frozen for ${Math.round(duration_ms)} ms`);
     this.#frozen = true;
     kernel.setHostFrozen(true);
+    this.#keeper?.keeper.struck();
     this.#keeper?.proc.freeze();
     if (this.#agent !== null) this.#freezeProcess(this.#agent.proc);
     this.#world.time.after(duration_ms, () => {
@@ -347,6 +367,7 @@ export class SimHost {
       kernel,
       file: this.#keeper_file,
       master_ip: new SimMasterIp(this.#world, kernel, this.#knobs),
+      watchdog: this.#watchdog,
       startAgent: () => this.#startAgent(kernel, keeper),
       killAgent: () => this.#agentEnds(null),
     });

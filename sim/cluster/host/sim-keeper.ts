@@ -1,5 +1,5 @@
 /**
- * A simulated host's keeper: the real deciders (fence, restart policy, master address) around simulated processes and
+ * A simulated host's keeper: the real deciders (fence, watchdog, restart policy, master address) around simulated processes and
  * a pipe that has its own delays. It mirrors src/node/keeper/keeper.ts: the fence is looked at before every line is
  * served, guests and agent die with it, and the next keeper lets go of the master address first.
  */
@@ -15,6 +15,7 @@ import {
   nextLease,
   no_lease,
 } from '../../../src/node/keeper/fence-action.ts';
+import { asProof, type FenceTest, timeReset } from '../../../src/node/keeper/fence-test.ts';
 import { MasterGuard } from '../../../src/node/keeper/master-guard.ts';
 import { epochOf, isReleased, type Release } from '../../../src/node/keeper/release.ts';
 import {
@@ -23,18 +24,21 @@ import {
   nextRestart,
   type RestartState,
 } from '../../../src/node/keeper/restart-policy.ts';
+import { type Guarded, Watchdog } from '../../../src/node/keeper/watchdog.ts';
 import type { KeeperClient } from '../../../src/node/keeper-client.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import type { SimMasterIp } from './master-ip.ts';
 import type { SimProcess } from './sim-process.ts';
+import type { SimWatchdog } from './sim-watchdog.ts';
 
 export interface KeeperFile {
   boot: number;
   /** Of this boot. */
   released: Record<string, number>;
   master: MasterIpParams | null;
+  fence_test: FenceTest | null;
 }
 
 export interface KeeperDeps {
@@ -45,6 +49,7 @@ export interface KeeperDeps {
   readonly kernel: Kernel;
   readonly file: KeeperFile;
   readonly master_ip: SimMasterIp;
+  readonly watchdog: SimWatchdog | null;
   startAgent(): void;
   /** SIGKILL. */
   killAgent(): void;
@@ -74,6 +79,8 @@ const farewell_timeout_ms = 10_000;
 export class SimKeeper {
   readonly #deps: KeeperDeps;
   readonly #master: MasterGuard;
+  readonly #watchdog: Watchdog;
+  readonly #fence_test: FenceTest | null;
   #lease: FenceLease = no_lease;
   #restart: RestartState = initial_restart;
   #connection: Connection | null = null;
@@ -114,13 +121,31 @@ export class SimKeeper {
       },
       file.master,
     );
+    this.#watchdog = new Watchdog({
+      device: deps.watchdog,
+      now_ms: () => proc.now_ms(),
+      after: (delay_ms, fn) => proc.after(delay_ms, fn),
+      lease: () => this.#lease,
+      guarded: () => (this.#armed ? this.#guarded() : { present: 0, unproven: 0 }),
+      log: (message) => this.#note(message),
+    });
+    this.#fence_test = file.fence_test && asProof(file.fence_test, file.boot);
+    kernel.onProgramExit = () => proc.deliver(() => this.#watchdog.tend());
     kernel.onExit = (guest, signal, code) => proc.deliver(() => this.#exited(guest, signal, code));
   }
 
   start(): void {
+    const { proc, kernel, watchdog } = this.#deps;
+    // As main.ts: one that a dead keeper left running is taken over only if nothing of its guests is left.
+    if (kernel.guests.size === 0) proc.deliver(() => watchdog?.stop());
     this.#master.drop();
     this.#spawnAgent();
     this.#look();
+  }
+
+  /** It is about to be killed or stopped: if it has something to guard, that is what a watchdog is for. */
+  struck(): void {
+    if (this.#armed && this.#guarded().present > 0) this.#deps.watchdog?.excuse();
   }
 
   /** Whatever lies in the pipe is lost with the keeper. */
@@ -155,6 +180,7 @@ export class SimKeeper {
     this.#agent_runs = false;
     proc.deliver(() => {
       this.#master.drop();
+      this.#watchdog.tend();
       if (this.#ending) return;
       const lived_ms = proc.now_ms() - this.#started_ms;
       const { state, wait_ms } = nextRestart(this.#restart, code, lived_ms, max_delay_ms, this.#guards());
@@ -190,20 +216,21 @@ export class SimKeeper {
     const client: KeeperClient = {
       boot: welcome.boot,
       boot_id: `boot-${welcome.boot}`,
-      watchdog: null,
-      fence_test: null,
+      watchdog: this.#watchdog.facts,
+      fence_test: this.#fence_test,
       // Its line comes at once: it only ever says more.
       released: file.released,
       armed: welcome.armed,
       setArmed: (armed) =>
         request(() => {
+          if (armed && this.#guarded().present > 0) this.#watchdog.begin();
           this.#armed = armed;
         }),
       // At once: it says nothing that a delay could matter for.
       setPeers: (node) => {
         this.#node = node;
       },
-      fenceTest: () => Promise.reject(new Error('a simulated host has no watchdog')),
+      fenceTest: () => request(() => this.#testFence()),
       processes_at_start: welcome.processes,
       spawn: (spec) => request(() => this.#spawn(spec, guestOf(spec))),
       adopt: (pid) => request(() => this.#adopt(pid)),
@@ -309,6 +336,7 @@ export class SimKeeper {
       world.marks.hit('keeper refused a start');
       throw new DriverError('failed', 'this host has no live lease: nothing protected may be started');
     }
+    if (spec.protected && this.#armed) this.#watchdog.begin();
     return { pid: kernel.spawn(spec, guest).pid };
   }
 
@@ -317,7 +345,35 @@ export class SimKeeper {
     const program = kernel.programs.get(pid);
     if (program === undefined || !leaseIsLive(proc.now_ms(), this.#lease))
       throw new DriverError('failed', `process ${pid} is gone, or this host has no live lease`);
+    if (this.#armed) this.#watchdog.begin();
     program.adopted = true;
+  }
+
+  /** As ProcessTable.guarded. */
+  #guarded(): Guarded {
+    const { guests, programs } = this.#deps.kernel;
+    let present = 0;
+    let still = 0;
+    for (const { adopted } of programs.values()) if (adopted) present += 1;
+    for (const { spec, dying, paused_proven, frozen } of guests.values()) {
+      if (!spec.protected) continue;
+      present += 1;
+      if (!dying && paused_proven && frozen) still += 1;
+    }
+    return { present, unproven: present - still };
+  }
+
+  #testFence(): Promise<never> {
+    const { proc, file, watchdog } = this.#deps;
+    const outcome = timeReset(
+      { watchdog: this.#watchdog, boot: file.boot, now_ms: () => proc.now_ms() },
+      (ms) => proc.sleep(ms),
+      (test) => {
+        file.fence_test = test;
+      },
+    );
+    watchdog?.excuse();
+    return outcome;
   }
 
   /** Answers when to look at them again. */
@@ -392,6 +448,7 @@ export class SimKeeper {
   }
 
   #exited(guest: SimGuest, signal: string | null, code: number | null): void {
+    this.#watchdog.tend();
     const quiet = this.#connection === null || this.#deps.proc.now_ms() - (this.#heard_ms ?? 0) >= quiet_ms;
     if (this.#given_up.delete(guest.spec.name) && quiet) {
       this.#gone.push(guest.spec.tag);
@@ -455,6 +512,7 @@ export class SimKeeper {
       this.#deps.killAgent();
     }
     this.#arm(now_ms, this.#fencePrograms(now_ms) ?? actions.next_ms);
+    this.#watchdog.tend();
   }
 
   #guards(): boolean {
