@@ -47,6 +47,8 @@ export type FaultKind = (typeof kinds)[number] | (typeof later_kinds)[number] | 
 export interface FaultKnobs {
   /** Mean time between two faults of a kind in the whole cluster, in ms; kinds that are off are not here. */
   readonly every_ms: ReadonlyMap<FaultKind, number>;
+  /** {@link Calm.faults}, for the kinds that draw their own rate. */
+  readonly calm: number;
   /** How often the leader's host is the victim. */
   readonly at_leader: number;
   /** Longest that a keeper is stopped. Without a watchdog the rules trust it to come back within 2 W. */
@@ -72,5 +74,11 @@ export function drawFaults(knobs: Knobs, kill_ms: number, seed: number, calm: Ca
   const disaster = later.maybe<number | null>(calm.disaster, () => 1 - later.range(0.05, 0.7) ** 1.5, null);
   const latest = new Knobs(seed ^ latest_salt);
   for (const kind of latest_kinds) draw(latest, kind);
-  return { every_ms, at_leader: knobs.range(0, 0.7), most_keeper_freeze_ms: 1.9 * kill_ms, disaster };
+  return {
+    every_ms,
+    calm: calm.faults,
+    at_leader: knobs.range(0, 0.7),
+    most_keeper_freeze_ms: 1.9 * kill_ms,
+    disaster,
+  };
 }

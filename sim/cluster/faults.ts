@@ -3,6 +3,7 @@
  * {@link Faults.healAll}; except a disaster (disaster.ts), after which nothing else goes wrong.
  */
 import { known_levels } from '../../src/config/levels.ts';
+import { Knobs } from '../kit/knobs.ts';
 import type { Acts } from './acts.ts';
 import { Ambushes } from './ambushes.ts';
 import type { SimCluster } from './cluster.ts';
@@ -13,8 +14,10 @@ import { FaultScene } from './fault-scene.ts';
 import type { SimHost } from './host/sim-host.ts';
 import { cutOff, flap, loseLeaderAnd, oneWay, partition, swizzle } from './link-faults.ts';
 import { armMidway, armPowerMidway, strikeStartMidway } from './midway-faults.ts';
+import { stall, testWatchdogs } from './stalls.ts';
 
 const hour_ms = 3_600_000;
+const stall_salt = 0x57a1;
 
 export class Faults {
   readonly #scene: FaultScene;
@@ -41,18 +44,17 @@ export class Faults {
 
   /** @param duration_ms of the run */
   start(duration_ms: number): void {
-    const { acts, knobs } = this.#scene;
+    const { acts, knobs, cluster } = this.#scene;
+    const { seed, habits } = cluster.options;
+    const { every_ms, calm, disaster } = this.#settings;
     this.#scene.on = true;
-    for (const [kind, mean_ms] of this.#settings.every_ms) {
-      const next = () =>
-        acts.after(knobs.exponential(mean_ms), () => {
-          if (!this.#scene.on) return;
-          this.#happen(kind);
-          next();
-        });
-      next();
+    for (const [kind, mean_ms] of every_ms) this.#repeat(knobs, mean_ms, () => this.#happen(kind));
+    // Draws of their own: all others stay as they are.
+    const stalls = new Knobs(seed ^ stall_salt);
+    if (habits.watchdog_ms !== undefined) {
+      testWatchdogs(this.#scene, stalls);
+      this.#repeat(stalls, calm * stalls.range(30_000, 100_000), () => stall(this.#scene, stalls));
     }
-    const { disaster } = this.#settings;
     if (disaster !== null)
       acts.after(disaster * duration_ms, () => {
         if (this.#scene.on) this.#disaster.strike(this.#disks.damaged);
@@ -63,6 +65,14 @@ export class Faults {
   healAll(): void {
     this.#scene.on = false;
     this.#scene.acts.healAll();
+  }
+
+  #repeat(knobs: Knobs, mean_ms: number, strike: () => void): void {
+    this.#scene.acts.after(knobs.exponential(mean_ms), () => {
+      if (!this.#scene.on) return;
+      strike();
+      this.#repeat(knobs, mean_ms, strike);
+    });
   }
 
   #victim(): SimHost {

@@ -6,6 +6,7 @@ export const mark_names = [
   'fault: agent frozen',
   'fault: keeper frozen',
   'fault: host frozen',
+  'fault: stall under a watchdog',
   'fault: host cut off',
   'fault: host away for long',
   'fault: one-way cut',

@@ -83,6 +83,7 @@ function drawHabits(knobs: Knobs, seed: number): HostHabits {
     migrations_fail: rare(),
     oob_fails: new Knobs(seed ^ 0x00bf).range(0, 0.5),
     ...drawRaftLimits(new Knobs(seed ^ 0xc0de)),
+    ...drawWatchdog(new Knobs(seed ^ 0xd06)),
   };
 }
 
@@ -95,6 +96,11 @@ function drawRaftLimits(knobs: Knobs): Pick<HostHabits, 'raft_limits'> {
   const compaction = { every_entries: knobs.pick([15, 40, 120]), keep_entries: knobs.pick([2, 20]) };
   const transfer = { chunk_bytes: knobs.pick([1024, 8192, 65_536]), window: knobs.integer(1, 4) };
   return { raft_limits: { compaction, transfer } };
+}
+
+/** The shortest that a keeper asks for, the usual one, and one that makes T longer. */
+function drawWatchdog(knobs: Knobs): Pick<HostHabits, 'watchdog_ms'> {
+  return knobs.chance(0.3) ? { watchdog_ms: knobs.pick([2_000, 5_000, 15_000]) } : {};
 }
 
 function drawPool(knobs: Knobs, { shape }: RunOptions): number {
