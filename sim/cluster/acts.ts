@@ -52,8 +52,8 @@ export type Act =
       readonly store: 'image' | 'journal';
       readonly code: 'EIO' | 'ENOSPC' | null;
     }
-  /** Its copies of mirrored disks answer writes with errors, or work again. */
-  | { readonly do: 'copy-errors'; readonly host: string; readonly on: boolean }
+  /** Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that they had. */
+  | { readonly do: 'copy-errors'; readonly host: string; readonly on: boolean; readonly keeps?: boolean }
   /** Its management board says yes and switches nothing, or works again. */
   | { readonly do: 'board'; readonly host: string; readonly stuck: boolean }
   /** It begins to fail, and can tell; '': it is as good as new. */
@@ -279,7 +279,8 @@ export class Acts {
         return true;
       case 'copy-errors':
         cluster.note(host.name, act.on ? 'copies fail' : 'copies fail no more');
-        cluster.failing_copies[act.on ? 'add' : 'delete'](host.name);
+        if (act.on) cluster.failing_copies.set(host.name, { keeps: act.keeps ?? false });
+        else cluster.failing_copies.delete(host.name);
         return true;
       case 'board':
         cluster.note(host.name, act.stuck ? 'board is stuck' : 'board works');

@@ -150,7 +150,7 @@ export class SimCluster {
   }
 
   /** {@link MirrorNet.failing} */
-  get failing_copies(): Set<string> {
+  get failing_copies(): MirrorNet['failing'] {
     return this.#world.mirrors.failing;
   }
 

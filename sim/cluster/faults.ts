@@ -7,6 +7,7 @@ import { Knobs } from '../kit/knobs.ts';
 import type { Acts } from './acts.ts';
 import { Ambushes } from './ambushes.ts';
 import type { SimCluster } from './cluster.ts';
+import { CopyFaults } from './copy-faults.ts';
 import { Disaster } from './disaster.ts';
 import { DiskFaults } from './disk-faults.ts';
 import type { FaultKind, FaultKnobs } from './fault-knobs.ts';
@@ -18,11 +19,13 @@ import { stall, testWatchdogs } from './stalls.ts';
 
 const hour_ms = 3_600_000;
 const stall_salt = 0x57a1;
+const copy_salt = 0xc0b1;
 
 export class Faults {
   readonly #scene: FaultScene;
   readonly #settings: FaultKnobs;
   readonly #disks: DiskFaults;
+  readonly #copies: CopyFaults;
   readonly #disaster: Disaster;
   readonly #ambushes: Ambushes;
 
@@ -30,6 +33,7 @@ export class Faults {
     this.#scene = new FaultScene(cluster, acts);
     this.#settings = settings;
     this.#disks = new DiskFaults(this.#scene);
+    this.#copies = new CopyFaults(this.#scene);
     this.#disaster = new Disaster(this.#scene);
     this.#ambushes = new Ambushes(this.#scene);
   }
@@ -55,6 +59,9 @@ export class Faults {
       testWatchdogs(this.#scene, stalls);
       this.#repeat(stalls, calm * stalls.range(30_000, 100_000), () => stall(this.#scene, stalls));
     }
+    const copies = new Knobs(seed ^ copy_salt);
+    if (copies.chance(0.5))
+      this.#repeat(copies, calm * copies.range(20_000, 100_000), () => this.#copies.strike(copies));
     if (disaster !== null)
       acts.after(disaster * duration_ms, () => {
         if (this.#scene.on) this.#disaster.strike(this.#disks.damaged);

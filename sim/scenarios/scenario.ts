@@ -36,7 +36,12 @@ const act = z.discriminatedUnion('do', [
     delays: z.strictObject({ least_ms: z.number().min(0), mean_ms: z.number().min(0) }).nullable(),
   }),
   z.strictObject({ do: z.literal('disk-errors'), host, on: z.boolean() }),
-  z.strictObject({ do: z.literal('copy-errors'), host, on: z.boolean() }),
+  z.strictObject({
+    do: z.literal('copy-errors'),
+    host,
+    on: z.boolean(),
+    keeps: z.exactOptional(z.boolean()),
+  }),
   z.strictObject({ do: z.literal('disk-room'), host, bytes: z.number().min(0).nullable() }),
   z.strictObject({ do: z.literal('disk-rot'), host, at: z.number().min(0).max(1) }),
   z.strictObject({ do: z.literal('board'), host, stuck: z.boolean() }),

@@ -5,7 +5,7 @@
  * arrives late, and is judged when it arrives.
  *
  * A copy's content is the number that was written to it last: enough to tell whether it lacks an acknowledged write.
- * A copy that fails under its guest loses that, as after a flush that failed; the guest writes no more then.
+ * A copy that fails under its guest may lose that, as after a flush that failed; the guest writes no more then.
  */
 import { createTurns } from '../../../src/drivers/process/turns.ts';
 import {
@@ -103,8 +103,8 @@ export class MirrorNet {
   readonly #stores = new Map<string, MirrorStore>();
   readonly #written = new Map<string, number>();
   readonly #jobs = new WeakMap<SimGuest, readonly Job[]>();
-  /** Hosts whose copies answer every write with an error. */
-  readonly failing = new Set<string>();
+  /** Hosts whose copies answer every write with an error, and whether one that fails under its guest keeps what it had. */
+  readonly failing = new Map<string, { readonly keeps: boolean }>();
 
   constructor(world: World) {
     this.#world = world;
@@ -245,7 +245,8 @@ export class MirrorNet {
     const writes = job.pending === null && guest.running && !job.own_failed;
     if (writes && this.failing.has(kernel.host)) {
       job.own_failed = true;
-      store.copies.set(uuid, 0);
+      this.#world.marks.hit('own copy failed');
+      if (!this.failing.get(kernel.host)?.keeps) store.copies.set(uuid, 0);
     } else if (writes) {
       const next = (this.#written.get(uuid) ?? 0) + 1;
       this.#written.set(uuid, next);
@@ -307,7 +308,10 @@ export class MirrorNet {
         return lost();
       if (!this.#admits(replica, link, store)) return lost();
       entry.reason = this.failing.has(peer) ? 'the export answered error 5' : '';
-      if (entry.reason !== '') return lost();
+      if (entry.reason !== '') {
+        this.#world.marks.hit('second copy refused a write');
+        return lost();
+      }
       // What another file was sent is not sent again: this one never has all of it.
       const file = store.files.get(uuid) ?? null;
       job.file ??= file;

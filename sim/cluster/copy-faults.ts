@@ -1,0 +1,55 @@
+/**
+ * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
+ * the only one left (docs/mirror.md, "The guest's own copy fails"), and O2 is to hold without an excuse.
+ */
+import { soundNodeIn } from '../../src/config/sound-copy.ts';
+import type { Knobs } from '../kit/knobs.ts';
+import type { FaultScene } from './fault-scene.ts';
+import { total_memory_mib } from './world.ts';
+
+const tend_every_ms = 60_000;
+
+export class CopyFaults {
+  readonly #scene: FaultScene;
+  #tended = false;
+
+  constructor(scene: FaultScene) {
+    this.#scene = scene;
+  }
+
+  /** For a while, all on one host that has any: its guests' own, and the second ones of others. */
+  strike(knobs: Knobs): void {
+    const { cluster, acts } = this.#scene;
+    const holders = cluster.hosts.filter(({ mirrors }) => mirrors.copies.size > 0);
+    if (holders.length === 0 || !this.#hasRoom()) return;
+    const host = knobs.pick(holders).name;
+    acts.perform({ do: 'copy-errors', host, on: true, keeps: true });
+    this.#scene.later(knobs.exponential(10_000, 60_000), { do: 'copy-errors', host, on: false });
+    cluster.marks.hit('fault: copies fail');
+    if (!this.#tended) this.#tend();
+    this.#tended = true;
+  }
+
+  /** Plenty, on any host: nobody here would make room for a guest that can start on one only. */
+  #hasRoom(): boolean {
+    const instances = this.#scene.cluster.leader()?.member.state.list('instances');
+    return instances?.every(({ beparams }) => Number(beparams.maxmem) < total_memory_mib / 16) === true;
+  }
+
+  /** A guest that may start from its second copy alone, where repair does not take it, waits for an operator: this one. */
+  #tend(): void {
+    const { cluster, acts } = this.#scene;
+    acts.after(tend_every_ms, () => this.#tend());
+    const state = cluster.leader()?.member.state;
+    if (state === undefined) return;
+    for (const instance of state.list('instances')) {
+      const { name, uuid, admin_state } = instance;
+      const sound = soundNodeIn(state, instance);
+      if (sound === null || admin_state !== 'up' || cluster.oracles.hostsRunning(uuid).size > 0) continue;
+      const undrain = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: sound.name, drained: false };
+      const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: name, target_node: sound.name };
+      const ops = sound.drained ? [undrain, failover] : [failover];
+      acts.perform({ do: 'submit', request: `sound-copy-${name}-${acts.now_ms}`, ops });
+    }
+  }
+}
