@@ -1,6 +1,6 @@
 /**
  * What people do with a cluster now and then, beside their daily work (workload.ts): other disks, another operating system, other
- * leases, an hour without repairs. Draws of its own.
+ * leases, an hour without repairs, a node that is drained for a while. Draws of its own.
  */
 import { Knobs } from '../kit/knobs.ts';
 import type { Act, Acts } from './acts.ts';
@@ -8,6 +8,7 @@ import type { SimCluster } from './cluster.ts';
 import { sim_os } from './host/sim-drivers.ts';
 
 const odd_salt = 0x0dd7;
+const drain_salt = 0xd4a1;
 const instance_chance = 0.75;
 
 export class OddJobs {
@@ -16,6 +17,8 @@ export class OddJobs {
   readonly #knobs: Knobs;
   /** Chance that with a job of the daily work comes one of these. */
   readonly #chance: number;
+  readonly #drains: Knobs;
+  readonly #drain_chance: number;
   #requests = 0;
 
   constructor(cluster: SimCluster, acts: Acts) {
@@ -23,14 +26,26 @@ export class OddJobs {
     this.#acts = acts;
     this.#knobs = new Knobs(cluster.options.seed ^ odd_salt);
     this.#chance = this.#knobs.maybe(0.5, () => this.#knobs.range(0.02, 0.25), 0);
+    this.#drains = new Knobs(cluster.options.seed ^ drain_salt);
+    this.#drain_chance = this.#drains.maybe(0.25, () => this.#drains.range(0.01, 0.06), 0);
   }
 
   perhaps(): void {
+    if (this.#drains.chance(this.#drain_chance)) this.#drain();
     if (!this.#knobs.chance(this.#chance)) return;
     const instances = this.#cluster.leader()?.member.state.list('instances') ?? [];
     if (instances.length === 0) return;
     if (this.#knobs.chance(instance_chance)) this.#toInstance(this.#knobs.pick(instances).name);
     else this.#toCluster();
+  }
+
+  /** `skein node drain`, and `undrain` later, whether that is done by then or not. */
+  #drain(): void {
+    const node_name = this.#drains.pick(this.#cluster.hosts).name;
+    this.#submit({ OP_ID: 'OP_NODE_EVACUATE', node_name, mode: 'primary-only', skein_drain: true });
+    this.#acts.after(this.#drains.range(2_000, 90_000), () =>
+      this.#submit({ OP_ID: 'OP_NODE_UNDRAIN', node_name }),
+    );
   }
 
   #toInstance(instance_name: string): void {
