@@ -130,6 +130,9 @@ export const instanceMigrate: Opcode<MigrateParams> = {
 
 async function makePlan(ctx: RunContext, given: MigrateParams): Promise<Plan | Instead> {
   const { state } = ctx;
+  const { uuid, disk_template } = instanceFacts(state, given.instance);
+  const mirrored = disk_template === mirror_template;
+  if (mirrored) await untilCopied(ctx, uuid);
   const facts = instanceFacts(state, given.instance);
   const against = cannotMigrate(ctx, facts);
   if (against !== null) {
@@ -139,7 +142,6 @@ async function makePlan(ctx: RunContext, given: MigrateParams): Promise<Plan | I
   const instance = needInstance(state, facts.uuid);
   const cluster = clusterOf(state);
   const disks = facts.disks.map((disk) => ({ dev_type: disk.template }));
-  const mirrored = facts.disk_template === mirror_template;
   const with_disks = !mirrored && !isReachableEverywhere(facts, disks);
   if (with_disks && facts.disks.some(({ template }) => template !== 'file')) {
     throw new OpError(
@@ -148,7 +150,6 @@ async function makePlan(ctx: RunContext, given: MigrateParams): Promise<Plan | I
       'wrong_state',
     );
   }
-  if (mirrored) await untilCopied(ctx, facts);
   const pick = with_disks ? pickTargetWithDisks : pickTarget;
   const { node: target, warning } = await pick(ctx, instance, given.target, false);
   const hvparams = fillHvParams(cluster, instance);
@@ -166,11 +167,14 @@ async function makePlan(ctx: RunContext, given: MigrateParams): Promise<Plan | I
   };
 }
 
-/** After a reboot of the other host what was written meanwhile is on its way there. */
-async function untilCopied(ctx: RunContext, { uuid }: InstanceFacts): Promise<void> {
+/**
+ * After a reboot of the other host what was written meanwhile is on its way there. Only while the guest runs: and the repair
+ * of one that has ended waits for this op's lock.
+ */
+async function untilCopied(ctx: RunContext, uuid: string): Promise<void> {
   for (let waited_ms = 0; waited_ms < copied_timeout_ms; waited_ms += second_poll_ms) {
     const text = copyBehind(ctx.state, uuid);
-    if (text === null) return;
+    if (text === null || cannotMigrate(ctx, instanceFacts(ctx.state, uuid)) !== null) return;
     ctx.progress({ text: `waits: ${text}`, done: 0, total: null, unit: '', eta_s: null });
     await ctx.pause(second_poll_ms);
   }
