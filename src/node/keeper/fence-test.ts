@@ -52,9 +52,16 @@ export async function timeReset(
   if (facts === null) throw new Error('this host has no watchdog that can be used');
   const { identity, timeout_ms } = facts;
   const note = (lived_ms: number) => keep({ identity, timeout_ms, boot, lived_ms });
-  note(0);
+  // First: a test that is refused leaves the former proof.
   watchdog.runOut();
   const since_ms = now_ms();
+  try {
+    note(0);
+  } catch (error) {
+    // No reset that could prove nothing.
+    watchdog.giveUpTest();
+    throw error;
+  }
   for (;;) {
     await sleep(stamp_ms);
     const lived_ms = Math.round(now_ms() - since_ms);

@@ -94,8 +94,16 @@ test('the test of a watchdog: refused while it guards; proves nothing on a host 
   const { clock, world, watchdog, take } = setUp(t);
   world.guarded = { present: 1, unproven: 1 };
   const run = () => runFenceTest({ watchdog, data_dir, boot: 4, now_ms: () => (clock.now_ms += 900) });
+  const proof = { identity: 'test', timeout_ms: 1_000, boot: 3, lived_ms: 1_000 };
+  writeWhole(join(data_dir, 'fence-test.json'), proof);
   await assert.rejects(run(), /protected guests run on this host/);
+  assert.deepEqual(readFenceTest(data_dir, 4), proof, 'the former proof');
   world.guarded = idle;
+  await assert.rejects(
+    runFenceTest({ watchdog, data_dir: join(data_dir, 'none'), boot: 4, now_ms: () => 0 }),
+    /ENOENT/,
+  );
+  assert.deepEqual(take(), ['open', 'pet', 'stop'], 'given up where nothing can be written down');
   await assert.rejects(run(), /did not reset this host within \d+ ms; its timeout is 1000 ms/);
   assert.deepEqual(take(), ['open', 'pet', 'stop'], 'petted once');
   assert.equal(readFenceTest(data_dir, 5), null);
