@@ -119,7 +119,7 @@ export const election_mutants: readonly Mutant[] = [
   {
     name: 'pre-vote-rests-the-timer',
     danger: 'Members that ask and ask keep those from campaigning that could win.',
-    simulator: 'raft',
+    simulator: 'scenes',
     edits: [
       consensus(
         'election',

@@ -19,6 +19,26 @@ export const lead_scenes: Scenes = {
     stillLeads(cluster, 1, term);
   },
 
+  'a member asks and asks': (seed) => {
+    const cluster = group(seed, 5);
+    const { term, last_index } = cluster.status(1);
+    cluster.crash(1);
+    cluster.cut = (m) => m.from === 2 || m.to === 2;
+    const ask = {
+      type: 'vote',
+      pre: true,
+      term: term + 1,
+      last_index,
+      last_term: term,
+      transfer: false,
+    } as const;
+    for (let tick = 0; tick < 4 * patience && cluster.leader() < 3; tick++) {
+      for (const to of [3, 4, 5]) cluster.core(to).step({ ...ask, from: 2, to });
+      cluster.ticks(1);
+    }
+    assert.ok(cluster.leader() >= 3, 'one of those leads who hear each other');
+  },
+
   'a member comes back': (seed) => {
     const cluster = group(seed, 3);
     const { term } = cluster.status(1);
