@@ -49,7 +49,10 @@ const child_options = [
   '--stack-trace-limit=0',
 ];
 
-/** Some 35 MB of each simulated hour stay in a process: it would not last a night. */
+/**
+ * Some 35 MB of each simulated hour stay in a process, which would not last a night. (Node keeps an `AbortSignal.any` with a
+ * listener, and so its world: the calls of a killed agent never end.)
+ */
 const seeds_per_child = 20;
 
 /** Resolves to the exit status: 0 when all rules held. */

@@ -152,7 +152,8 @@ describe('bad input: the API', () => {
   const socketOf = (name: string) => lab.node(name).socket;
 
   before(async () => {
-    lab = await withHookedLab(cleaning);
+    // Under short leases a slow moment makes a node suspect, and that changes the state.
+    lab = await withHookedLab(cleaning, { lease: 'default' });
     await assertCommits(lab, 'n1');
     pids = await agents();
   });

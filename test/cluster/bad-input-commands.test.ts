@@ -286,7 +286,8 @@ describe('bad input: commands', () => {
   const agents = async () => Promise.all(lab.nodes.map(async ({ name }) => (await statusOf(lab, name))?.pid));
 
   before(async () => {
-    lab = await withHookedLab(cleaning);
+    // Under short leases a slow moment makes a node suspect, and that changes the state.
+    lab = await withHookedLab(cleaning, { lease: 'default' });
     const instance = (name: string, node: string, template: string, start: boolean) => ({
       OP_ID: 'OP_INSTANCE_CREATE',
       ...{ instance_name: name, mode: 'create', disk_template: template, disks: [{ size: 4 }], nics: [] },
