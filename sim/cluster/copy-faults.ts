@@ -2,7 +2,7 @@
  * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
  * the only one left (docs/mirror.md, "The guest's own copy fails"), and O2 is to hold without an excuse.
  */
-import { soundNodeIn } from '../../src/config/sound-copy.ts';
+import { openChoice, soundNodeIn } from '../../src/config/sound-copy.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 import { total_memory_mib } from './world.ts';
@@ -44,6 +44,11 @@ export class CopyFaults {
     if (state === undefined) return;
     for (const instance of state.list('instances')) {
       const { name, uuid, admin_state } = instance;
+      // After a recovery: own copies keep what they had here, the others may have fallen behind unknown to this log.
+      if (openChoice(state, instance) !== null) {
+        const keep = { OP_ID: 'OP_INSTANCE_REPLACE_DISKS', instance_name: name, mode: 'replace_on_secondary' };
+        acts.perform({ do: 'submit', request: `own-copy-${name}-${acts.now_ms}`, ops: [keep] });
+      }
       const sound = soundNodeIn(state, instance);
       if (sound === null || admin_state !== 'up' || cluster.oracles.hostsRunning(uuid).size > 0) continue;
       const undrain = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: sound.name, drained: false };
