@@ -46,7 +46,11 @@ export class CopyFaults {
       const { name, uuid, admin_state } = instance;
       // After a recovery: own copies keep what they had here, the others may have fallen behind unknown to this log.
       if (openChoice(state, instance) !== null) {
-        const keep = { OP_ID: 'OP_INSTANCE_REPLACE_DISKS', instance_name: name, mode: 'replace_on_secondary' };
+        const keep = {
+          OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
+          instance_name: name,
+          mode: 'replace_on_secondary',
+        };
         acts.perform({ do: 'submit', request: `own-copy-${name}-${acts.now_ms}`, ops: [keep] });
       }
       const sound = soundNodeIn(state, instance);

@@ -214,14 +214,13 @@ test('an emulated guest stands still from the beginning, and runs on when it is 
   const door = await target.driver.door(guest.name);
   const end = new AbortController();
   const slow = { ...limits, bandwidth_mib_s: 1 };
-  const states: (string | undefined)[] = [];
-  const look = async () => {
-    states.push(await stateOn(source));
-    end.abort();
+  // Once: a second look would overtake the first, with what was known before.
+  let state: Promise<string | undefined> | undefined;
+  const look = () => {
+    state ??= stateOn(source).finally(() => end.abort());
   };
-  const ending = careful.send(guest.name, door, slow, () => void look(), end.signal);
-  await assert.rejects(ending, /migration ended/);
-  assert.equal(states[0], 'paused');
+  await assert.rejects(careful.send(guest.name, door, slow, look, end.signal), /migration ended/);
+  assert.equal(await state, 'paused');
   assert.equal(await careful.stay(guest.name), 'stands');
   await careful.resume(guest.name);
   await ticks(source, guest);
