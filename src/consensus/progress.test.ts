@@ -69,3 +69,20 @@ test('a closed connection ends optimism', () => {
   progress.interrupted();
   assert.deepEqual([progress.state, progress.next, progress.paused], ['probe', 4, false]);
 });
+
+test('late rejections and acknowledgements in turn do not have window after window sent', () => {
+  const progress = new Progress(2, 1, 0, { max_inflight: 64, max_inflight_bytes: 1 << 20 });
+  const fill = () => {
+    let count = 0;
+    for (; !progress.paused; count++) progress.sent(progress.next, 1, 0);
+    return count;
+  };
+  const bursts = Array.from({ length: 5 }, () => {
+    progress.rejected(30, 0);
+    progress.acknowledged(0);
+    return fill();
+  });
+  assert.deepEqual(bursts, [64, 64, 64, 1, 1]);
+  progress.resume();
+  assert.equal(fill(), 63);
+});

@@ -16,6 +16,12 @@ export interface Window {
   readonly max_inflight_bytes: number;
 }
 
+/**
+ * Where frames overtake one another, the answers to one window are rejections and acknowledgements in turn, and each such pair
+ * would have a whole window sent again. After so many, appends go one at a time until the next heartbeat is answered.
+ */
+const most_setbacks = 3;
+
 export class Progress {
   readonly id: MemberId;
   readonly #window: Window;
@@ -25,6 +31,8 @@ export class Progress {
   #probe_sent = false;
   #inflight: { readonly last: number; readonly bytes: number }[] = [];
   #inflight_bytes = 0;
+  /** Windows given up for a rejection since the last answer to a heartbeat. */
+  #setbacks = 0;
   #snapshot_index = 0;
   /** The tick at which the replica said that the snapshot's chunks were taken; null before. */
   #snapshot_taken_at: number | null = null;
@@ -57,6 +65,7 @@ export class Progress {
   get paused(): boolean {
     if (this.#state === 'snapshot') return true;
     if (this.#state === 'probe') return this.#probe_sent;
+    if (this.#setbacks >= most_setbacks) return this.#inflight.length > 0;
     const { max_inflight, max_inflight_bytes } = this.#window;
     return this.#inflight.length >= max_inflight || this.#inflight_bytes >= max_inflight_bytes;
   }
@@ -94,6 +103,7 @@ export class Progress {
   rejected(rejected: number, agreement: number): boolean {
     if (this.#state === 'snapshot' || rejected <= this.#match) return false;
     if (this.#state === 'replicate') {
+      this.#setbacks += 1;
       this.#enter('probe', this.#match + 1);
       return true;
     }
@@ -111,6 +121,7 @@ export class Progress {
 
   /** Its answer to a heartbeat: what was sent before has arrived or is lost, so a probe may be sent again. */
   resume(): void {
+    this.#setbacks = 0;
     this.#probe_sent = false;
   }
 
