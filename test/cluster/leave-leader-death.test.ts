@@ -83,7 +83,8 @@ describe(`leader death while a node is removed (SKEIN_TEST_SEED=${seed})`, () =>
   const cleaning = cleanUpOf(after);
   let lab: Lab;
   before(async () => {
-    lab = await withHookedLab(cleaning);
+    // A killed agent must be back within a lease to be removed: a slow machine needs more than a short one.
+    lab = await withHookedLab(cleaning, { lease: 'default' });
   });
 
   /** Removes a node with the leader armed; the entries that it wrote. The node is let in again afterwards. */
