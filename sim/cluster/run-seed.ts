@@ -177,8 +177,8 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
 }
 
 /**
- * Waits until nothing is under way and everything is as it should be; at most `most_ms` while no job ends. A long queue may
- * take its time, as long as it moves. @throws Breach
+ * Waits until nothing is under way and everything is as it should be; at most `most_ms` from when the queue was last
+ * shorter than ever: a long one may take its time, as long as it moves. @throws Breach
  */
 export async function settle(
   cluster: SimCluster,
@@ -189,31 +189,32 @@ export async function settle(
   const wrong = () => notConverged(cluster) ?? lostJob(cluster) ?? leftOver(cluster);
   let next_look_ms = cluster.time.now_ms;
   let converged_ms: number | null = null;
-  for (let open = Number.POSITIVE_INFINITY; ; ) {
-    const held = await cluster.run(most_ms, () => {
+  let fewest_open = Number.POSITIVE_INFINITY;
+  let until_ms = cluster.time.now_ms + most_ms;
+  while (cluster.time.now_ms < until_ms) {
+    const held = await cluster.run(Math.ceil(until_ms - cluster.time.now_ms), () => {
       if (cluster.time.now_ms < next_look_ms) return false;
       next_look_ms = cluster.time.now_ms + look_every_ms;
+      const open = openJobs(cluster) ?? fewest_open;
+      if (open < fewest_open) [fewest_open, until_ms] = [open, cluster.time.now_ms + most_ms];
       return acts.idle && wrong() === null;
     });
-    if (held) {
-      const unexplained = await notExplained(cluster);
-      if (unexplained === null) return acts.registers.finish();
-      converged_ms ??= cluster.time.now_ms;
-      if (cluster.time.now_ms - converged_ms > most_repair_ms) throw new Breach(unexplained);
-      await cluster.run(look_every_ms);
-      continue;
-    }
-    const before = open;
-    open = openJobs(cluster);
-    if (open === 0 || open >= before) break;
+    if (!held) continue;
+    const unexplained = await notExplained(cluster);
+    if (unexplained === null) return acts.registers.finish();
+    converged_ms ??= cluster.time.now_ms;
+    if (cluster.time.now_ms - converged_ms > most_repair_ms) throw new Breach(unexplained);
+    await cluster.run(look_every_ms);
+    until_ms = Math.max(until_ms, cluster.time.now_ms + look_every_ms);
   }
   noteWarnings(cluster);
   throw new Breach(`O8: not converged in ${most_ms / 1000} s: ${wrong()}`);
 }
 
-function openJobs(cluster: SimCluster): number {
-  const jobs = cluster.leader()?.member.state.list('jobs') ?? [];
-  return [...jobs].filter((job) => job.end_timestamp === null).length;
+/** null: nobody leads. */
+function openJobs(cluster: SimCluster): number | null {
+  const jobs = cluster.leader()?.member.state.list('jobs');
+  return jobs === undefined ? null : [...jobs].filter((job) => job.end_timestamp === null).length;
 }
 
 async function converge(cluster: SimCluster, acts: Acts, trace: Trace): Promise<RunResult> {
