@@ -1,9 +1,11 @@
 /**
  * Durable writes of 4 KiB, one after the other, in a real guest: on a disk that is mirrored between two hosts, beside the
- * same guest's disk that is not. In turn, in one run; the disk's cache is `writethrough`, so that each write is on stable
- * storage before the guest goes on: with a mirrored disk on both hosts'.
+ * same guest's disk that is not. In turn, in one run, and in both ways that make a write durable: the guest asks for it
+ * (`O_DSYNC`: a write and a flush), or its disk has no cache (`disk_cache=writethrough`: one request).
  */
 
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import type { Lab, LabNode } from '../cli/lab/lab.ts';
 import { type ApiClient, connectApi } from '../src/node/api-client.ts';
 import { until } from './clock.ts';
@@ -15,11 +17,25 @@ const block_bytes = 4096;
 const disk_mib = 64;
 const timeout_ms = 120_000;
 
+const ways = [
+  { name: 'O_DSYNC', disk_cache: 'default', oflag: 'direct,dsync' },
+  { name: 'writethrough', disk_cache: 'writethrough', oflag: 'direct' },
+] as const;
+
+/** This host's `dd` with its libraries, as a tar file: that of busybox knows no `O_DSYNC`. */
+function packDd(dir: string): string {
+  const file = join(dir, 'dd.tar');
+  const options = { encoding: 'utf8', timeout: timeout_ms } as const;
+  const libraries = execFileSync('ldd', ['/bin/dd'], options).match(/(?<=\s\/)\S+/g) ?? [];
+  execFileSync('tar', ['-C', '/', '-chf', file, 'bin/dd', ...libraries], options);
+  return file;
+}
+
 /** A guest with a disk to boot from and one to write on. */
 async function addGuest(
   client: ApiClient,
   name: string,
-  where: Readonly<Record<string, string>>,
+  where: Readonly<Record<string, unknown>>,
 ): Promise<void> {
   const op = {
     OP_ID: 'OP_INSTANCE_CREATE',
@@ -30,7 +46,6 @@ async function addGuest(
     disks: [{ size: disk_mib }, { size: disk_mib }],
     nics: [],
     beparams: { memory: 128 },
-    hvparams: { disk_cache: 'writethrough' },
     ...where,
   };
   const { jobs } = await client.call('submit', { request_id: crypto.randomUUID(), jobs: [{ ops: [op] }] });
@@ -78,10 +93,13 @@ class Shell {
   }
 }
 
-async function writesPerSecond(shell: Shell, count: number): Promise<number> {
-  const command = `time dd if=/dev/zero of=/dev/vdb bs=${block_bytes} count=${count} oflag=direct`;
-  const [, minutes, seconds] = await shell.ask(command, /real\s+(\d+)m\s*([\d.]+)s/);
-  return count / (60 * Number(minutes) + Number(seconds));
+async function writesPerSecond(shell: Shell, count: number, oflag: string): Promise<number> {
+  const command = `chroot /gnu /bin/dd if=/dev/zero of=/dev/vdc bs=${block_bytes} count=${count} oflag=${oflag}`;
+  const [, seconds] = await shell.ask(
+    command,
+    new RegExp(`${count * block_bytes} bytes .* copied, ([\\d.]+) s`),
+  );
+  return count / Number(seconds);
 }
 
 async function inSync(node: LabNode, name: string): Promise<void> {
@@ -91,28 +109,37 @@ async function inSync(node: LabNode, name: string): Promise<void> {
   });
 }
 
-async function measure(context: BenchContext, lab: Lab): Promise<void> {
+async function measure(context: BenchContext, lab: Lab, way: (typeof ways)[number]): Promise<void> {
   const { leader, followers } = await settled(lab);
   const [home, second] = followers.map(({ name }) => name);
   const client = await connectApi(leader.socket);
-  await addGuest(client, 'alone', { disk_template: 'file', pnode: home! });
-  await addGuest(client, 'both', { disk_template: 'mirror', pnode: home!, snode: second! });
+  const hvparams = {
+    disk_cache: way.disk_cache,
+    cdrom_image_path: packDd(lab.dir),
+    cdrom_disk_type: 'paravirtual',
+  };
+  await addGuest(client, 'alone', { hvparams, disk_template: 'file', pnode: home! });
+  await addGuest(client, 'both', { hvparams, disk_template: 'mirror', pnode: home!, snode: second! });
   client.close();
   await inSync(leader, 'both');
   const shells = await Promise.all(['alone', 'both'].map((name) => Shell.open(leader, name)));
+  // The CD-ROM comes before the disks.
+  const unpack =
+    'mkdir -p /gnu/dev && tar -C /gnu -xf /dev/vda && mount --bind /dev /gnu/dev; echo status=$?';
+  for (const shell of shells) await shell.ask(unpack, /status=0/);
   const [alone, both] = shells as [Shell, Shell];
   const count = context.quick ? 300 : 600;
-  const plain = measureSeries(context, 'mirror/writes a second, one copy', 'count');
-  const mirrored = measureSeries(context, 'mirror/writes a second, two copies', 'count');
+  const plain = measureSeries(context, `mirror/${way.name}: writes a second, one copy`, 'count');
+  const mirrored = measureSeries(context, `mirror/${way.name}: writes a second, two copies`, 'count');
   for (let round = 0; round < context.trials; round += 1) {
     context.signal.throwIfAborted();
-    plain.add(await writesPerSecond(alone, count));
-    mirrored.add(await writesPerSecond(both, count));
+    plain.add(await writesPerSecond(alone, count, way.oflag));
+    mirrored.add(await writesPerSecond(both, count, way.oflag));
   }
   await inSync(leader, 'both');
   for (const shell of shells) shell.close();
   const note = `${block_bytes} bytes each, ${count} a round, durable`;
-  emitRatio(context, 'mirror/two copies beside one', mirrored.emit(note) / plain.emit(note), {
+  emitRatio(context, `mirror/${way.name}: two copies beside one`, mirrored.emit(note) / plain.emit(note), {
     kind: 'at-least',
     value: 0.5,
   });
@@ -123,5 +150,7 @@ export const mirror: Figure = {
   summary: 'durable 4 KiB writes in a guest, mirrored between two hosts, beside one that is not',
   root: true,
   needs: [['qemu-system-x86_64', 'qemu-system-x86']],
-  run: (context) => withLab((lab) => measure(context, lab), 'kvm'),
+  async run(context) {
+    for (const way of ways) await withLab((lab) => measure(context, lab, way), 'kvm');
+  },
 };
