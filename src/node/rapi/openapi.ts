@@ -23,7 +23,7 @@ function parametersOf({ path, query }: Resource) {
 
 function operationOf(resource: Resource) {
   const { about, access, opcodes, events, schema } = resource;
-  const type = events ? 'text/event-stream' : 'application/json';
+  const type = events ? 'text/event-stream' : (resource.text_type ?? 'application/json');
   return {
     summary: about,
     ...(opcodes.length > 0

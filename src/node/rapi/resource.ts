@@ -27,6 +27,8 @@ export interface Resource {
   answer(request: RapiRequest, cluster: ClusterApi): Promise<unknown>;
   /** Its answer takes long and costs little: it does not count among the requests at a time. */
   readonly waits?: true;
+  /** Its answer is no JSON but a text of this media type. */
+  readonly text_type?: string;
   /** In place of the answer, which only says whether there can be any: sends events until the client goes. */
   readonly events?: (request: RapiRequest, cluster: ClusterApi, send: SendEvent) => Promise<void>;
 }

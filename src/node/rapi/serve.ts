@@ -144,7 +144,8 @@ export async function serve(
     if (events) return await stream(deps, (send) => events(request, cluster, send), admit, response);
     if (user && resource.opcodes.length > 0)
       deps.env.log('info', 'a job over the remote API', { user, method, path, job: answer });
-    await sendJson(response, 200, answer);
+    if (resource.text_type) response.writeHead(200, { 'content-type': resource.text_type }).end(answer);
+    else await sendJson(response, 200, answer);
   } catch (error) {
     if (gone.signal.aborted) return;
     const refusal = toHttpError(error);

@@ -2,6 +2,7 @@
 import type { ClusterEvent, JobEvent } from '../api-types.ts';
 import { HttpError } from './http-error.ts';
 import { jobRow } from './jobs.ts';
+import { metrics } from './metrics.ts';
 import type { RapiRequest } from './request.ts';
 import { get, type Resource } from './resource.ts';
 
@@ -16,6 +17,10 @@ function resumeAt({ last_event_id, query }: RapiRequest): number | null {
 }
 
 export const own_resources: readonly Resource[] = [
+  {
+    ...get(`${base}/metrics`, 'Nodes, instances and jobs, for Prometheus', metrics, { access: 'read' }),
+    text_type: 'text/plain; version=0.0.4; charset=utf-8',
+  },
   {
     ...get(
       `${base}/events`,

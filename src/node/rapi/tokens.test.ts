@@ -83,6 +83,16 @@ test('a token is refused when it is wrong, revoked or expired, or the node canno
   assert.equal(await b.status('GET /version'), 401);
 });
 
+test('metrics are a text, of what the token may read', async (t) => {
+  const { send, grant } = await start(t);
+  const answer = await send(grant('shop', 'node:read', 'instance:read:*.shop').text, 'GET /skein/v1/metrics');
+  assert.match(answer.headers.get('content-type') ?? '', /^text\/plain/);
+  const text = await answer.text();
+  assert.match(text, /^skein_node_leader\{node=".+"\} 1$/m);
+  assert.match(text, /^skein_instance_status\{name="web.shop",/m);
+  assert.doesNotMatch(text, /db.bank|NaN|null|undefined/);
+});
+
 test('no resource serves a token whose rights are about something else', async (t) => {
   const { grant } = await start(t);
   const [none, all] = [grant('none', 'network:use:x'), grant('all', '*:*')];
