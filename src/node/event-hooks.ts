@@ -5,7 +5,7 @@
 import type { StateView } from '../config/api.ts';
 import { cluster_key } from '../config/keys.ts';
 import type { HookDriver, MasterIpParams } from '../drivers/types.ts';
-import { type Environment, named } from '../ops/hooks/hook-environment.ts';
+import { type Environment, named, newNodeEnvironment } from '../ops/hooks/hook-environment.ts';
 import type { JoinAnswer } from './join-server.ts';
 import type { LeaderClient } from './leader-client.ts';
 import type { Env } from './real-env.ts';
@@ -63,15 +63,11 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
     const node = state.get('nodes', uuid);
     if (node === undefined) return;
     const nodes = [...new Set([...there.map((each) => each.uuid), uuid])];
-    const about = named('', {
-      OBJECT_TYPE: 'NODE',
-      NODE_NAME: node.name,
-      NODE_PIP: node.primary_ip,
-      NODE_SIP: node.secondary_ip,
-      MASTER_CAPABLE: node.master_capable,
-      VM_CAPABLE: node.vm_capable,
-    });
-    const told = { ...general('node-add', 'OP_NODE_ADD', node.name, deps.leaderName()), ...about };
+    const told = newNodeEnvironment(
+      node,
+      state.get('cluster', cluster_key)?.cluster_name ?? '',
+      deps.leaderName(),
+    );
     const op = { OP_ID: 'OP_HOOKS_RUN', hook: 'node-add', nodes, env: told };
     // A joiner that asks again is told again that it is in, and its hooks run once.
     const job = { ops: [op], priority: 0, depends: [], reason: [['skein', `node ${node.name} joined`, 0]] };

@@ -46,7 +46,8 @@ function createRig() {
     apply,
     addToken,
     proposed: () => proposed,
-    admit: (peer_id: string, asked: unknown = request) => admitJoiner({ state, leader, env }, peer_id, asked),
+    admit: (peer_id: string, asked: unknown = request) =>
+      admitJoiner({ state, leader, env, askHooks: async () => undefined }, peer_id, asked),
   };
 }
 

@@ -50,9 +50,15 @@ export function joinIsOpen(state: StateView, wall_s: number): boolean {
   return state.list('tokens').some((token) => token.expires > wall_s);
 }
 
-/** @throws Error with code `denied`, `invalid`, `exists`, `in-use` or `no-quorum`, fit for the joiner's eyes. */
+/** @throws Error with code `denied`, `invalid`, `exists`, `in-use`, `busy` or `no-quorum`, fit for the joiner's eyes. */
 export async function admitJoiner(
-  deps: { readonly state: StateView; readonly leader: LeaderClient; readonly env: Env },
+  deps: {
+    readonly state: StateView;
+    readonly leader: LeaderClient;
+    readonly env: Env;
+    /** Rejects unless the operator's hooks agree. */
+    askHooks(join: Extract<Command, { type: 'node-join' }>): Promise<void>;
+  },
   peer_id: string,
   request: unknown,
 ): Promise<JoinAnswer> {
@@ -79,6 +85,7 @@ export async function admitJoiner(
     boot,
     life,
   };
+  await deps.askHooks(command);
   // Bound to the token, the peer and its life: repeating it answers the same member.
   const { value } = (await deps.leader.call(
     'lead.propose',

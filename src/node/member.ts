@@ -43,6 +43,7 @@ import { createHealthWatch } from './health-watch.ts';
 import { createHookRecord } from './hook-record.ts';
 import type { Host } from './host.ts';
 import type { JobArchive } from './job-archive.ts';
+import { askJoinHooks } from './join-hooks.ts';
 import { admitJoiner, joinIsOpen } from './join-server.ts';
 import { openJournal } from './journal.ts';
 import type { KeeperClient } from './keeper-client.ts';
@@ -232,6 +233,10 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     jobs: state.list('jobs'),
   });
   const applied_handlers = new Set<() => void>();
+  const onApplied: Member['onApplied'] = (handler) => {
+    applied_handlers.add(handler);
+    return () => applied_handlers.delete(handler);
+  };
   let applied_at_ms = env.now_ms();
   let live_from_leader: ReadonlyMap<string, LiveNode> = new Map();
   let lags_from_leader: ReadonlyMap<number, number> = new Map();
@@ -429,7 +434,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       script: cluster.use_external_mip_script ? options.master_ip_script : '',
     };
   };
-  const event_hooks = createEventHooks({
+  const hook_deps = {
     ...{ env, state, driver: drivers.hooks, leader, node_uuid: file.node_uuid },
     leaderName: () =>
       state.list('nodes').find(({ member }) => member === replica.status().leader)?.name ?? '',
@@ -438,7 +443,9 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       const { index } = (await leader.call('lead.read', { with_live: false }, options)) as { index: number };
       await replica.waitApplied(index, propose_timeout_ms);
     },
-  });
+    onApplied,
+  };
+  const event_hooks = createEventHooks(hook_deps);
   let held_address: MasterIpParams | null = null;
   const master = createMasterRole({
     env,
@@ -684,7 +691,11 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   mesh.serveJoin(
     () => joinIsOpen(state, env.wall_s()),
     async (peer_id, request) => {
-      const answer = await admitJoiner({ state, leader, env }, peer_id, request);
+      const answer = await admitJoiner(
+        { state, leader, env, askHooks: (join) => askJoinHooks(hook_deps, join) },
+        peer_id,
+        request,
+      );
       event_hooks.joined(answer);
       return answer;
     },
@@ -730,10 +741,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     lags: () => (duties ? lagsOf(replica.status().commit, replica.progress()) : lags_from_leader),
     readBarrier,
     appliedAt: () => applied_at_ms,
-    onApplied(handler) {
-      applied_handlers.add(handler);
-      return () => applied_handlers.delete(handler);
-    },
+    onApplied,
     surveyRecovery,
     stateHash: () => ({ index: state.index, hash: state.hash() }),
     async retire(reason) {

@@ -4,7 +4,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { Cluster, Disk, Instance, Network, Nic, NodeGroup } from '../../config/model.ts';
+import type { Cluster, Disk, Instance, Network, Nic, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 
 export type Environment = Readonly<Record<string, string>>;
@@ -95,6 +95,7 @@ function nicEnvironment(
       ...(network === undefined ? {} : { NETWORK: network.name }),
       UUID: nic.uuid,
       IP: nic.ip ?? '',
+      ...(nic.more_ips && { IPS: [nic.ip, ...nic.more_ips] }),
       MAC: nic.mac,
       MODE: mode,
       LINK: link,
@@ -140,5 +141,26 @@ export function networkEnvironment(
     ...(uuid === undefined ? {} : { UUID: uuid }),
     ...Object.fromEntries(given),
     TAGS: tags,
+  });
+}
+
+/** All that hooks of `node-add` are told, which have no operation. */
+export function newNodeEnvironment(
+  node: Pick<Node, 'name' | 'primary_ip' | 'secondary_ip' | 'master_capable' | 'vm_capable'>,
+  cluster_name: string,
+  leader_name: string,
+): Environment {
+  return named('', {
+    HOOKS_PATH: 'node-add',
+    OP_CODE: 'OP_NODE_ADD',
+    OP_TARGET: node.name,
+    OBJECT_TYPE: 'NODE',
+    CLUSTER: cluster_name,
+    MASTER: leader_name,
+    NODE_NAME: node.name,
+    NODE_PIP: node.primary_ip,
+    NODE_SIP: node.secondary_ip,
+    MASTER_CAPABLE: node.master_capable,
+    VM_CAPABLE: node.vm_capable,
   });
 }

@@ -118,5 +118,8 @@ export function network({ state, input, object }: Scene): Subject | null {
 export function connection(scene: Scene): Subject | null {
   const found = network(scene);
   const there = group({ ...scene, object: null });
-  return found && { ...found, env: { ...found.env, ...there?.env }, nodes: there?.nodes ?? [] };
+  const now = scene.state.get('groups', there?.uuid ?? '')?.networks?.[found?.uuid ?? ''];
+  const how =
+    now && named('GROUP_NETWORK_', { MODE: now['mode'], LINK: now['link'], VLAN: now['vlan'] ?? '' });
+  return found && { ...found, env: { ...found.env, ...there?.env, ...how }, nodes: there?.nodes ?? [] };
 }

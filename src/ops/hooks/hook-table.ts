@@ -134,11 +134,14 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
   },
   OP_NETWORK_CONNECT: {
     ...{ ...connects, hook: 'network-connect' },
-    env: given({
-      GROUP_NETWORK_MODE: 'network_mode',
-      GROUP_NETWORK_LINK: 'network_link',
-      GROUP_NETWORK_VLAN: 'network_vlan',
-    }),
+    env: given(
+      {
+        GROUP_NETWORK_MODE: 'network_mode',
+        GROUP_NETWORK_LINK: 'network_link',
+        GROUP_NETWORK_VLAN: 'network_vlan',
+      },
+      { network_vlan: '' },
+    ),
   },
   OP_NETWORK_DISCONNECT: { ...connects, hook: 'network-disconnect' },
   OP_INSTANCE_CREATE: {

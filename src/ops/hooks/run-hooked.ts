@@ -67,7 +67,7 @@ async function withHooks(
     if (next !== null && next !== recorded_as) return null;
     return (async () => {
       plan = await ctx.learn(recorded_as, () => makePlan(spec, scene(null)));
-      if (!plan.urgent) await runPre(ctx, spec.hook, plan);
+      if (!plan.urgent) await runPre(ctx, spec.hook, plan.env, plan.pre);
       if (spec.ends_cluster)
         await runPost(ctx, spec.hook, plan.env, nodesWith(ctx.state, spec, 'post', plan.nodes));
     })();
@@ -155,8 +155,13 @@ function goesDown(state: StateView, { nodes: [primary = ''] }: Subject): boolean
 }
 
 /** @throws OpError when a script fails anywhere. A node that cannot run them is passed over with a warning. */
-async function runPre(ctx: RunContext, hook: string, { env, pre }: Plan): Promise<void> {
-  const failed = await runOn(ctx, hook, 'pre', env, pre);
+export async function runPre(
+  ctx: RunContext,
+  hook: string,
+  env: Environment,
+  nodes: readonly string[],
+): Promise<void> {
+  const failed = await runOn(ctx, hook, 'pre', env, nodes);
   if (failed.length === 0) return;
   throw new OpError('HooksAbort', `a hook says no: ${failed.join('; ')}`);
 }

@@ -1,13 +1,18 @@
-/** Post hooks of a job that could not wait for them: a repair (docs/hooks.md). */
+/** Hooks of a join, which is no job, and of a job that could not wait for them: a repair (docs/hooks.md). */
 
-import { runPost } from '../hooks/run-hooked.ts';
+import { runPost, runPre } from '../hooks/run-hooked.ts';
 import type { RunContext } from '../op-context.ts';
-import { listOf, name, params, parser } from '../params.ts';
+import { listOf, name, oneOf, optional, params, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
 import { cluster_shared } from './lookup.ts';
 
-const parse = parser({ hook: name, nodes: listOf(name, 1_000), env: params });
+const parse = parser({
+  hook: name,
+  phase: optional(oneOf('pre', 'post'), 'post'),
+  nodes: listOf(name, 1_000),
+  env: params,
+});
 
 export const hooksRun: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_HOOKS_RUN',
@@ -15,9 +20,9 @@ export const hooksRun: Opcode<ReturnType<typeof parse>> = {
   parse,
   summary: ({ hook }) => summary('OP_HOOKS_RUN', hook),
   locks: () => [cluster_shared],
-  async run(ctx: RunContext, { hook, nodes, env }) {
+  async run(ctx: RunContext, { hook, phase, nodes, env }) {
     const texts = Object.fromEntries(Object.entries(env).map(([key, value]) => [key, String(value)]));
-    await runPost(ctx, hook, texts, nodes);
+    await (phase === 'pre' ? runPre : runPost)(ctx, hook, texts, nodes);
     return null;
   },
 };
