@@ -328,6 +328,8 @@ export interface NodeVerifyReport {
   /** Files under the storage directories that no disk of the configuration names. */
   readonly orphan_files: readonly string[];
   readonly missing_disks: readonly { instance: string; disk: string; path: string }[];
+  /** The same of disks that no instance has. Absent: none. */
+  readonly missing_detached?: readonly { disk: string; path: string }[];
   /** What the configuration counts on and the host does not have. Absent: it did not look. */
   readonly lacks?: Readonly<Record<'links' | 'os' | 'oob_programs', readonly string[]>>;
   readonly applied_index: number;

@@ -2,6 +2,7 @@
  * Verbs that look at the host itself.
  */
 
+import { diskLabel } from '../../config/apply-detached.ts';
 import { known_levels } from '../../config/levels.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
@@ -67,6 +68,19 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
         missing_disks.push({ instance: instance.name, disk: `disk/${spec.index}`, path: info.path });
     }
   }
+  const missing_detached: { disk: string; path: string }[] = [];
+  // Any host of guests may be given a shared one.
+  const has_guests = world.state.get('nodes', world.node_uuid)?.vm_capable;
+  for (const disk of world.state.list('disks')) {
+    const node = disk.detached?.node;
+    if (node === null ? !has_guests : node !== world.node_uuid) continue;
+    const { exists, path } = await storageOf(world.drivers, disk.dev_type).info({
+      ...disk,
+      instance_name: '',
+      index: 0,
+    });
+    if (!exists) missing_detached.push({ disk: diskLabel(disk), path });
+  }
   const guests = [];
   const hypervisors: Record<string, { available: boolean; reason: string }> = {};
   for (const [hypervisor, driver] of world.drivers.hypervisors) {
@@ -79,6 +93,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     guests,
     orphan_files,
     missing_disks,
+    ...(missing_detached.length > 0 && { missing_detached }),
     lacks: await lacksOf(world),
     applied_index: world.state.index,
     state_hash_at: world.hash(),

@@ -123,6 +123,8 @@ export function verifyNodes(
       );
     for (const { instance, disk, path } of report.missing_disks)
       say('EINSTANCEMISSINGDISK', `does not have the disk ${instance} ${disk}: ${path}`);
+    for (const { disk, path } of report.missing_detached ?? [])
+      say('EINSTANCEMISSINGDISK', `does not have the detached disk ${disk}: ${path}`);
     for (const [hypervisor, { available, reason }] of Object.entries(report.hypervisors)) {
       const enabled = clusterOf(state).enabled_hypervisors.includes(hypervisor);
       if (enabled && !available) say('ENODEHV', `cannot run hypervisor ${hypervisor}: ${reason}`);

@@ -1,0 +1,54 @@
+/** From what hosts have to what `cluster verify` says of it. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Disk } from '../../config/model.ts';
+import type { DiskSpec } from '../../drivers/types.ts';
+import { verifyNodes } from '../../ops/opcodes/verify-checks.ts';
+import { aCluster, aNode, sceneState } from '../../ops/test-placement-state.ts';
+import { verifyReport } from './node.ts';
+import type { ActionWorld } from './types.ts';
+
+const detached = (uuid: string, node: string | null): Disk => ({
+  ...{ uuid, name: null, serial_no: 1, ctime: 0, mtime: 0, size: 1, instance: '', iv_name: '' },
+  mode: 'rw',
+  dev_type: node === null ? 'sharedfile' : 'file',
+  logical_id: ['loop', `/srv/${uuid}`],
+  detached: { node, from: 'gone' },
+});
+const state = sceneState({
+  cluster: aCluster({ feature_level: 2, file_storage_dir: '/srv', shared_file_storage_dir: '' }),
+  nodes: [aNode('n1'), aNode('n2'), aNode('witness', { vm_capable: false })],
+  disks: [detached('own', 'u-n1'), detached('shared', null)],
+});
+
+async function host(name: string, files: readonly string[], wall_s = 0, version = '1') {
+  const info = async ({ logical_id: [, path] }: DiskSpec) => ({ path, exists: files.includes(String(path)) });
+  const storage = new Map(['file', 'sharedfile'].map((template) => [template, { info }]));
+  const room = () => ({ free: 1_000 });
+  const report = await verifyReport({
+    ...{ state, version, node_uuid: `u-${name}`, hash: () => ({ index: 1, hash: '' }) },
+    env: { wall_s: () => wall_s },
+    drivers: { storage, hypervisors: new Map() },
+    measures: { memory: room, disk: room, filesUnder: () => files },
+  } as unknown as ActionWorld);
+  return { uuid: `u-${name}`, name, report, problem: '' };
+}
+
+const said = async (...hosts: ReturnType<typeof host>[]) =>
+  verifyNodes(state, await Promise.all(hosts), 0).map(([, , , name, text]) => `${name} ${text}`);
+
+test('the file of a detached disk is missed where it should be, and is no leftover', async () => {
+  assert.deepEqual(await said(host('n1', ['/srv/shared']), host('n2', ['/srv/stray']), host('witness', [])), [
+    'n1 does not have the detached disk own: /srv/own',
+    'n2 has the file /srv/stray, which belongs to no disk of the configuration',
+    'n2 does not have the detached disk shared: /srv/shared',
+  ]);
+});
+
+test('a clock that is off, and versions that differ', async () => {
+  assert.deepEqual(await said(host('n2', ['/srv/shared'], 150), host('witness', [], -151, '2')), [
+    'witness has a clock that is 151 s off: expected at most 150 s',
+    'n2 runs version 1; the cluster has 1, 2',
+    'witness runs version 2; the cluster has 1, 2',
+  ]);
+});
