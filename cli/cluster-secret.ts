@@ -11,19 +11,22 @@ interface SecretOptions extends SubmitOptions {
   readonly clusterDomainSecret?: string;
   readonly newClusterDomainSecret?: boolean;
   readonly newRapiCertificate?: boolean;
+  readonly rapiCertificate?: string;
 }
 
 const example = '--cluster-domain-secret FILE, with the one line that the other cluster has';
 
+function readText(option: string, path: string, hint: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    throw usageError(`${option}: ${(error as Error).message}`, hint);
+  }
+}
+
 /** @throws CliError that does not tell what is in the file */
 function readSecret(path: string): string {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch (error) {
-    throw usageError(`--cluster-domain-secret: ${(error as Error).message}`, example);
-  }
-  const secret = text.replace(/\r?\n$/, '');
+  const secret = readText('--cluster-domain-secret', path, example).replace(/\r?\n$/, '');
   if (/[\r\n]/.test(secret)) throw usageError(`${path}: expected one line`, 'openssl rand -hex 20');
   return secret;
 }
@@ -42,9 +45,16 @@ function secretOf({
 
 function opsOf(options: SecretOptions): OpInput[] {
   const secret = () => ({ OP_ID: 'OP_CLUSTER_SET_PARAMS', cluster_domain_secret: secretOf(options) });
-  if (!options.newRapiCertificate) return [secret()];
+  const { newRapiCertificate: fresh = false, rapiCertificate: path } = options;
+  if (!fresh && path === undefined) return [secret()];
+  const given = path !== undefined && {
+    rapi_pem_secret: readText('--rapi-certificate', path, 'cat certificate chain key > FILE'),
+  };
   const both = options.newClusterDomainSecret || options.clusterDomainSecret !== undefined;
-  return [...(both ? [secret()] : []), { OP_ID: 'OP_CLUSTER_RENEW_CRYPTO', rapi_certificate: true }];
+  return [
+    ...(both ? [secret()] : []),
+    { OP_ID: 'OP_CLUSTER_RENEW_CRYPTO', rapi_certificate: fresh, ...given },
+  ];
 }
 
 export function registerSecret(cluster: Command, wrap: Wrap): void {
@@ -53,6 +63,7 @@ export function registerSecret(cluster: Command, wrap: Wrap): void {
       'new certificates for the remote API; the secret shared with clusters that instances move between',
     )
     .option('--new-rapi-certificate', 'a new authority, at once: clients that pin the present one fail')
+    .option('--rapi-certificate <file>', 'your own for all nodes: certificate, chain and key (PEM)')
     .option(
       '--cluster-domain-secret <file>',
       'that of the other cluster: Ganeti has it in cluster-domain-secret',

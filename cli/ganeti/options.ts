@@ -120,10 +120,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
     'verify-disks': { '--no-strict': flag('is_strict', false) },
     info: { '--roman': 'nothing' },
     'renew-crypto': {
-      '--rapi-certificate <file>': refused(
-        'a key of yours is not sent through the log of the cluster',
-        'put it into the data directory as rapi.pem, then gnt-cluster copyfile /var/lib/skein/rapi.pem',
-      ),
       ...Object.fromEntries(
         ['--new-spice-certificate', '--spice-certificate <file>', '--spice-ca-certificate <file>'].map(
           (option) => [

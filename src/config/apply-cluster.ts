@@ -8,7 +8,7 @@ import type { Command } from './commands.ts';
 import { type Draft, table_names, touched } from './draft.ts';
 import { checkIPolicy, fillIPolicy } from './ipolicy.ts';
 import { cluster_key, meta_key } from './keys.ts';
-import { checkLowerLevel, forgetAbove } from './levels.ts';
+import { checkLevel, checkLowerLevel, forgetAbove } from './levels.ts';
 import type { Cluster, NodeGroup } from './model.ts';
 import { cluster as clusterShape } from './object-schemas.ts';
 import { withoutMemoryAlias } from './params.ts';
@@ -46,7 +46,9 @@ export function applyClusterInit(draft: Draft, command: Of<'cluster-init'>): str
 export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null {
   const before = draft.cluster();
   const { ha, ...changes } = command.changes;
-  const after: Cluster = touched({ ...before, ...changes, ha: { ...before.ha, ...ha } }, command.time);
+  if (changes.rapi_pem !== undefined) checkLevel('a given certificate', before.feature_level);
+  const { rapi_pem, ...merged } = { ...before, ...changes, ha: { ...before.ha, ...ha } };
+  const after: Cluster = touched({ ...merged, ...(rapi_pem && { rapi_pem }) }, command.time);
   checkShape(clusterShape, after, 'cluster');
   if (after.generation !== before.generation) {
     // Every member's mesh says it: nothing but a recovery may change it.

@@ -41,3 +41,14 @@ test('an agent takes no part in a cluster whose level it does not know, and says
     /at feature level 2, this version knows 1:/,
   );
 });
+
+test('a given certificate is of level 2, and leaves no trace', () => {
+  const state = stateWith(init, toLevel(1));
+  const give = (rapi_pem: string): Command => ({ type: 'cluster-set', time, changes: { rapi_pem } });
+  refuses(state, give('sealed'), 'invalid', /needs feature level 2/);
+  accept(state, toLevel(2));
+  accept(state, give('sealed'));
+  refuses(state, toLevel(1), 'in-use', /--rapi-certificate/);
+  accept(state, give(''));
+  accept(state, toLevel(1));
+});

@@ -23,7 +23,7 @@ export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 export const known_levels: KnownLevels = { oldest: 1, newest: 2 };
 
 /** A command, or what a field of one asks for. */
-type Feature = Command['type'] | 'a detached disk' | 'a forthcoming instance';
+type Feature = Command['type'] | 'a detached disk' | 'a forthcoming instance' | 'a given certificate';
 
 /** What the first level did not have. */
 const since: { readonly [type in Feature]?: number } = {
@@ -38,6 +38,7 @@ const since: { readonly [type in Feature]?: number } = {
   'disk-remove': 2,
   'a detached disk': 2,
   'a forthcoming instance': 2,
+  'a given certificate': 2,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -46,6 +47,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['api_tokens', 2, 'API tokens'],
   ['disks', 2, 'detached disks', 'detached'],
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
+  ['cluster', 2, 'certificates of renew-crypto --rapi-certificate', 'rapi_pem'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

@@ -134,6 +134,8 @@ export interface Cluster extends Item, Tagged, StaticState {
   readonly balancing?: Balancing | null;
   /** Certificate (PEM) that the remote API's are signed with; its key is never here. Absent or '': one is to be made. */
   readonly rapi_authority?: string;
+  /** An operator's certificate and key that are shown instead, sealed. Absent: none; a change to '' makes it so. */
+  readonly rapi_pem?: string;
   /** What values are sealed to that only the cluster's nodes are to read (docs/security.md). Never another one. Absent: none yet. */
   readonly secrets_key?: string;
   /** What clusters that instances may move between have in common (docs/moving-in.md), sealed. Absent: none. */

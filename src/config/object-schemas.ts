@@ -175,6 +175,7 @@ export const cluster_extras = {
   hidden_os: z.exactOptional(osNames),
   blacklisted_os: z.exactOptional(osNames),
   osparams_private_cluster: z.exactOptional(z.record(shortKey, sealedParams)),
+  rapi_pem: z.exactOptional(z.string().max(limits.sealed_chars)),
   cluster_domain_secret: z.exactOptional(z.string().max(limits.sealed_chars)),
 };
 

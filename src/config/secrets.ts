@@ -15,6 +15,7 @@ const private_names = [
   'osparams_secret',
   'osparams_private_cluster',
   'cluster_domain_secret',
+  'rapi_pem_secret',
 ] as const;
 
 function changed(value: unknown, name: string, change: Change): unknown {

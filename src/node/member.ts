@@ -103,6 +103,8 @@ export interface Member {
   /** When something was last applied or confirmed (own clock). */
   appliedAt(): number;
   onApplied(handler: () => void): () => void;
+  /** @throws Error while this host lacks the key of the cluster's secrets */
+  unseal(sealed: string): string;
   stateHash(): { readonly index: number; readonly hash: string };
   /** Whether the cluster may be recovered from this host, and what would be lost (docs/recover.md). */
   surveyRecovery(): Promise<RecoverLook>;
@@ -742,6 +744,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     readBarrier,
     appliedAt: () => applied_at_ms,
     onApplied,
+    unseal: secrets.unseal,
     surveyRecovery,
     stateHash: () => ({ index: state.index, hash: state.hash() }),
     async retire(reason) {

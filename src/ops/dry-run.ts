@@ -19,6 +19,7 @@ export class DryRunEnds extends Error {
 export const isLook = (verb: string): boolean => looks.has(verb);
 const looks: ReadonlySet<string> = new Set([
   'node.check',
+  'node.check-certificate',
   'node.look-up',
   'node.verify',
   'instance.describe',

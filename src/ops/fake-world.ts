@@ -371,6 +371,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           throw new NodeCallError('failed', `no copy of ${instance.name} waits on ${uuid}`);
         node.guests.set(instance.name, Number(args.epoch));
         return { disks_ms: 1 };
+      case 'node.check-certificate':
+        return { problem: '' };
       case 'node.certificate':
         return { given: '' };
       case 'node.flush':

@@ -72,6 +72,11 @@ export const config_scenarios: readonly Scenario[] = [
     check: (w) => assert.equal(cluster(w).rapi_authority, ''),
   },
   {
+    name: 'a given certificate',
+    op: { OP_ID: 'OP_CLUSTER_RENEW_CRYPTO', rapi_pem_secret: 'sealed' },
+    check: (w) => assert.equal(cluster(w).rapi_pem, 'sealed'),
+  },
+  {
     name: 'cluster rename',
     op: { OP_ID: 'OP_CLUSTER_RENAME', name: 'geese', master_ip: '192.0.2.2' },
     check: (w) => assert.deepEqual([cluster(w).cluster_name, cluster(w).master_ip], ['geese', '192.0.2.2']),

@@ -233,6 +233,8 @@ export interface NodeVerbs {
   'node.verify': { args: Record<string, never>; result: NodeVerifyReport };
   /** Done when its remote API shows no certificate of a former authority any more. `given`: the operator's file that it shows; '': none. */
   'node.certificate': { args: Record<string, never>; result: { given: string } };
+  /** Why no server could show this certificate with its key; '': it could. */
+  'node.check-certificate': { args: { sealed: string }; result: { problem: string } };
   /** Makes durable what it has applied, so that a start reads nothing of the log before that. Null: it is lost. */
   'node.flush': { args: Record<string, never>; result: true };
   /** Reboots this host by the operator's program, unless it has left the boot `boot` already. Done when that has ended; the host may go down before it answers. `hard`: at once, in no order. */
@@ -308,7 +310,7 @@ export interface InstanceBackup {
   }[];
 }
 
-/** What a node's remote API proves itself by: signed by the `current` or a `former` authority, or `given` by an operator. */
+/** What a node's remote API proves itself by: the cluster's `current` or a `former` choice, or a file `given` to this node. */
 export type CertificateReport =
   | { readonly state: 'none' }
   | { readonly state: 'current' | 'former'; readonly ends: number }

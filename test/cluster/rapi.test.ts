@@ -1,10 +1,12 @@
 /** The remote API as a client outside sees it: on the master IP, with a token, and while certificates are replaced. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { rmSync, writeFileSync } from 'node:fs';
 import type { RequestOptions } from 'node:https';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { makeAuthority, makeNodeCertificate } from '../../src/node/rapi/make-certificate.ts';
 import {
   allMembers,
   cli,
@@ -81,6 +83,33 @@ test('the remote API of a real cluster', { timeout: 400_000 }, async (t) => {
     await pin();
     for (const host of hosts) assert.equal((await ask(host, '/version')).status, 200);
   });
+
+  await t.test(
+    "an operator's certificate is shown by all until the next new one; its key is nowhere",
+    async () => {
+      const dir = lab.node('n3').data_dir;
+      const signer = await makeAuthority(dir, 'operator');
+      const { cert, key } = await makeNodeCertificate(dir, signer, ['given', ...hosts]);
+      const path = join(dir, 'given.pem');
+      const give = ['cluster', 'renew-crypto', '--rapi-certificate', path];
+      writeFileSync(path, cert + signer.key);
+      assert.match((await cli(lab, 'n3', give)).stderr, /the key is not that of the first certificate/);
+      writeFileSync(path, cert + key);
+      await cliOk(lab, 'n3', give);
+      rmSync(path);
+      ca = signer.cert;
+      for (const host of hosts) assert.equal((await ask(host, '/version')).node, 'given');
+      assert.match((await ask(first, '/2/jobs?bulk=1')).body, /"rapi_pem_secret":"<redacted>"/);
+      const having = (text: string) =>
+        spawnSync('grep', ['-rlsF', '-e', text, lab.dir], { encoding: 'utf8', timeout: patience_ms }).stdout;
+      assert.notEqual(having('rapi_pem_secret'), '');
+      assert.equal(having(key.split('\n')[2]!), '');
+
+      await cliOk(lab, 'n3', ['cluster', 'renew-crypto', '--new-rapi-certificate']);
+      await pin();
+      assert.equal((await ask(first, '/version')).node, 'n1');
+    },
+  );
 
   await t.test("cluster verify looks at an operator's certificate", async () => {
     writeFileSync(join(lab.node('n2').data_dir, 'rapi.pem'), ca);

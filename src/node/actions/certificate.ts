@@ -1,10 +1,11 @@
-/** The verb that waits for this host's remote API to take up a new authority, which it does by itself (rapi/rapi.ts). */
+/** Verbs about certificates of the remote API, which takes up a new one by itself (rapi/rapi.ts). */
+import { pemProblem } from '../rapi/make-certificate.ts';
 import type { Actions } from './types.ts';
 
 const timeout_ms = 90_000;
 const look_ms = 200;
 
-/** Fails when it has not in time, or never will. */
+/** Waits until it has. Fails when it has not in time, or never will. */
 export const awaitCertificate: Actions['node.certificate'] = async (
   { env, certificate },
   _args,
@@ -20,3 +21,8 @@ export const awaitCertificate: Actions['node.certificate'] = async (
   }
   throw new Error(`it still shows its former certificate after ${timeout_ms / 1000} s: its log says why`);
 };
+
+/** Only a host can open it. */
+export const checkCertificate: Actions['node.check-certificate'] = async ({ env, unseal }, { sealed }) => ({
+  problem: pemProblem(unseal(sealed), env.wall_s()),
+});

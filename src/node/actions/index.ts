@@ -15,7 +15,7 @@ import { DriverError } from '../../drivers/types.ts';
 import type { Progress, StepKey, VerbName } from '../../ops/types.ts';
 import type { Journal, Outcome, Undo } from '../journal.ts';
 import { describeBackup, removeBackup, restoreBackup, writeBackup } from './backup.ts';
-import { awaitCertificate } from './certificate.ts';
+import { awaitCertificate, checkCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';
 import { discardDisks, makeDisk } from './disk-change.ts';
 import { runHooks } from './hooks.ts';
@@ -101,6 +101,7 @@ const actions: Actions = {
     return true;
   },
   'node.certificate': awaitCertificate,
+  'node.check-certificate': checkCertificate,
   'node.reboot': rebootNode,
   'node.oob': runOutOfBand,
   'node.fence-test': testFence,

@@ -1,7 +1,7 @@
 /** What the remote API proves itself by: made by openssl, and shared so that every node shows the same authority. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { X509Certificate } from 'node:crypto';
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,6 +15,7 @@ import {
   makeAuthority,
   makeNodeCertificate,
   type PemPair,
+  pemProblem,
   renewAuthority,
 } from './make-certificate.ts';
 
@@ -144,4 +145,22 @@ test("cluster verify names what ends, what is of a former authority, and an oper
     await writeFile(path, wrong);
     assert.match(await found(30), /^ERROR.*rapi.pem is no certificate with its key/);
   }
+});
+
+test("an operator's certificate is taken with its own key, and while it is valid", async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const { cert, key } = await makeAuthority(dir, 'c');
+  const other = generateKeyPairSync('ed25519').privateKey;
+  const as_pem = { type: 'pkcs8', format: 'pem' } as const;
+  for (const [pem, expected] of [
+    [cert + key, /^$/],
+    [key + cert, /^$/],
+    [cert, /no key/],
+    [key, /has none/],
+    [cert + other.export(as_pem), /not that of the first/],
+    [cert + other.export({ ...as_pem, cipher: 'aes-256-cbc', passphrase: 'word' }), /./],
+  ] as const)
+    assert.match(pemProblem(pem, endOf(cert) - 1), expected);
+  for (const wall_s of [0, endOf(cert)]) assert.match(pemProblem(cert + key, wall_s), /is valid from/);
 });

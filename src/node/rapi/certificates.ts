@@ -1,4 +1,4 @@
-/** What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the cluster makes. */
+/** What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the cluster was given, or makes. */
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
@@ -35,7 +35,7 @@ async function operatorsPair(path: string): Promise<PemPair | null> {
 /**
  * How it stands with this node's certificate. An operator's file is judged as it is now: as the next start would find it.
  * @param shown what the server shows; '': nothing yet
- * @param authority what the log has; '': none
+ * @param authority what that should end with, by the log; '': nothing will do
  */
 export async function certificateReport(
   operators: string,
@@ -104,8 +104,15 @@ export function createCertificates(member: Member, dir: string, operators: strin
   });
   mesh.handle('rapi.authority', stored);
 
+  function clustersPair(): PemPair | null {
+    const sealed = state.get('cluster', 'cluster')?.rapi_pem;
+    if (sealed === undefined) return null;
+    const text = member.unseal(sealed);
+    return { cert: text, key: text };
+  }
+
   return async () => {
-    const given = await operatorsPair(operators);
+    const given = (await operatorsPair(operators)) ?? clustersPair();
     if (given) {
       // Other nodes may have no such file, and only a leader makes what they need.
       if (member.replica.status().role === 'leader')

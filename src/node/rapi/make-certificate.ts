@@ -1,8 +1,9 @@
 /** Certificates for the remote API, made by openssl: the cluster's authority, and what each node shows, signed by it. */
-import { X509Certificate } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
 import { requireProgram } from '../../drivers/process/program-path.ts';
 import { runCommand } from '../../drivers/process/run-command.ts';
 
@@ -17,6 +18,22 @@ const timeout_ms = 30_000;
 /** In Unix seconds. */
 export function endOf(cert: string): number {
   return Date.parse(new X509Certificate(cert).validTo) / 1000;
+}
+
+/** Why a server cannot show an operator's certificate, chain and key, in words that tell nothing of the key; '': it can. */
+export function pemProblem(pem: string, wall_s: number): string {
+  if (!pem.includes('CERTIFICATE-----')) return 'the file has none';
+  if (!pem.includes('PRIVATE KEY-----')) return 'the file has no key';
+  try {
+    const first = new X509Certificate(pem);
+    // A context would take a key of another kind, and fail at each handshake.
+    if (!first.checkPrivateKey(createPrivateKey(pem))) return 'the key is not that of the first certificate';
+    createSecureContext({ cert: pem, key: pem });
+    const is_valid = Date.parse(first.validFrom) / 1000 <= wall_s && wall_s < endOf(pem);
+    return is_valid ? '' : `it is valid from ${first.validFrom} to ${first.validTo}`;
+  } catch (error) {
+    return (error as Error).message;
+  }
 }
 
 /** Names go into a configuration file: what could be more than a name stays out. */

@@ -45,9 +45,11 @@ export function runRapi(
   let server: RapiServer | null = null;
   let shown = '';
   let closed = false;
-  const authority = () => member.state.get('cluster', 'cluster')?.rapi_authority ?? '';
-  /** The authority when the last look began. */
+  const cluster = () => member.state.get('cluster', 'cluster');
+  const source = () => cluster()?.rapi_pem ?? cluster()?.rapi_authority ?? '';
+  /** The source when the last look began, and when the last one did that went well. */
   let seen = '';
+  let taken = '';
   let looking = false;
   let cancel: () => void = () => undefined;
 
@@ -60,15 +62,22 @@ export function runRapi(
       env.log('info', 'the remote API is up', { host, port: server.port, ssl });
     } else if (pair && pair.cert !== shown) server.useCertificate(pair);
     shown = pair?.cert ?? '';
+    taken = seen;
+  }
+
+  /** What the chain that is shown should end with. */
+  function expected(): string {
+    if (cluster()?.rapi_pem === undefined) return source();
+    return taken === source() ? shown : '';
   }
 
   function again(delay_ms: number, retry_ms: number): void {
     if (closed) return;
     looking = false;
     cancel();
-    cancel = env.after(authority() === seen ? delay_ms : 0, () => {
+    cancel = env.after(source() === seen ? delay_ms : 0, () => {
       looking = true;
-      seen = authority();
+      seen = source();
       look().then(
         () => again(look_ms, first_retry_ms),
         (error: Error) => {
@@ -82,13 +91,13 @@ export function runRapi(
   }
   again(0, first_retry_ms);
   const unwatch = member.onApplied(() => {
-    if (looking || authority() === seen) return;
-    seen = authority();
+    if (looking || source() === seen) return;
+    seen = source();
     again(0, first_retry_ms);
   });
 
   return {
-    certificate: async () => (ssl ? certificateReport(certificate, shown, authority()) : null),
+    certificate: async () => (ssl ? certificateReport(certificate, shown, expected()) : null),
     async close() {
       unwatch();
       closed = true;
