@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
+import type { Command } from '../src/config/commands.ts';
 import { parseDocument } from '../src/ganeti/document.ts';
 import { ganetiDocument, presentIn, uuidOf } from '../src/ganeti/test-document.ts';
 import { createFakeWorld, type FakeWorld } from '../src/ops/fake-world.ts';
@@ -152,4 +153,36 @@ test('--text is what htools read', async () => {
   const { status, out, err } = await run('export', 'ganeti', '--text');
   assert.equal(status, 0, err);
   assert.deepEqual(parseTextCluster(out), parseTextCluster(text));
+});
+
+test('job filters come when they are asked for, in their order, and go out again', async () => {
+  agent.handle('filter.set', ({ params: { uuid, priority, predicates, action, reason } }) => {
+    const filter = { uuid, priority, predicates, action, reason_trail: reason };
+    world.apply({ type: 'filter-set', time: 1, filter } as Command);
+    return { uuid };
+  });
+  const rule = {
+    priority: 3,
+    predicates: [['jobid', ['>', 'id', 'watermark']]],
+    reason_trail: [['gnt:user', 'why', 1.7e18]],
+  };
+  const filters = {
+    a: { ...rule, watermark: 91, action: 'REJECT' },
+    b: { ...rule, watermark: 90, action: ['RATE_LIMIT', 2] },
+    c: { ...rule, watermark: 92, action: 'PAUSE', predicates: [['jobid', ['<', 'id', 77]]] },
+    d: { ...rule, watermark: 93, action: 'SHRUG' },
+  };
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), filters }));
+  const { out } = await run('import', 'ganeti', '--yes', file);
+  assert.match(out, /job filter c: left out: it names jobs.*\n.*job filter d: left out: /);
+  await run('import', 'ganeti', '--filters', file);
+  assert.deepEqual([world.state.count('instances'), world.state.count('filters')], [5, 0]);
+  assert.match((await run('import', 'ganeti', '--steps', file)).out, /--yes --filters FILE\n$/);
+  await run('import', 'ganeti', '--yes', '--filters', file);
+  const watermark = submitted();
+  assert.deepEqual(JSON.parse((await run('export', 'ganeti')).out).filters, {
+    a: { ...filters.a, uuid: 'a', watermark, priority: 4 },
+    b: { ...filters.b, uuid: 'b', watermark },
+  });
+  assert.match((await run('import', 'ganeti', file)).out, /There is nothing to enter\./);
 });

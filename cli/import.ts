@@ -13,11 +13,13 @@ import { formatTable } from './table.ts';
 interface ImportOptions {
   readonly yes?: boolean;
   readonly dryRun?: boolean;
+  readonly filters?: boolean;
   readonly steps?: boolean;
   readonly node?: string;
   readonly extentSize?: string;
 }
 
+const last_step = '# When all guests are here, its job filters: skein import ganeti --yes --filters FILE';
 /** Of names behind one note. */
 const most_names = 4;
 const columns = [
@@ -61,7 +63,9 @@ function reportLines(document: GanetiDocument, plan: ImportPlan): readonly strin
     ...(plan.notes.length === 0 ? [] : ['What will be otherwise:']),
     ...plan.notes.map(({ about, text }) => `  ${some(about)}: ${text}`),
     ...(plan.notes.length === 0 ? [] : ['']),
-    plan.steps.length === 0 ? 'There is nothing to enter.' : `Jobs (${plan.steps.length}):`,
+    plan.steps.length === 0
+      ? `There is nothing to enter${plan.filters.length === 0 ? '' : ' but job filters'}.`
+      : `Jobs (${plan.steps.length}):`,
     ...plan.steps.map(({ title }) => `  ${title}`),
   ];
 }
@@ -87,7 +91,7 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
   if (options.steps === true) {
     const guests = plan.guests.filter(({ node }) => node === (options.node ?? node));
     if (session.globals.json) session.printJson(guests);
-    else session.printLines(takeoverSteps(guests));
+    else session.printLines([...takeoverSteps(guests), ...(plan.filters.length === 0 ? [] : [last_step])]);
     return exit_status.ok;
   }
   const real = options.yes === true && options.dryRun !== true;
@@ -110,8 +114,13 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
       status,
     );
   }
+  for (const { reason_trail, ...rule } of options.filters ? plan.filters : []) {
+    await session.call('filter.set', { ...rule, reason: reason_trail });
+    session.terminal.err(`job filter ${clean(rule.uuid)} is in force\n`);
+  }
+  const but = options.filters || plan.filters.length === 0 ? '' : ' but job filters';
   session.terminal.err(
-    `Everything is entered; ${plan.guests.length} guests are still Ganeti's. How to take them over: the same with --steps\n`,
+    `Everything${but} is entered; ${plan.guests.length} guests are still Ganeti's. How to take them over: the same with --steps\n`,
   );
   return exit_status.ok;
 }
@@ -126,6 +135,7 @@ export const register: Register = (program, wrap) => {
     )
     .argument('<file>', 'its config.data; - for the standard input')
     .option('--yes', 'enter it; what is here already is left as it is')
+    .option('--filters', 'with --yes: its job filters, too, last of all; for when the guests are here')
     .option('--dry-run', 'only show it, as without --yes')
     .option('--steps', 'print the commands that take its guests over, node by node')
     .option('--node <node>', 'with --steps: only the guests of this one')

@@ -139,6 +139,15 @@ const cluster = z.looseObject({
   blacklisted_os: list(z.string()),
 });
 
+/** What predicates, action and reasons may be is for the state to say. */
+const filter = z.looseObject({
+  watermark: z.int(),
+  priority: z.int(),
+  predicates: list(z.unknown()),
+  action: z.unknown(),
+  reason_trail: list(z.unknown()),
+});
+
 const versions = { 2160000: '2.16', 3000000: '3.0', 3010000: '3.1' } as const;
 const version = z.int().refine((given) => Object.hasOwn(versions, given), {
   message: `expected ${Object.entries(versions)
@@ -170,7 +179,7 @@ const document = z
     instances: table(instance),
     disks: table(disk),
     networks: z.nullish(table(network)).transform((given) => given ?? {}),
-    filters: record(z.unknown()),
+    filters: record(filter),
   })
   .check(({ value, issues }) => {
     const known = (

@@ -5,7 +5,16 @@
 import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
 import { default_ndparams } from '../config/defaults.ts';
 import { fillIPolicy } from '../config/ipolicy.ts';
-import type { Disk, GroupIPolicy, Instance, Network, Node, NodeGroup, Params } from '../config/model.ts';
+import type {
+  Disk,
+  GroupIPolicy,
+  Instance,
+  JobFilter,
+  Network,
+  Node,
+  NodeGroup,
+  Params,
+} from '../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../config/params.ts';
 import { addressesInUse, prefixesOf, reservedRanges } from '../config/pool.ts';
 import { createNotes, type Note, type Notes } from './notes.ts';
@@ -64,10 +73,21 @@ export function exportDocument(present: Present, release: Release, master: strin
       instances: table(present.instances, (instance) => instanceThere(present, instance, known, notes)),
       disks: table(present.disks, (disk) => diskThere(present, disk)),
       networks: table(networks, (network) => networkThere(network, present.instances)),
-      filters: {},
+      filters: table(present.filters, (filter) => filterThere(filter, notes)),
     },
     notes: notes.list(),
   };
+}
+
+function filterThere(filter: JobFilter, notes: Notes): object {
+  if (filter.predicates.some(([kind]) => kind === 'jobid'))
+    notes.add(`job filter ${filter.uuid}`, 'its watermark and numbers of jobs are those of the queue here');
+  return filter;
+}
+
+function notePrivate(sets: readonly Params[], about: string, notes: Notes): void {
+  if (sets.some((set) => Object.keys(set).length > 0))
+    notes.add(about, 'its private OS parameters are left out: no command tells them');
 }
 
 function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy): object {
@@ -77,6 +97,11 @@ function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy): object {
 }
 
 function clusterThere({ cluster }: Present, master: Node, notes: Notes): object {
+  notes.add(
+    'the cluster',
+    'left out is what only Skein has: settings of HA, admission and balancing, disk parameters, memory-ratio, tokens',
+  );
+  notePrivate(Object.values(cluster.osparams_private_cluster ?? {}), 'the cluster', notes);
   const hvparams = cluster.enabled_hypervisors.map((hypervisor) => [
     hypervisor,
     fillHvParams(cluster, { hypervisor, os: '', hvparams: {} }),
@@ -188,6 +213,7 @@ function instanceThere(
   notes: Notes,
 ): object {
   const about = `instance ${instance.name}`;
+  notePrivate([instance.osparams_private ?? {}], about, notes);
   if (instance.disk_template === 'mirror')
     notes.add(about, 'its mirrored disks are of template file there: the second copy is not known to Ganeti');
   const node = nodes.find(({ uuid }) => uuid === instance.primary_node);

@@ -44,7 +44,7 @@ async function carryOut(world: FakeWorld, { steps }: ImportPlan, most = steps.le
   engine.stop();
 }
 
-const noteOf = ({ notes }: ImportPlan, pattern: RegExp): readonly string[] =>
+const noteOf = ({ notes }: Pick<ImportPlan, 'notes'>, pattern: RegExp): readonly string[] =>
   notes.find(({ text }) => pattern.test(text))?.about ?? [];
 
 test('everything keeps its UUID, serial number and times; guests stay down, and their addresses theirs', async () => {
@@ -83,15 +83,13 @@ test('everything keeps its UUID, serial number and times; guests stay down, and 
   assert.deepEqual(world.calls, [], 'no node was asked for anything');
 });
 
-test("the cluster's policy keeps out what it kept out; rules of the queue are named", async () => {
+test("the cluster's policy keeps out what it kept out", async () => {
   const document = ganetiDocument(1, 1);
   document.cluster.ipolicy['disk-templates'] = ['plain'];
-  document.filters = { f1: {} };
   const world = worldOf(1, document);
   const planned = plan(world, document);
   await carryOut(world, planned);
   assert.deepEqual(presentIn(world.state).cluster.ipolicy?.['disk-templates'], ['file']);
-  assert.deepEqual(noteOf(planned, /skein filter add/), ['job filter f1']);
 });
 
 test('hv_state and disk_state come in and go out, as far as both know them', async () => {
@@ -148,7 +146,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   const at = (index: number) => document.instances[uuidOf('f0f0', index)];
   at(0).hypervisor = 'xen-pvm';
   document.disks[at(1).disks[0]].dev_type = 'rbd';
-  at(3).forthcoming = true;
+  Object.assign(at(3), { forthcoming: true, primary_node: null, disks: [] });
   at(4).nics[0].ip = '10.99.0.1';
   document.cluster.hvparams.kvm.security_model = 'pool';
   at(6).name = 'Not_A_Host';
@@ -157,7 +155,8 @@ test('what has no place here is left out by name and reason, and comes when ther
   assert.deepEqual(noteOf(planned, /runs under xen-pvm/), named(0));
   assert.deepEqual(noteOf(planned, /disks of template rbd/), named(1));
   assert.deepEqual(noteOf(planned, /node3.example.com is no member here yet/), named(2, 5, 8));
-  assert.deepEqual(noteOf(planned, /reserved only/), named(3));
+  assert.deepEqual(noteOf(planned, /has no node/), named(3));
+  assert.deepEqual(noteOf(planned, /no instance has it/), [`disk ${uuidOf('d0d0', 3)}`]);
   assert.deepEqual(noteOf(planned, /10.99.0.1 is not in network lan/), named(4));
   assert.deepEqual(noteOf(planned, /"Not_A_Host" is no host name/), ['instance Not_A_Host']);
   assert.deepEqual(noteOf(planned, /security_model="pool" is left out/), ['the cluster']);
@@ -192,6 +191,11 @@ test('private OS parameters come beside what may be shown, and those without a v
   assert.deepEqual(cluster.osparams_private_cluster, { debootstrap: { key: 'hunter3' } });
   const having = (which: string) => instances.find((each) => each.uuid === which)?.osparams_private;
   assert.deepEqual([having(uuid), having(other)], [{ root_pw: 'hunter2', pin: '4711' }, undefined]);
+  const out = exportDocument(presentIn(world.state), '3.0', null);
+  assert.deepEqual(noteOf(out, /private OS parameters are left out/), [
+    'the cluster',
+    `instance ${instanceName(0)}`,
+  ]);
   assert.deepEqual(plan(world, document).steps, []);
 });
 
@@ -244,4 +248,30 @@ test('confinement is switched off, by name, for instances whose disks do not all
     assert.equal(hvparams['use_chroot'], dev_type === 'drbd' ? false : undefined);
     assert.equal(named.includes(`instance ${name}`), dev_type === 'drbd');
   }
+});
+
+test('a forthcoming instance is a reservation here, without a guest to take over, and can be made', async () => {
+  const document = ganetiDocument(2, 1);
+  const given = Object.assign(document.instances[uuidOf('f0f0', 0)], { forthcoming: true });
+  const world = worldOf(2, document);
+  const planned = plan(world, document);
+  assert.deepEqual([planned.guests, noteOf(planned, /no second copy/).length], [[], 1]);
+  await carryOut(world, planned);
+  assert.equal(world.state.get('instances', given.uuid)?.forthcoming, true);
+  given.forthcoming = false;
+  const later = plan(world, document);
+  assert.deepEqual([later.guests, noteOf(later, /made in Ganeti since/).length], [[], 1]);
+  const commit = {
+    instance_name: given.name,
+    mode: 'create',
+    commit: true,
+    start: false,
+    disks: [],
+    nics: [],
+  };
+  await carryOut(world, {
+    ...later,
+    steps: [{ title: 'commit', ops: [{ OP_ID: 'OP_INSTANCE_CREATE', ...commit }] }],
+  });
+  assert.equal(world.state.get('instances', given.uuid)!.forthcoming, undefined);
 });

@@ -12,6 +12,7 @@ import type { GanetiDocument, GanetiNode } from './document.ts';
 import { addressesBack } from './networks.ts';
 import { createNotes, type Note } from './notes.ts';
 import { takeNdParams } from './parameters.ts';
+import { planFilters, type WaitingFilter } from './plan-filters.ts';
 import { planInstances } from './plan-instances.ts';
 import { planNetworksAndGroups } from './plan-networks.ts';
 import { type Fate, former_suffix, type ImportStep, type Planning, type WaitingGuest } from './planning.ts';
@@ -22,6 +23,7 @@ export interface ImportPlan {
   readonly steps: readonly ImportStep[];
   readonly notes: readonly Note[];
   readonly guests: readonly WaitingGuest[];
+  readonly filters: readonly WaitingFilter[];
   readonly fates: { readonly [kind in 'networks' | 'groups' | 'instances']: Fate };
   /** Names: theirs, and ours; null: no member yet. */
   readonly nodes: readonly (readonly [theirs: string, ours: string | null])[];
@@ -52,13 +54,20 @@ export function planImport(
   planNodes(planning);
   const { guests, instances } = planInstances(planning, extent_mib);
   planAddresses(planning);
-  // One that pauses or rejects would stop the very jobs that take guests over.
-  for (const uuid of Object.keys(document.filters))
-    planning.notes.add(`job filter ${uuid}`, 'it is left out: skein filter add, once the guests are here');
+  const filters = planFilters(planning);
+  const known = new Set(Object.values(document.instances).flatMap(({ disks }) => disks));
+  for (const { uuid } of present.disks) known.add(uuid);
+  for (const { uuid, name } of Object.values(document.disks))
+    if (!known.has(uuid))
+      planning.notes.add(
+        `disk ${name ?? uuid}`,
+        'left out: no instance has it; attach it to one in Ganeti first',
+      );
   return {
     steps,
     notes: planning.notes.list(),
     guests,
+    filters,
     fates: { networks, groups, instances },
     nodes: Object.values(document.nodes).map(({ uuid, name }) => [
       name,

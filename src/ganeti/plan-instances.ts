@@ -39,6 +39,13 @@ export function planInstances(
       const set = takePrivateParams(given.osparams_private, `instance ${given.name}`, notes);
       if (Object.keys(set).length > 0) hidden.set(given.uuid, set);
     }
+    if (here?.forthcoming && !given.forthcoming)
+      notes.add(
+        `instance ${given.name}`,
+        'it was made in Ganeti since it was reserved here: skein instance remove, and import again',
+      );
+    // A reservation has no guest, and takes none.
+    if (given.forthcoming || here?.forthcoming) continue;
     const started = here !== undefined && (here.admin_state === 'up' || here.owner.epoch > 1);
     if (started || node === undefined || typeof disks === 'string') continue;
     const { uuid, name, admin_state } = given;
@@ -84,11 +91,11 @@ function additionOf(
   node: Node | undefined,
   disks: TakenDisks | string,
 ): InstanceAddition | string {
-  if (given.forthcoming === true) return 'it is reserved only, and not made yet';
+  if (given.primary_node == null) return 'it has no node';
   if (!hypervisors_here.includes(given.hypervisor))
     return `it runs under ${given.hypervisor}: expected kvm, the only hypervisor here`;
   if (node === undefined)
-    return `its node ${document.nodes[given.primary_node ?? '']?.name ?? ''} is no member here yet`;
+    return `its node ${document.nodes[given.primary_node]?.name ?? ''} is no member here yet`;
   return typeof disks === 'string' ? disks : takeInstance(document, given, node, disks, notes);
 }
 

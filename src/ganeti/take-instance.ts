@@ -41,6 +41,8 @@ export function takeInstance(
 ): InstanceAddition {
   const about = `instance ${given.name}`;
   const hvparams = takeHvParams(given.hypervisor, given.hvparams, about, notes);
+  if (given.forthcoming && was_mirrored)
+    notes.add(about, 'no second copy is reserved: skein instance modify -t mirror, once it is made');
   // The last step of its takeover mirrors it again.
   const own = {
     hypervisor: given.hypervisor,
@@ -61,8 +63,9 @@ export function takeInstance(
       beparams: takeBeParams(given.beparams, about, notes),
       osparams: given.osparams,
       // Its guest may run under Ganeti still.
-      admin_state: given.admin_state === 'offline' ? 'offline' : 'down',
+      admin_state: given.admin_state === 'offline' && !given.forthcoming ? 'offline' : 'down',
       admin_state_source: 'admin',
+      ...(given.forthcoming && { forthcoming: true as const }),
       disk_template,
       disks: disks.map(({ uuid }) => uuid),
       nics: given.nics.map((nic, index): Nic => {

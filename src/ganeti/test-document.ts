@@ -168,4 +168,5 @@ export const presentIn = (state: StateView): Present => ({
   instances: state.list('instances'),
   disks: state.list('disks'),
   networks: state.list('networks'),
+  filters: state.list('filters'),
 });

@@ -3,7 +3,7 @@
  */
 import type { Command } from '../config/commands.ts';
 import { cluster_key } from '../config/keys.ts';
-import type { Cluster, Disk, Instance, Network, Node, NodeGroup } from '../config/model.ts';
+import type { Cluster, Disk, Instance, JobFilter, Network, Node, NodeGroup } from '../config/model.ts';
 import { createState } from '../config/state.ts';
 import { DocumentError } from './document.ts';
 
@@ -15,6 +15,7 @@ export interface Present {
   readonly instances: readonly Instance[];
   readonly disks: readonly Disk[];
   readonly networks: readonly Network[];
+  readonly filters: readonly JobFilter[];
 }
 
 type Added = Extract<Command, { type: 'network-add' | 'group-add' | 'instance-add' }>;
@@ -22,10 +23,11 @@ type Undated<C> = C extends Command ? Omit<C, 'time' | 'boot'> : never;
 /** As OP_CLUSTER_IMPORT takes them: when, and in which boot of a node, is for the moment of the entry to say. */
 export type Addition = Undated<Added>;
 export type InstanceAddition = Extract<Addition, { type: 'instance-add' }>;
+type NewFilter = Undated<Extract<Command, { type: 'filter-set' }>>;
 
 export interface Trial {
   /** Why it would be refused; null: it was entered. */
-  add(addition: Addition): string | null;
+  add(addition: Addition | NewFilter): string | null;
   /** The same for many, in order, at a fraction of the cost. */
   addAll(additions: readonly Addition[]): readonly (string | null)[];
   /** @throws DocumentError when it is refused: what is planned after it stands on it */
@@ -38,7 +40,7 @@ export function createTrial({ cluster, ...tables }: Present): Trial {
   let index = 1;
   state.load(index, [
     { table: 'cluster', key: cluster_key, value: cluster },
-    ...(['groups', 'nodes', 'instances', 'disks', 'networks'] as const).flatMap((table) =>
+    ...(['groups', 'nodes', 'instances', 'disks', 'networks', 'filters'] as const).flatMap((table) =>
       tables[table].map((value) => ({ table, key: value.uuid, value })),
     ),
   ]);
@@ -47,7 +49,7 @@ export function createTrial({ cluster, ...tables }: Present): Trial {
     const result = state.apply(index, command);
     return result.ok ? null : result.error.message;
   };
-  const dated = (addition: Addition): Command => {
+  const dated = (addition: Addition | NewFilter): Command => {
     if (addition.type !== 'instance-add') return { ...addition, time: 0 };
     const boot = state.get('nodes', addition.instance.primary_node)?.boot ?? 0;
     return { ...addition, time: 0, boot };
@@ -74,6 +76,7 @@ export function createTrial({ cluster, ...tables }: Present): Trial {
       instances: state.list('instances'),
       disks: state.list('disks'),
       networks: state.list('networks'),
+      filters: state.list('filters'),
     }),
   };
 }

@@ -132,7 +132,15 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     if (cluster === undefined) throw new ApiFailure('no-cluster', 'there is no cluster', 'skein status');
     const [groups, nodes] = [state.list('groups'), state.list('nodes')];
     const [instances, disks] = [state.list('instances'), state.list('disks')];
-    return { cluster, groups, nodes, instances, disks, networks: state.list('networks') };
+    return {
+      cluster,
+      groups,
+      nodes,
+      instances,
+      disks,
+      networks: state.list('networks'),
+      filters: state.list('filters'),
+    };
   });
 
   on('query.fields', fields_schema, async ({ what, fields = null }) => ({ fields: fieldsOf(what, fields) }));
