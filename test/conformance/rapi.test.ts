@@ -7,7 +7,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request as httpsRequest } from 'node:https';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { z } from 'zod';
 import { packageRoot } from '../../cli/lab/host.ts';
+import { route } from '../../src/node/rapi/resources.ts';
 import { patience_ms, waitUntil, withLab } from '../cluster/support.ts';
 import { misfit, type Shape } from './shape.ts';
 
@@ -88,6 +90,17 @@ function ask(host: string, { method, path, body, text, type, user = 'writer' }: 
   });
 }
 
+/** What another's validator finds wrong with an answer, by the cluster's own OpenAPI document; null: nothing. */
+function undescribed(openapi: string, { method, path }: Recorded, { status, body }: Answer): string | null {
+  const { paths, components } = JSON.parse(openapi);
+  let schema = components.schemas.Error;
+  if (status === 200) {
+    const pattern = route(method, path.split('?')[0]!).resource.path.replaceAll('#', '');
+    schema = paths[pattern][method.toLowerCase()].responses[200].content['application/json'].schema;
+  }
+  return z.fromJSONSchema(schema).safeParse(body).error?.message ?? null;
+}
+
 test('a client of Ganeti is answered as by Ganeti', { timeout: 600_000 }, async (t) => {
   const daemon = [join(packageRoot(), 'bin', 'skeind'), '--rapi-require-authentication'];
   const lab = await withLab(t, { namespaces: false, daemon });
@@ -100,6 +113,10 @@ test('a client of Ganeti is answered as by Ganeti', { timeout: 600_000 }, async 
   const wrong: string[] = [];
   const not_made = new Set<number>();
   let filter = '';
+  const description = { method: 'GET', path: '/skein/v1/openapi.json', status: 200 };
+  const openapi = JSON.stringify(
+    (await waitUntil(() => ask(hosts[0]!, description).catch(() => null), 'the description')).body,
+  );
   for (const [at, one] of recorded.entries()) {
     const ours = JSON.parse(
       JSON.stringify(one)
@@ -117,6 +134,8 @@ test('a client of Ganeti is answered as by Ganeti', { timeout: 600_000 }, async 
     // Any node will do.
     const host = hosts[at % hosts.length]!;
     const { status, body } = await waitUntil(() => ask(host, ours).catch(() => null), `an answer to ${what}`);
+    const unlike = undescribed(openapi, ours, { status, body });
+    if (unlike !== null) wrong.push(`${what}: not as described: ${unlike}`);
     const { message = '' } = (body ?? {}) as { readonly message?: string };
     if ((status === 501 && one.status !== 501) || /comes? with a later version/.test(message)) {
       t.diagnostic(`${what}: ${message}`);

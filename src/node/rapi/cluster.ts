@@ -1,5 +1,7 @@
 /** The cluster itself: rows of the table of resources. */
+
 import type { Cluster } from '../../config/model.ts';
+import { infoSchema, listOf, rowOf, text } from './answer-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { clusterInfo } from './cluster-info.ts';
 import { HttpError } from './http-error.ts';
@@ -14,6 +16,20 @@ const features = [
   'instance-reinstall-reqv1',
 ];
 
+const os_fields = [
+  'name',
+  'valid',
+  'variants',
+  'parameters',
+  'api_versions',
+  'blacklisted',
+  'hidden',
+  'trusted',
+];
+
+const constant = (path: string, about: string, value: unknown, schema: object) =>
+  get(path, about, async () => value, { result: () => schema });
+
 async function clusterOf({ signal }: RapiRequest, cluster: ClusterApi) {
   const { rows } = await cluster.call('query', { resource: 'cluster' }, signal);
   return rows[0] as unknown as Cluster & { readonly master: string | null };
@@ -22,17 +38,7 @@ async function clusterOf({ signal }: RapiRequest, cluster: ClusterApi) {
 /** Of an OS with variants, each is one: `debootstrap+default`. */
 async function operatingSystems(request: RapiRequest, cluster: ClusterApi): Promise<unknown> {
   const { hidden_os, blacklisted_os } = await clusterOf(request, cluster);
-  const fields = [
-    'name',
-    'valid',
-    'variants',
-    'parameters',
-    'api_versions',
-    'blacklisted',
-    'hidden',
-    'trusted',
-  ];
-  const rows = await cluster.rows(request, 'os', fields);
+  const rows = await cluster.rows(request, 'os', os_fields);
   if (request.query.flag('bulk')) return rows;
   const left_out = new Set([...(hidden_os ?? []), ...(blacklisted_os ?? [])]);
   return rows
@@ -57,16 +63,22 @@ const modify = submits('PUT', '/2/modify', {
 });
 
 export const cluster_resources: readonly Resource[] = [
-  get('/', 'Nothing', async () => null),
-  get('/2', 'Nothing', async () => null),
-  get('/version', 'The version of this interface', async () => 2),
-  get('/2/features', 'What clients ask for before they use it', async () => features),
-  get('/2/info', 'The cluster', async (request, cluster) => {
-    const found = await clusterOf(request, cluster);
-    return clusterInfo(found, found.master, cluster.version);
-  }),
+  constant('/', 'Nothing', null, { type: 'null' }),
+  constant('/2', 'Nothing', null, { type: 'null' }),
+  constant('/version', 'The version of this interface', 2, { type: 'integer' }),
+  constant('/2/features', 'What clients ask for before they use it', features, listOf(text)),
+  get(
+    '/2/info',
+    'The cluster',
+    async (request, cluster) => {
+      const found = await clusterOf(request, cluster);
+      return clusterInfo(found, found.master, cluster.version);
+    },
+    { result: infoSchema },
+  ),
   get('/2/os', 'Operating systems that can be installed on every node', operatingSystems, {
     query: ['bulk'],
+    result: () => ({ anyOf: [listOf(text), listOf(rowOf('os', os_fields))] }),
   }),
   submits('PUT', '/2/redistribute-config', {
     opcode: 'OP_CLUSTER_REDIST_CONF',

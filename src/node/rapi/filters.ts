@@ -1,5 +1,6 @@
 /** `/2/filters`, the rules of the job queue: rows of the table of resources. They are changed at once, not by a job. */
 
+import { rowOf, shortOrBulk, text } from './answer-schema.ts';
 import { objectOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { field_sets } from './field-sets.ts';
@@ -15,6 +16,7 @@ const properties = {
   reason: { type: 'array' },
 };
 const parameters = Object.keys(properties);
+const result = () => rowOf('filter', field_sets.filter);
 
 async function filterOf(request: RapiRequest, cluster: ClusterApi) {
   const uuid = request.path['uuid']!;
@@ -41,7 +43,7 @@ async function setFilter(request: RapiRequest, cluster: ClusterApi) {
 }
 
 const set = (method: 'POST' | 'PUT', path: string, about: string): Resource => ({
-  ...get(path, about, setFilter, { access: 'write', schema: () => objectOf(properties) }),
+  ...get(path, about, setFilter, { access: 'write', schema: () => objectOf(properties), result: () => text }),
   method,
 });
 
@@ -54,17 +56,17 @@ export const filter_resources: readonly Resource[] = [
       if (request.query.flag('bulk')) return rows;
       return rows.map(({ uuid }) => ({ uuid, uri: `${base}/${uuid}` }));
     },
-    { query: ['bulk'] },
+    { query: ['bulk'], result: () => shortOrBulk({ uuid: text }, result()) },
   ),
   set('POST', base, 'Makes a rule; answers its UUID'),
-  get(`${base}/{uuid}`, 'One rule', filterOf),
+  get(`${base}/{uuid}`, 'One rule', filterOf, { result }),
   set('PUT', `${base}/{uuid}`, 'Replaces a rule, or makes it; answers its UUID'),
   {
     ...get(
       `${base}/{uuid}`,
       'Removes a rule',
       async ({ path, signal }, cluster) => cluster.call('filter.delete', { uuid: path['uuid']! }, signal),
-      { access: 'write' },
+      { access: 'write', result: () => ({ type: 'null' }) },
     ),
     method: 'DELETE',
   },

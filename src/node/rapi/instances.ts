@@ -1,4 +1,5 @@
 /** `/2/instances`: rows of the table of resources. */
+import { listOf, text } from './answer-schema.ts';
 import { bodyOf, objectOf } from './body-schema.ts';
 import { HttpError } from './http-error.ts';
 import { findRow, listing, tagsOf } from './listing.ts';
@@ -182,7 +183,14 @@ const console = get(
     const command = ['skein', 'instance', 'console', name];
     return { instance: name, kind: 'ssh', host: pnode, user: 'root', command };
   },
-  { access: 'read' },
+  {
+    access: 'read',
+    result: () =>
+      objectOf({ instance: text, kind: text, message: text, host: text, user: text, command: listOf(text) }, [
+        'instance',
+        'kind',
+      ]),
+  },
 );
 
 type Flags = (request: RapiRequest) => Dict;

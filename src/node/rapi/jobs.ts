@@ -1,6 +1,8 @@
 /** `/2/jobs`: rows of the table of resources. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { JobEvent } from '../api-types.ts';
+import { having, listOf, rowOf, shortOrBulk, text } from './answer-schema.ts';
 import { objectOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { job_fields } from './field-sets.ts';
@@ -10,6 +12,8 @@ import { get, type Resource } from './resource.ts';
 
 /** A client that waits for longer asks again. */
 const wait_ms = 10_000;
+
+const all_fields = [...job_fields, 'oplog', 'opresult'];
 
 type LogEntry = readonly [serial: number, ...unknown[]];
 
@@ -92,13 +96,19 @@ export const job_resources: readonly Resource[] = [
       const sorted = rows.toSorted((a, b) => Number(a['id']) - Number(b['id']));
       return bulk ? sorted : sorted.map(({ id }) => ({ id, uri: `/2/jobs/${id}` }));
     },
-    { query: ['bulk'] },
+    { query: ['bulk'], result: () => shortOrBulk({ id: { type: 'integer' } }, rowOf('job', job_fields)) },
   ),
-  get('/2/jobs/{#id}', 'One job, with logs and results', (request, cluster) =>
-    jobRow(request, cluster, [...job_fields, 'oplog', 'opresult']),
+  get(
+    '/2/jobs/{#id}',
+    'One job, with logs and results',
+    (request, cluster) => jobRow(request, cluster, all_fields),
+    { result: () => rowOf('job', all_fields) },
   ),
   {
-    ...get('/2/jobs/{#id}', 'Cancels the job: whether it is, and a message', cancelJob, { access: 'write' }),
+    ...get('/2/jobs/{#id}', 'Cancels the job: whether it is, and a message', cancelJob, {
+      access: 'write',
+      result: () => ({ type: 'array', prefixItems: [{ type: 'boolean' }, text] }),
+    }),
     method: 'DELETE',
   },
   {
@@ -108,6 +118,7 @@ export const job_resources: readonly Resource[] = [
       waitForChange,
       {
         access: 'write',
+        result: () => having({ job_info: listOf({}), log_entries: listOf(listOf({})) }),
       },
     ),
     waits: true,

@@ -1,5 +1,7 @@
 /** Lists of objects, single objects and their tags: the same for every kind. */
+
 import type { QueryFilter } from '../query/types.ts';
+import { listOf, rowOf, shortOrBulk, text } from './answer-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { adapted, field_sets } from './field-sets.ts';
 import { HttpError } from './http-error.ts';
@@ -27,6 +29,7 @@ export async function findRow(
 /** @param key what Ganeti calls an object's name in the short list */
 export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly Resource[] {
   const fields: readonly string[] = field_sets[kind];
+  const result = () => rowOf(kind, fields, kind === 'node' ? { secondary_ip: 'sip' } : {});
   return [
     get(
       path,
@@ -40,13 +43,13 @@ export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly 
           .sort()
           .map((name) => ({ [key]: name, uri: `${path}/${name}` }));
       },
-      { query: ['bulk', 'lock'] },
+      { query: ['bulk', 'lock'], result: () => shortOrBulk({ [key]: text }, result()) },
     ),
     get(
       `${path}/{name}`,
       `One ${kind}`,
       async (request, cluster) => adapted(kind, await findRow(request, cluster, kind, fields)),
-      { query: ['lock'] },
+      { query: ['lock'], result },
     ),
   ];
 }
@@ -63,7 +66,7 @@ export function tagging(path: string, kind: TagKind, read: Resource['answer']): 
       fixed: ({ path: { name = null }, query }) => ({ kind, name, tags: query.all('tag') }),
     });
   return [
-    get(path, `Tags of the ${kind}`, read),
+    get(path, `Tags of the ${kind}`, read, { result: () => listOf(text) }),
     change('PUT', 'OP_TAGS_SET', 'Adds tags'),
     change('DELETE', 'OP_TAGS_DEL', 'Removes tags'),
   ];

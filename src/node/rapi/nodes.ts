@@ -91,10 +91,15 @@ export const node_resources: readonly Resource[] = [
     query: ['force'],
     fixed: ({ query }) => ({ force: query.flag('force') }),
   }),
-  get(`${base}/{name}/role`, 'The role, in one word', async (request, cluster) => {
-    const { role } = await findRow(request, cluster, 'node', ['role']);
-    return roles[String(role)] ?? null;
-  }),
+  get(
+    `${base}/{name}/role`,
+    'The role, in one word',
+    async (request, cluster) => {
+      const { role } = await findRow(request, cluster, 'node', ['role']);
+      return roles[String(role)] ?? null;
+    },
+    { result: () => ({ enum: Object.values(roles) }) },
+  ),
   setRole,
   act('POST', '/evacuate', 'OP_NODE_EVACUATE', 'Moves instances away; its jobs are the result of the job', {
     query: ['dry-run'],

@@ -22,8 +22,8 @@ function parametersOf({ path, query }: Resource) {
 }
 
 function operationOf(resource: Resource) {
-  const { about, access, opcodes, events, schema } = resource;
-  const type = events ? 'text/event-stream' : (resource.text_type ?? 'application/json');
+  const { about, access, opcodes, events, schema, result, text_type = 'application/json' } = resource;
+  const type = events ? 'text/event-stream' : text_type;
   return {
     summary: about,
     ...(opcodes.length > 0
@@ -35,7 +35,7 @@ function operationOf(resource: Resource) {
     responses: {
       200: {
         description: opcodes.length > 0 ? 'The number of the job' : 'The answer',
-        content: { [type]: opcodes.length > 0 ? { schema: { type: 'integer' } } : {} },
+        content: { [type]: { schema: result?.() ?? { type: 'integer' } } },
       },
       default: {
         description: 'What was wrong',

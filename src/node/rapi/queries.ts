@@ -1,6 +1,8 @@
 /** `/2/query`: rows of the table of resources. */
+
 import type { QueryFilter, QueryKind } from '../query/types.ts';
 import { query_kinds } from '../query/types.ts';
+import { definitions, having, listOf } from './answer-schema.ts';
 import { objectOf } from './body-schema.ts';
 import { HttpError } from './http-error.ts';
 import { dictBody, type RapiRequest, shortened } from './request.ts';
@@ -26,14 +28,22 @@ const query: Resource['answer'] = async (request, cluster) => {
     throw new HttpError(400, `Invalid 'qfilter': ${shortened(qfilter)}, expected a list or null`);
   const fields = fieldsOf(request, body['fields']);
   const params = { what: kindOf(request), fields, filter: qfilter as QueryFilter | null, ganeti: true };
-  const { data, fields: definitions } = await cluster.call('query2', params, request.signal);
-  return { data, fields: definitions };
+  const { data, fields: found } = await cluster.call('query2', params, request.signal);
+  return { data, fields: found };
 };
 
+const status = { enum: [0, 1, 2, 3, 4], description: 'Normal, unknown field, no data, unavailable, offline' };
+const result = () =>
+  having({ fields: definitions, data: listOf(listOf({ type: 'array', prefixItems: [status, {}] })) });
+
 export const query_resources: readonly Resource[] = [
-  get('/2/query/{name}', 'Fields of all objects of a kind', query, { access: 'read', query: ['fields'] }),
+  get('/2/query/{name}', 'Fields of all objects of a kind', query, {
+    access: 'read',
+    query: ['fields'],
+    result,
+  }),
   {
-    ...get('/2/query/{name}', 'The same, with a filter in the body', query, { access: 'read' }),
+    ...get('/2/query/{name}', 'The same, with a filter in the body', query, { access: 'read', result }),
     method: 'PUT',
     schema: () =>
       objectOf({
@@ -49,6 +59,6 @@ export const query_resources: readonly Resource[] = [
       const params = { what: kindOf(request), ...(fields === null ? {} : { fields }) };
       return cluster.call('query.fields', params, request.signal);
     },
-    { query: ['fields'] },
+    { query: ['fields'], result: () => having({ fields: definitions }) },
   ),
 ];

@@ -24,6 +24,8 @@ export interface Resource {
   readonly opcodes: readonly string[];
   /** JSON Schema of its body. Absent: it reads none. */
   readonly schema?: () => object;
+  /** JSON Schema of its answer. Absent: the number of a job. */
+  readonly result?: () => object;
   answer(request: RapiRequest, cluster: ClusterApi): Promise<unknown>;
   /** Its answer takes long and costs little: it does not count among the requests at a time. */
   readonly waits?: true;
@@ -43,7 +45,7 @@ export function get(
   path: string,
   about: string,
   answer: Resource['answer'],
-  more: Partial<Pick<Resource, 'access' | 'query' | 'schema'>> = {},
+  more: Partial<Pick<Resource, 'access' | 'query' | 'schema'>> & Required<Pick<Resource, 'result'>>,
 ): Resource {
   return { method: 'GET', path, access: 'any', query: [], opcodes: [], ...more, about, answer };
 }

@@ -21,8 +21,11 @@ export const resources: readonly Resource[] = [
   ...query_resources,
   ...filter_resources,
   ...own_resources,
-  get('/skein/v1/openapi.json', 'This description', async (_request, { version }) =>
-    describeApi(resources, version),
+  get(
+    '/skein/v1/openapi.json',
+    'This description',
+    async (_request, { version }) => describeApi(resources, version),
+    { result: () => ({ type: 'object' }) },
   ),
 ];
 

@@ -7,6 +7,8 @@ import type { RapiRequest } from './request.ts';
 import { get, type Resource } from './resource.ts';
 
 const base = '/skein/v1';
+/** All are texts: OpenAPI 3.1 has no words for the events of a stream. */
+const result = () => ({ type: 'string' });
 
 /** Where a client was when its connection broke; null: it begins now. */
 function resumeAt({ last_event_id, query }: RapiRequest): number | null {
@@ -18,7 +20,10 @@ function resumeAt({ last_event_id, query }: RapiRequest): number | null {
 
 export const own_resources: readonly Resource[] = [
   {
-    ...get(`${base}/metrics`, 'Nodes, instances and jobs, for Prometheus', metrics, { access: 'read' }),
+    ...get(`${base}/metrics`, 'Nodes, instances and jobs, for Prometheus', metrics, {
+      access: 'read',
+      result,
+    }),
     text_type: 'text/plain; version=0.0.4; charset=utf-8',
   },
   {
@@ -29,6 +34,7 @@ export const own_resources: readonly Resource[] = [
       {
         access: 'read',
         query: ['since'],
+        result,
       },
     ),
     async events(request, cluster, send) {
@@ -46,7 +52,7 @@ export const own_resources: readonly Resource[] = [
       `${base}/jobs/{#id}/events`,
       'A job and its progress until it ends',
       (request, cluster) => jobRow(request, cluster, ['id']),
-      { access: 'read' },
+      { access: 'read', result },
     ),
     async events(request, cluster, send) {
       const params = { job: Number(request.path['id']) };
