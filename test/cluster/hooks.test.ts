@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
 import { withHookedLab } from './jobs-support.ts';
-import { cli, cliOk, leaderOf, othersThan, rows, waitUntil } from './support.ts';
+import { cli, cliOk, leaderOf, othersThan, rows, statusOf, waitForVoters, waitUntil } from './support.ts';
 
 test('hooks: asked before, told afterwards, and no repair waits for one', { timeout: 300_000 }, async (t) => {
   const hooks = mkdtempSync(join(tmpdir(), 'skein-hooks-'));
@@ -36,18 +36,28 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
   script('instance-add-post.d', tell);
   script('instance-failover-pre.d', 'exec sleep 600');
   script('instance-failover-post.d', tell);
+  script('node-add-pre.d', '[ "$GANETI_NODE_NAME" != bad2 ]');
   const leader = await leaderOf(lab);
   const [target = '', other = ''] = othersThan(lab, leader);
-  await waitUntil(
-    async () => (await rows(lab, leader, 'node')).every((row) => (row.hooks as string[]).length === 5),
-    'the log to know the hooks of all nodes',
-  );
+  const areKnown = async () =>
+    (await rows(lab, leader, 'node')).every((row) => (row.hooks as string[]).length === 6);
+  await waitUntil(areKnown, 'the log to know the hooks of all nodes');
 
   const founded = join(hooks, 'founded');
   await waitUntil(
     () => existsSync(founded) && readFileSync(founded, 'utf8') === 'n1\n',
     'the founding to be told',
   );
+
+  await cliOk(lab, leader, ['node', 'remove', '-f', other]);
+  await waitUntil(async () => (await statusOf(lab, other))?.in_cluster === false, 'the node to be out');
+  const { token } = await lab
+    .node(leader)
+    .call('token.create', { expires_s: 600, master_capable: true, vm_capable: true });
+  assert.match((await cli(lab, other, ['join', token, '--name', 'bad2'])).stderr, /hooks .* did not agree/);
+  await cliOk(lab, other, ['join', token]);
+  await waitForVoters(lab, 3);
+  await waitUntil(areKnown, 'the log to know its hooks again');
 
   const add = (name: string) => ['instance', 'add', '-t', 'diskless', '--no-install', '-n', target, name];
   const refused = await cli(lab, leader, add('bad1'));

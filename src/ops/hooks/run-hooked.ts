@@ -7,6 +7,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { OpInput } from '../../config/model.ts';
+import { isWish } from '../../config/pool.ts';
 import { submitChildren } from '../child-jobs.ts';
 import type { OpRun, RunContext } from '../op-context.ts';
 import { OpError } from '../types.ts';
@@ -88,7 +89,14 @@ async function withHooks(
     const now = scene(begun.object);
     const subject = spec.subject(now);
     const nodes = [...begun.nodes, ...(subject === null ? [] : placesOf(spec, 'post', now, subject))];
-    return { env: named('POST_', subject?.env ?? {}), nodes: nodesWith(ctx.state, spec, 'post', nodes) };
+    // Addresses from a pool were only wished for in the plan, and scripts for DNS read them without `POST_`.
+    const drawn = Object.entries(subject?.env ?? {}).filter(
+      ([name]) => /_NIC\d+_IPS?$/.test(name) && begun.env[name]?.split(' ').some(isWish),
+    );
+    return {
+      env: { ...Object.fromEntries(drawn), ...named('POST_', subject?.env ?? {}) },
+      nodes: nodesWith(ctx.state, spec, 'post', nodes),
+    };
   });
   const env = { ...begun.env, ...after.env };
   if (after.nodes.length === 0) return result;
