@@ -111,3 +111,15 @@ test('the parts of a verification say whether all is well; disks are looked at g
   assert.deepEqual(world.job(id).ops[0]!.result, [{}, [], {}]);
   engine.stop();
 });
+
+test('verify names a node whose instances would find no place, unless that check is skipped', async () => {
+  const world = createFakeWorld(2);
+  world.addInstance('web');
+  world.apply({ type: 'cluster-set', time: 1, changes: { beparams: { maxmem: 1_000_000 } } });
+  const engine = lead(world, 1);
+  const said = async (skip_checks: string[]) =>
+    String(await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY', skip_checks }));
+  assert.match(await said([]), /ERROR,ENODEN1,node,n1,if it failed, 1 of its instances/);
+  assert.doesNotMatch(await said(['nplusone_mem']), /ENODEN1/);
+  engine.stop();
+});
