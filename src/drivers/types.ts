@@ -515,8 +515,8 @@ export interface HypervisorDriver {
    * that are known to have failed.
    */
   stop(name: string, timeout_ms: number): Promise<readonly MirrorJob[]>;
-  /** Reset without the process ending. */
-  reset(name: string): Promise<void>;
+  /** Reset without the process ending. @param key in ASCII; asked again with that of the last reset, it does nothing */
+  reset(name: string, key: string): Promise<void>;
   /**
    * Stops the CPUs and drains I/O; resolves only when the hypervisor confirmed. To false when it may still let the guest go on
    * by itself: QEMU does that to one which stands still for the end of a migration, when the migration fails.

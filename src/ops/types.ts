@@ -144,7 +144,11 @@ export interface NodeVerbs {
     args: { instance: string; name: string; hypervisor: string; timeout_ms: number; cleanup?: boolean };
     result: { was_running: boolean; cleaned?: boolean };
   };
-  'instance.reset': { args: { instance: string; name: string; hypervisor: string }; result: null };
+  /** Once for a `key`, which a leader of an earlier version does not give. */
+  'instance.reset': {
+    args: { instance: string; name: string; hypervisor: string; key?: string };
+    result: null;
+  };
   /** Ends the guest at once, and removes taps, sockets and logs. */
   'instance.cleanup': { args: { instance: string; name: string; hypervisor: string }; result: null };
   /** What a guest of this node was started with. */

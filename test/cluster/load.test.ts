@@ -189,9 +189,7 @@ test(`${clients} clients, ${clients * jobs_of_each} jobs, and the leader killed 
   );
   const each = (clients * jobs_of_each) / instances;
   for (const { name } of lab.nodes) {
-    // What the killed agent was doing itself is done again when nobody knows how far it was: one act for each guest.
-    const most = name === killed ? each + 1 : each;
     for (const { guest, resets } of fakeGuests(lab, name))
-      assert.ok(resets >= each && resets <= most, `${guest.name}: ${resets} reboots, ${each} jobs`);
+      assert.equal(resets, each, `${guest.name}: ${resets} reboots, ${each} jobs`);
   }
 });

@@ -114,7 +114,7 @@ export const resetInstance: Actions['instance.reset'] = async (world, args) => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
   const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
   if (!guest || guest.uuid !== args.instance) throw new Error(`${args.name} does not run here`);
-  await driver.reset(args.name);
+  await driver.reset(args.name, args.key ?? world.env.uuid());
   return null;
 };
 

@@ -46,14 +46,21 @@ export const instanceReboot: Opcode<RebootParams> = {
           'wrong_state',
         );
       }
-      return { ...found, guard_changes: guardWouldChange(ctx.state, found.uuid, ctx.wall()) };
+      // With the time: numbers of jobs may come again after a recovery.
+      const once = { key: `${ctx.job}.${ctx.op}@${ctx.wall()}` };
+      return { ...found, once, guard_changes: guardWouldChange(ctx.state, found.uuid, ctx.wall()) };
     });
     ctx.checkCanceled();
     // Half a reboot must go on to a running guest, never back.
     ctx.pointOfNoReturn();
     const { uuid, name, hypervisor, owner } = facts;
     if (given.reboot_type !== 'full') {
-      await ctx.step('reset', owner.node, 'instance.reset', { instance: uuid, name, hypervisor });
+      await ctx.step('reset', owner.node, 'instance.reset', {
+        instance: uuid,
+        name,
+        hypervisor,
+        ...facts.once,
+      });
       return null;
     }
     if (!(await stopGuest(ctx, facts, given.shutdown_timeout))) {

@@ -42,7 +42,7 @@ test('refuses another epoch or uuid, and acts on what does not run', async (t) =
   const acts = [
     () => driver.pause(guest.name, 1),
     () => driver.resume(guest.name),
-    () => driver.reset(guest.name),
+    () => driver.reset(guest.name, 'first'),
     () => driver.start(guest, { paused: false, here: true }),
   ];
   for (const act of acts) {
@@ -54,7 +54,7 @@ test('refuses another epoch or uuid, and acts on what does not run', async (t) =
     (error: DriverError) => error.code === 'exists',
   );
   await assert.rejects(driver.cleanup(guest.name), (error: DriverError) => error.code === 'exists');
-  await driver.reset(guest.name);
+  await driver.reset(guest.name, 'first');
   await driver.stop(guest.name, 0);
   await driver.stop(guest.name, 0);
   await driver.cleanup(guest.name);

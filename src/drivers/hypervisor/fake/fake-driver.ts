@@ -17,6 +17,7 @@ interface FakeRecord {
   /** `sent`: stands still, and its copy on another host may go on. */
   readonly state: 'running' | 'paused' | 'sent';
   readonly resets: number;
+  readonly reset_key?: string;
   readonly guest: GuestSpec;
 }
 
@@ -101,7 +102,10 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
       await rm(pathOf(name), { force: true });
       return [];
     },
-    reset: (name) => change(name, (record) => ({ ...record, resets: record.resets + 1 })),
+    reset: (name, key) =>
+      change(name, (record) =>
+        record.reset_key === key ? record : { ...record, resets: record.resets + 1, reset_key: key },
+      ),
     async describe(name) {
       const record = await read(name);
       if (record === null) throw new DriverError('not-found', `instance ${name} does not run on this host`);

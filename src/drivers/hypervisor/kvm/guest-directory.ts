@@ -11,6 +11,9 @@ import { DriverError, type GuestSpec } from '../../types.ts';
 export interface GuestFiles {
   readonly directory: string;
   readonly qmp: string;
+  /** A second monitor, and what this process has answered on it (reset.ts). */
+  readonly reset_qmp: string;
+  readonly reset_log: string;
   readonly serial: string;
   readonly guest_agent: string;
   /** Of VNC or SPICE, as QEMU takes it. */
@@ -65,6 +68,8 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
   return {
     directory,
     qmp: join(directory, 'qmp.sock'),
+    reset_qmp: join(directory, 'reset.sock'),
+    reset_log: join(directory, 'reset.log'),
     serial: join(directory, 'serial.sock'),
     guest_agent: join(directory, 'qga.sock'),
     password: join(directory, 'password'),
@@ -120,7 +125,9 @@ export async function readGuestRecord(files: GuestFiles): Promise<GuestRecord | 
 
 /** Sockets of a process that is gone would make the next one fail to listen. */
 export async function removeSockets(files: GuestFiles): Promise<void> {
-  await Promise.all([files.qmp, files.serial, files.guest_agent].map((path) => rm(path, { force: true })));
+  await Promise.all(
+    [files.qmp, files.reset_qmp, files.serial, files.guest_agent].map((path) => rm(path, { force: true })),
+  );
 }
 
 /**

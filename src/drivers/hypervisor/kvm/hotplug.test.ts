@@ -121,7 +121,7 @@ test('a guest that does not let go has everything, also after it did so in its n
     (error: DriverError) => error.code === 'timeout' && /did not let go/.test(error.message),
   );
   assert.equal((await driver.describe(name)).disks.length, 2);
-  await driver.reset(name);
+  await driver.reset(name, 'first');
   await waitFor('both are back', 10_000, async () => {
     await driver.list();
     return (await readGuestRecord(files(name)))?.asked === undefined;

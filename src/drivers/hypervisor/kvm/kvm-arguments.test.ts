@@ -6,6 +6,8 @@ import { kvmArguments } from './kvm-arguments.ts';
 
 const files = {
   qmp: '/run/a/qmp.sock',
+  reset_qmp: '/run/a/reset.sock',
+  reset_log: '/run/a/reset.log',
   serial: '/run/a/serial.sock',
   console_log: '/run/a/console.log',
   guest_agent: '/run/a/qga.sock',
@@ -40,6 +42,7 @@ test('every guest starts stopped, attached to nothing, with its monitor on a soc
   assert.deepEqual(values(list, '-accel'), ['tcg,tb-size=32']);
   assert.deepEqual(values(list, '-chardev'), [
     'socket,id=qmp0,path=/run/a/qmp.sock,server=on,wait=off',
+    'socket,id=qmp1,path=/run/a/reset.sock,server=on,wait=off,logfile=/run/a/reset.log',
     'socket,id=serial0,path=/run/a/serial.sock,server=on,wait=off,logfile=/run/a/console.log,logappend=on',
   ]);
 });

@@ -11,7 +11,10 @@ export interface KvmArguments {
   readonly qemu: string;
   readonly accel: 'kvm' | 'tcg';
   readonly guest: GuestSpec;
-  readonly files: Pick<GuestFiles, 'qmp' | 'serial' | 'console_log' | 'guest_agent'>;
+  readonly files: Pick<
+    GuestFiles,
+    'qmp' | 'reset_qmp' | 'reset_log' | 'serial' | 'console_log' | 'guest_agent'
+  >;
   /** Tap of each NIC in order; null for QEMU's own user-mode network. */
   readonly taps: readonly (string | null)[];
   /** It is sent its state instead of booting. */
@@ -119,6 +122,10 @@ function channels({ guest, files }: KvmArguments): readonly string[] {
     `socket,id=qmp0,path=${escaped(files.qmp)},server=on,wait=off`,
     '-mon',
     'chardev=qmp0,mode=control',
+    '-chardev',
+    `socket,id=qmp1,path=${escaped(files.reset_qmp)},server=on,wait=off,logfile=${escaped(files.reset_log)}`,
+    '-mon',
+    'chardev=qmp1,mode=control',
   ];
   if (!flag(guest.hvparams, 'serial_console', true)) return [...qmp, '-serial', 'none'];
   const socket = `socket,id=serial0,path=${escaped(files.serial)},server=on,wait=off`;

@@ -15,6 +15,7 @@ import { bootSector } from './boot-sector.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
 import { createKvmDriver } from './kvm-driver.ts';
+import { connectQmp } from './qmp.ts';
 
 const skip =
   (await findProgram('qemu-system-x86_64')) === null
@@ -104,12 +105,22 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
   assert.equal(await state(rig), 'running');
   await waitFor('ticks again', 5_000, async () => (await stat(consoleLog(rig))).size > still);
 
-  await driver.reset(name);
+  await driver.reset(name, 'first');
   await waitFor(
     'second boot',
     20_000,
     async () => (await readFile(consoleLog(rig), 'utf8')).split('BOOTED').length === 3,
   );
+
+  // An agent that dies with the command on its way, and one that dies before it has noted the answer.
+  const files = guestFiles(join(rig.dir, 'run'), name);
+  const dying = await connectQmp(files.reset_qmp, { timeout_ms: 5_000 });
+  const unanswered = assert.rejects(dying.executeAs('second', 'system_reset', 5_000), /closed by us/);
+  dying.close();
+  await unanswered;
+  await driver.reset(name, 'second');
+  await driver.reset(name, 'second');
+  assert.deepEqual((await readFile(files.reset_log, 'utf8')).match(/(?<="id": ")\w+/g), ['first', 'second']);
 
   await driver.stop(name, 0);
   assert.deepEqual(await driver.list(), []);
@@ -249,7 +260,11 @@ test('bad input changes nothing and names what was expected', async (t) => {
     attempt({ hvparams: { kvm_path: '/nowhere/qemu' } }),
     (error: DriverError) => error.code === 'missing-program' && error.hint.includes('qemu-system-x86'),
   );
-  for (const act of [rig.driver.pause(name, 1_000), rig.driver.resume(name), rig.driver.reset(name)]) {
+  for (const act of [
+    rig.driver.pause(name, 1_000),
+    rig.driver.resume(name),
+    rig.driver.reset(name, 'first'),
+  ]) {
     await assert.rejects(act, (error: DriverError) => error.code === 'not-found');
   }
   assert.ok(!existsSync(join(rig.dir, 'run')));

@@ -64,6 +64,7 @@ import {
   standStill,
   withRenewed,
 } from './replica-disks.ts';
+import { resetOnce } from './reset.ts';
 import { prepareScreen, screenAddress, screenPort } from './screen.ts';
 
 export interface KvmDriverOptions {
@@ -614,10 +615,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       }),
     stop,
 
-    reset: (name) =>
-      onGuest(name, command_timeout_ms, async (client) => {
-        await client.execute('system_reset', undefined, command_timeout_ms);
-      }),
+    reset: (name, key) =>
+      onGuest(name, command_timeout_ms, (client, files) => resetOnce(client, files, key, command_timeout_ms)),
 
     pause: (name, timeout_ms) =>
       onGuest(name, timeout_ms, async (client) => {

@@ -16,6 +16,8 @@ export interface QmpClient {
   readonly greeting: Readonly<Record<string, unknown>>;
   /** Rejects with `failed` (QEMU refused, or the connection broke) or `timeout` (it may still be carried out). */
   execute(command: string, args?: Readonly<Record<string, unknown>>, timeout_ms?: number): Promise<unknown>;
+  /** The same under an id of the caller's, which QEMU repeats in its answer. */
+  executeAs(id: string, command: string, timeout_ms: number): Promise<unknown>;
   /** Past everything that waits for QEMU's main loop; only a few commands may be sent so. */
   executeNow(
     command: string,
@@ -47,7 +49,7 @@ const isObject = (value: unknown): value is Message =>
 /** Connects, reads the greeting and leaves negotiation mode, all within `timeout_ms`. */
 export async function connectQmp(path: string, options: { readonly timeout_ms: number }): Promise<QmpClient> {
   const socket = connect(path);
-  const waiters = new Map<number, Waiter>();
+  const waiters = new Map<unknown, Waiter>();
   const handlers = new Set<(event: QmpEvent) => void>();
   let next_id = 1;
   let buffer = '';
@@ -85,9 +87,9 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
       for (const handler of [...handlers]) handler(event);
       return;
     }
-    const waiter = waiters.get(message.id as number);
+    const waiter = waiters.get(message.id);
     if (waiter === undefined) return; // The answer to a command that we gave up waiting for.
-    waiters.delete(message.id as number);
+    waiters.delete(message.id);
     clearTimeout(waiter.timer);
     if (isObject(message.error)) {
       const { class: kind, desc } = message.error;
@@ -120,10 +122,10 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
     command: string,
     args?: Message,
     timeout_ms = default_timeout_ms,
+    id: number | string = next_id++,
   ): Promise<unknown> {
     if (ended !== null)
       return Promise.reject(new DriverError('failed', `QMP ${command} on ${path}: ${ended}`));
-    const id = next_id++;
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         waiters.delete(id);
@@ -158,6 +160,7 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
   return {
     greeting,
     execute,
+    executeAs: (id, command, timeout_ms) => send('execute', command, undefined, timeout_ms, id),
     executeNow: (command, args, timeout_ms) => send('exec-oob', command, args, timeout_ms),
     closed,
     close: () => end('closed by us'),
