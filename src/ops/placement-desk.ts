@@ -3,7 +3,7 @@
  * made before it: those that the state records, and those of this leader that are still on their way there.
  *
  * Where the search itself runs is the {@link PlacementEngine}'s affair: at once in tests and simulations, on a worker
- * thread in an agent.
+ * thread in an agent. Whether one node has the memory is no search, and is answered here.
  */
 import type { StateView } from '../config/api.ts';
 import { jobKey, stepKey } from '../config/keys.ts';
@@ -74,7 +74,10 @@ export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps):
     try {
       const about = subjectOf(ask);
       const others = choices().filter((choice) => choice.kind !== 'move' || choice.instance !== about);
-      answer = await engine.answer(viewer.view(live, others), ask);
+      const only = decidingNodes(state, ask);
+      // A viewer of its own: the other one and the engine keep their rows of the whole cluster.
+      if (only) answer = answerAsk(createPlacementViewer(state).view(live, others, only), ask);
+      else answer = await engine.answer(viewer.view(live, others), ask);
     } catch (error) {
       throw noAnswer(error);
     }
@@ -106,6 +109,16 @@ export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps):
       return served;
     },
   };
+}
+
+/**
+ * uuids of the only nodes that the answer depends on; null: any may count. Without N+1 and a second copy, all that is
+ * asked for an instance that exists is the memory of one node; on its owner it is seen to exist.
+ */
+function decidingNodes(state: StateView, ask: PlacementAsk): ReadonlySet<string> | null {
+  if (ask.type !== 'admit' || ask.admission !== 'off' || ask.second !== undefined) return null;
+  const instance = state.get('instances', ask.instance.uuid);
+  return instance ? new Set([ask.node, instance.owner.node]) : null;
 }
 
 /** The instance that is asked about is where it is, wherever another job has it go later. */

@@ -28,7 +28,12 @@ import { instancePolicy } from './placement-policy.ts';
 import type { LiveNode } from './types.ts';
 
 export interface PlacementViewer {
-  view(live: (node_uuid: string) => LiveNode | undefined, choices: readonly Choice[]): PlacementView;
+  /** @param only uuids: as if there were no other nodes, and without a look at the instances of others */
+  view(
+    live: (node_uuid: string) => LiveNode | undefined,
+    choices: readonly Choice[],
+    only?: ReadonlySet<string>,
+  ): PlacementView;
 }
 
 /** Templates whose data is on the primary node, and of mirrored ones on the secondary as well. */
@@ -50,7 +55,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
   const instances = new WeakMap<ChosenInstance, InstanceEntry>();
 
   return {
-    view(live, choices) {
+    view(live, choices, only) {
       const cluster = state.get('cluster', cluster_key);
       if (cluster === undefined) throw new Error('there is no cluster');
       const moves = new Map<string, string>();
@@ -76,10 +81,10 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         return entry.row;
       });
 
+      const all_nodes = state.list('nodes').filter((node) => group_at.has(node.group));
       // Of nodes that are equally good the last wins: the first by name, then.
-      const node_list = state
-        .list('nodes')
-        .filter((node) => group_at.has(node.group))
+      const node_list = all_nodes
+        .filter(({ uuid }) => only?.has(uuid) ?? true)
         .sort((a, b) => (a.name < b.name ? 1 : -1));
       const node_at = new Map(node_list.map((node, at) => [node.uuid, at]));
       const reports = node_list.map((node) => live(node.uuid));
@@ -132,7 +137,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         const used_mib = guests[at]!.get(instance.uuid) ?? 0;
         promised_mib[at]! += Math.max(0, fillBeParams(cluster, instance).maxmem - used_mib);
       };
-      for (const instance of state.list('instances')) {
+      for (const instance of only ? instancesOn(state, only, moves) : state.list('instances')) {
         const known = instances.get(instance);
         const disks: SizedDisks =
           known?.all_disks === all_disks
@@ -151,7 +156,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
         add(instance, disks, node, starts, sizeOf(disks), second);
       }
 
-      const ailing = ailingNodes(node_list);
+      const ailing = ailingNodes(all_nodes);
       const next_nodes: typeof nodes = new Map();
       const node_refusals: (Refusal | null)[] = [];
       const node_rows = node_list.map((node, at) => {
@@ -184,6 +189,18 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
       };
     },
   };
+}
+
+/** Those that the nodes own, and those on their way there. @param moves uuids of nodes, by those of instances */
+function instancesOn(
+  state: StateView,
+  nodes: ReadonlySet<string>,
+  moves: ReadonlyMap<string, string>,
+): Iterable<Instance> {
+  return new Set([
+    ...[...nodes].flatMap((node) => state.find('instances', `owner ${node}`)),
+    ...[...moves].flatMap(([uuid, node]) => (nodes.has(node) ? (state.get('instances', uuid) ?? []) : [])),
+  ]);
 }
 
 function sizeOf(disks: readonly Pick<Disk, 'size'>[]): number {

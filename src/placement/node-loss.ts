@@ -1,7 +1,7 @@
 /** What the loss of a node, or of several at once, would do: which of its instances would find no place, and by how much. */
 import type { PlacementInstance } from './cluster.ts';
 import { lossesOf } from './loss.ts';
-import { playLoss, type Redundancy } from './redundancy.ts';
+import { bears, playLoss, type Redundancy } from './redundancy.ts';
 import { type Resident, TAKES_OVER } from './residents.ts';
 import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from './table.ts';
 
@@ -39,6 +39,8 @@ export function lossOf(redundancy: Redundancy, gone: readonly number[]): NodeLos
  */
 export function firstUnbearable(redundancy: Redundancy): string | null {
   for (const { nodes, name } of lossesOf(redundancy).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    // Mostly sums tell; to play it through tries every node for every instance.
+    if (bears(redundancy, nodes)) continue;
     const { homeless } = lossOf(redundancy, nodes);
     const [first] = homeless;
     if (first === undefined) continue;
