@@ -248,7 +248,7 @@ export function endDoubts(draft: Draft, owner_node: string, time: number): void 
 
 /** What keeps a node in the cluster: copies of mirrored disks. */
 export function copiesOn(draft: Draft, node_uuid: string): readonly Disk[] {
-  return [...draft.values('disks')].filter((disk) => disk.mirror?.nodes.includes(node_uuid) === true);
+  return draft.find('disks', `copy ${node_uuid}`);
 }
 
 function checkHolder(node: Node): void {

@@ -58,7 +58,8 @@ function put(draft: Draft, given: Network, reserve: readonly string[], release: 
     if (other.uuid !== network.uuid && other.name === network.name)
       refuse('exists', `there is a network ${network.name} already`);
   }
-  for (const [address, owner] of addressesInUse(draft.values('instances'), network.uuid)) {
+  const members = draft.find('instances', `network ${network.uuid}`);
+  for (const [address, owner] of addressesInUse(members, network.uuid)) {
     if (address === network.gateway || address === network.gateway6)
       refuse('in-use', `${address} cannot be the gateway: instance ${owner} has this address`);
     if (!isInNetwork(network, parseRange(address)!))
@@ -110,12 +111,11 @@ export function applyNetworkDisconnect(draft: Draft, command: Of<'network-discon
   const { uuid, time } = command;
   const { networks = {}, ...group } = draft.group(command.group);
   if (networks[uuid] === undefined) return null;
-  for (const { name, nics, primary_node, migration } of draft.values('instances')) {
+  for (const { name, primary_node, migration } of draft.find('instances', `network ${uuid}`)) {
     const there = [primary_node, migration?.node ?? primary_node].some(
       (node) => draft.get('nodes', node)?.group === group.uuid,
     );
-    if (there && nics.some((nic) => nic.network === uuid))
-      refuse('in-use', `instance ${name} is in this network, on a node of group ${group.name}`);
+    if (there) refuse('in-use', `instance ${name} is in this network, on a node of group ${group.name}`);
   }
   const { [uuid]: _gone, ...left } = networks;
   const rest = Object.keys(left).length === 0 ? {} : { networks: left };

@@ -71,6 +71,12 @@ export class Draft {
     return writes === undefined ? this.#tables[table].list() : this.#withWrites(table, writes);
   }
 
+  /** Those of {@link Draft.values} that have a term. Goes through all only once the command has written to the table. */
+  find<T extends Indexed>(table: T, term: Term): readonly Tables[T][] {
+    if (!this.#writes.has(table)) return this.#tables[table].find(term);
+    return [...this.values(table)].filter((object) => terms_of[table](object).includes(term));
+  }
+
   /** Who has what only one object may have: a name, a MAC address, a place on a disk. */
   holder<T extends Indexed>(table: T, term: Term): Tables[T] | undefined {
     const writes = this.#writes.get(table) as ReadonlyMap<string, Tables[T] | null> | undefined;

@@ -50,7 +50,7 @@ export class Table<T> {
   #hash: string | null = null;
   readonly #termsOf: (object: T) => readonly string[];
   /** The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects. */
-  readonly #by_term = new Map<string, readonly string[]>();
+  readonly #by_term = new Map<string, string[]>();
 
   constructor(name: string, termsOf: (object: T) => readonly string[] = () => []) {
     this.#termsOf = termsOf;
@@ -88,7 +88,7 @@ export class Table<T> {
 
   put(key: string, value: T): void {
     const frozen = deepFreeze(value);
-    const at = this.#position(key);
+    const at = position(this.#keys, key);
     if (this.#objects.has(key)) this.#in_order[at] = frozen;
     else {
       this.#keys.splice(at, 0, key);
@@ -103,7 +103,7 @@ export class Table<T> {
   delete(key: string): void {
     this.#index(key, []);
     if (!this.#objects.delete(key)) return;
-    const at = this.#position(key);
+    const at = position(this.#keys, key);
     this.#keys.splice(at, 1);
     this.#in_order.splice(at, 1);
     this.#unsummed.add(key);
@@ -123,8 +123,11 @@ export class Table<T> {
     const had = before === undefined ? [] : this.#termsOf(before);
     for (const term of [...had, ...terms]) {
       if (had.includes(term) && terms.includes(term)) continue;
-      const others = (this.#by_term.get(term) ?? []).filter((other) => other !== key);
-      const keys = terms.includes(term) ? others.concat(key).sort() : others;
+      const keys = this.#by_term.get(term) ?? [];
+      const at = position(keys, key);
+      // An object may have a term twice.
+      if (keys[at] === key) keys.splice(at, 1);
+      if (terms.includes(term)) keys.splice(at, 0, key);
       if (keys.length === 0) this.#by_term.delete(term);
       else this.#by_term.set(term, keys);
     }
@@ -143,19 +146,19 @@ export class Table<T> {
     this.#sum = (this.#sum + after - before + modulus) % modulus;
     this.#hash = null;
   }
+}
 
-  /** Where `key` is, or belongs. */
-  #position(key: string): number {
-    const last = this.#keys.at(-1);
-    // New objects mostly sort last (jobs, steps).
-    if (last === undefined || last < key) return this.#keys.length;
-    let low = 0;
-    let high = this.#keys.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#keys[middle]! < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+/** Where `key` is, or belongs. */
+function position(keys: readonly string[], key: string): number {
+  const last = keys.at(-1);
+  // New objects mostly sort last (jobs, steps).
+  if (last === undefined || last < key) return keys.length;
+  let low = 0;
+  let high = keys.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (keys[middle]! < key) low = middle + 1;
+    else high = middle;
   }
+  return low;
 }

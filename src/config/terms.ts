@@ -8,24 +8,31 @@ export type Indexed = 'instances' | 'disks';
 /**
  * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON.
  * `owner`: the uuid of the node that owns an instance. `stale`: that of one with a copy of a disk that it is to remove.
+ * `network`: the uuid of one that an instance has a NIC in. `path`: the second part of any disk's `logical_id`.
+ * `copy`: the uuid of a node that has a copy of a mirrored disk.
  */
-export type Term = `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale'} ${string}`;
+export type Term =
+  `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy'} ${string}`;
 
 function instanceTerms({ name, nics, owner }: Instance): readonly Term[] {
   const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
   for (const nic of nics) {
     terms.push(`mac ${nic.mac}`);
-    if (nic.network !== null)
-      for (const address of addressesOf(nic)) terms.push(`address ${nic.network} ${address}`);
+    if (nic.network === null) continue;
+    terms.push(`network ${nic.network}`);
+    for (const address of addressesOf(nic)) terms.push(`address ${nic.network} ${address}`);
   }
   return terms;
 }
 
-const diskTerms = ({ dev_type, logical_id, mirror }: Disk): readonly Term[] =>
-  dev_type === 'sharedfile'
-    ? [`place ${JSON.stringify(logical_id)}`]
-    : (mirror?.stale ?? []).map((node): Term => `stale ${node}`);
+function diskTerms({ dev_type, logical_id, mirror }: Disk): readonly Term[] {
+  const terms: Term[] = [`path ${logical_id[1]}`];
+  if (dev_type === 'sharedfile') terms.push(`place ${JSON.stringify(logical_id)}`);
+  for (const node of mirror?.nodes ?? []) terms.push(`copy ${node}`);
+  for (const node of mirror?.stale ?? []) terms.push(`stale ${node}`);
+  return terms;
+}
 
 /** By table: all that an object is found by. */
 export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonly Term[] } = {

@@ -93,7 +93,7 @@ function staying(
   time: number,
 ): readonly string[] {
   const lines: string[] = [];
-  const disks = state.list('disks').filter((disk) => instance.disks.includes(disk.uuid));
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   if (!outlivesItsHost(instance, disks))
     lines.push(`its disks (${instance.disk_template}) are on its node alone: it is started nowhere else`);
   else if (instance.admin_state === 'down' && node !== undefined && node.health !== 'member')

@@ -25,7 +25,7 @@ import type { Env } from './real-env.ts';
 export interface LeftoversDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'fatal'>;
   readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
-  readonly state: Pick<StateView, 'get' | 'list'>;
+  readonly state: Pick<StateView, 'get' | 'find'>;
   readonly drivers: Pick<Drivers, 'storage' | 'mirror'>;
   readonly node_uuid: string;
   /** The applied state is that of now: a lease lives that names an index applied here. */
@@ -40,10 +40,10 @@ export interface Leftovers {
 
 /** Whether the configuration has it, detached or not, or another one in its place. */
 export function isKnownDisk(
-  state: Pick<StateView, 'list'>,
+  state: Pick<StateView, 'get' | 'find'>,
   { uuid, logical_id }: Pick<DiskSpec, 'uuid' | 'logical_id'>,
 ): boolean {
-  return state.list('disks').some((known) => known.uuid === uuid || known.logical_id[1] === logical_id[1]);
+  return state.get('disks', uuid) !== undefined || state.find('disks', `path ${logical_id[1]}`).length > 0;
 }
 
 /** After a storage that could not be reached. */

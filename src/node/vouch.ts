@@ -24,8 +24,8 @@ export function vouchLook(state: StateView, node: Node, time: number): VouchLook
   const cluster = state.get('cluster', 'cluster');
   const group = state.get('groups', node.group) ?? null;
   const here = state
-    .list('instances')
-    .filter(({ owner, admin_state }) => owner.node === node.uuid && admin_state === 'up');
+    .find('instances', `owner ${node.uuid}`)
+    .filter(({ admin_state }) => admin_state === 'up');
   const moves = here.filter((instance) => {
     const disks = instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
     return cluster !== undefined && isProtected(cluster, instance, disks, group, time, node);

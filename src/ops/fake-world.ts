@@ -136,8 +136,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
 
   /** Hosts that are up remove by themselves what the log calls of no use. */
   function removeStaleCopies(): void {
-    for (const { uuid, mirror } of state.list('disks')) {
-      for (const node of mirror?.stale ?? []) {
+    for (const node of nodes.keys()) {
+      for (const { uuid } of state.find('disks', `stale ${node}`)) {
         if (evidence.has(node)) continue;
         nodes.get(node)?.disks.delete(uuid);
         state.apply(state.index + 1, { type: 'mirror-copy-gone', time: 1, disk: uuid, node });
@@ -385,7 +385,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           guests: [...node.guests].map(([name, epoch]) => ({
             name,
             epoch,
-            uuid: state.list('instances').find((each) => each.name === name)?.uuid ?? name,
+            uuid: state.find('instances', `name ${name}`)[0]?.uuid ?? name,
             state: 'running',
           })),
           orphan_files: [],
@@ -476,7 +476,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       free_disk_mib: 50_000,
       guests: [...node.guests].map(([name, epoch]) => ({
         name,
-        uuid: state.list('instances').find((each) => each.name === name)?.uuid ?? name,
+        uuid: state.find('instances', `name ${name}`)[0]?.uuid ?? name,
         epoch,
         ...{ state: 'running', memory_mib: 0, vcpus: 1 },
       })),

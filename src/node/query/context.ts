@@ -64,16 +64,6 @@ export function createContext(world: QueryWorld): QueryContext {
       ),
     ),
   );
-  const primaries = once(() =>
-    grouped(state.list('instances').map((instance) => [instance.primary_node, instance] as const)),
-  );
-  const secondaries = once(() =>
-    grouped(
-      state
-        .list('instances')
-        .flatMap((instance) => secondNodes(world, instance).map((node) => [node, instance] as const)),
-    ),
-  );
   /** Most instances have no parameters of their own: one object serves all of a hypervisor and an OS. */
   const inherited = new Map<string, Params>();
   const members = once(() => grouped(state.list('nodes').map((node) => [node.group, node] as const)));
@@ -88,8 +78,15 @@ export function createContext(world: QueryWorld): QueryContext {
       return report && report.age_ms <= stale_live_ms ? report : undefined;
     },
     guestsOf: (uuid) => guests().get(uuid) ?? [],
-    primariesOf: (node) => primaries().get(node) ?? [],
-    secondariesOf: (node) => secondaries().get(node) ?? [],
+    primariesOf: (node) => state.find('instances', `owner ${node}`),
+    secondariesOf: (node) =>
+      state
+        .find('disks', `copy ${node}`)
+        .flatMap((disk) => {
+          const instance = state.get('instances', disk.instance);
+          return instance?.disks[0] === disk.uuid && instance.primary_node !== node ? [instance] : [];
+        })
+        .sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),
     nodesOf: (group) => members().get(group) ?? [],
     hvparamsOf(instance) {
       const { hypervisor, os, hvparams } = instance;

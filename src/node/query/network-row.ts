@@ -32,7 +32,8 @@ export interface NetworkRow extends Network {
 
 export function networkRow(state: StateView, network: Network): NetworkRow {
   const { uuid } = network;
-  const used = addressesInUse(state.list('instances'), uuid);
+  const members = state.find('instances', `network ${uuid}`);
+  const used = addressesInUse(members, uuid);
   const counts = poolCounts(network, used);
   const prefix = network.network === null ? null : prefixRange(network.network);
   const small = prefix !== null && countOf([prefix]) <= most_shown;
@@ -57,11 +58,7 @@ export function networkRow(state: StateView, network: Network): NetworkRow {
         const { mode, link, vlan } = fillNicParams(cluster, { nicparams: {}, network: uuid }, group);
         return [group.name, mode, link, vlan] as const;
       }),
-    instances: state
-      .list('instances')
-      .filter(({ nics }) => nics.some((nic) => nic.network === uuid))
-      .map(({ name }) => name)
-      .sort(),
+    instances: members.map(({ name }) => name).sort(),
   };
 }
 

@@ -1,5 +1,6 @@
 /** Every kind of object that can be queried. */
 import { jobKey } from '../../config/keys.ts';
+import { findNamedInstance } from '../../ops/full-names.ts';
 import { cluster_fields } from './cluster-fields.ts';
 import { group_fields } from './group-fields.ts';
 import { instance_fields } from './instance-fields.ts';
@@ -45,6 +46,10 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     fields: instance_fields,
     rows: (context) => context.state.list('instances').map((instance) => new InstanceRow(context, instance)),
     names: ({ instance }) => [instance.name, instance.uuid],
+    one(context, name) {
+      const instance = findNamedInstance(context.state, name);
+      return instance && new InstanceRow(context, instance);
+    },
   }),
   disk: createResource({
     what: 'disk',

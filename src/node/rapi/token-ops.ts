@@ -5,7 +5,7 @@
 import type { StateView } from '../../config/api.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
 import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
-import { findNamed } from '../../ops/full-names.ts';
+import { findNamed, findNamedInstance } from '../../ops/full-names.ts';
 import { findDetached } from '../../ops/opcodes/detached-disks.ts';
 import { disk_changes } from '../../ops/opcodes/instance-devices.ts';
 import { findNetwork } from '../../ops/opcodes/lookup.ts';
@@ -86,7 +86,9 @@ export function needAll(who: Bearer, kind: RightKind, verb: RightVerb, what: str
 }
 
 const find = ({ state }: Bearer, kind: Kind, word: string) =>
-  findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
+  kind === 'instance'
+    ? findNamedInstance(state, word)
+    : findNamed<{ name: string; uuid: string }>(state.list(`${kind}s`), word);
 
 /**
  * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not

@@ -94,7 +94,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
   },
   summary: (given) => summary('OP_INSTANCE_REPLACE_DISKS', given.instance),
   locks: (given, state) =>
-    state.list('instances').length === 0 ? [cluster_shared] : moveLocks(state, given.instance, given.node),
+    state.count('instances') === 0 ? [cluster_shared] : moveLocks(state, given.instance, given.node),
   async run(ctx: RunContext, given) {
     if (given.mode === 'replace_auto') {
       await ctx.learn('instance', () => needInstance(ctx.state, given.instance).uuid);

@@ -234,6 +234,6 @@ function whatIsToDo(
 
 function ownedBy({ state }: RunContext, node: string): readonly string[] {
   return state
-    .list('instances')
-    .flatMap(({ name: own, owner, forthcoming }) => (owner.node === node && !forthcoming ? [own] : []));
+    .find('instances', `owner ${node}`)
+    .flatMap(({ name: own, forthcoming }) => (forthcoming ? [] : [own]));
 }

@@ -144,8 +144,8 @@ async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Pro
     ctx.state.get('nodes', node.uuid)?.boot !== node.boot
       ? []
       : ctx.state
-          .list('instances')
-          .filter(({ owner, admin_state }) => owner.node === node.uuid && admin_state === 'up')
+          .find('instances', `owner ${node.uuid}`)
+          .filter(({ admin_state }) => admin_state === 'up')
           .map(({ name, uuid }) => ({ name, uuid })),
   );
   if (rest.length === 0) return 0;

@@ -68,9 +68,7 @@ function makePlan(
   const target = given.target === null ? null : needNode(state, given.target);
   if (target?.uuid === node.uuid)
     throw wrongInput(`node ${node.name} is the one to be left: expected another`);
-  const up = state
-    .list('instances')
-    .filter(({ owner, admin_state }) => owner.node === node.uuid && admin_state === 'up');
+  const up = state.find('instances', `owner ${node.uuid}`).filter(({ admin_state }) => admin_state === 'up');
   const to = target === null ? {} : { target_node: target.name, target_node_uuid: target.uuid };
   const ops = up.map(
     ({ name: instance_name, uuid: instance_uuid }): OpInput => ({

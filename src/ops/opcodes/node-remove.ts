@@ -56,7 +56,7 @@ function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number 
   const refuse = (message: string): never => {
     throw new OpError('OpPrereqError', `node ${node.name} ${message}`, 'wrong_state');
   };
-  const owned = ctx.state.list('instances').filter((each) => each.owner.node === node.uuid);
+  const owned = ctx.state.find('instances', `owner ${node.uuid}`);
   if (owned.length > 0)
     refuse(
       `owns ${owned.length} instances (${owned

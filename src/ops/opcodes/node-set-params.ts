@@ -103,7 +103,7 @@ export const nodeSetParams: Opcode<NodeParams> = {
 };
 
 function checkInstances(ctx: RunContext, node: Node, given: NodeParams): void {
-  const owned = ctx.state.list('instances').filter((instance) => instance.owner.node === node.uuid);
+  const owned = ctx.state.find('instances', `owner ${node.uuid}`);
   const refuse = (what: string, names: readonly string[], advice: string): never => {
     const shown = names.length > 5 ? `${names.slice(0, 5).join(', ')}, ...` : names.join(', ');
     throw new OpError('OpPrereqError', `node ${node.name} ${what} (${shown}); ${advice}`, 'wrong_state');

@@ -1,0 +1,105 @@
+/** What is done to one instance, node or network reads no more instances and disks in a large cluster than in a small one. */
+import assert from 'node:assert/strict';
+import { mock, test } from 'node:test';
+import type { OpInput } from '../config/model.ts';
+import { Table } from '../config/table.ts';
+import { createFakeWorld, node_uuid } from '../ops/fake-world.ts';
+import { ended, lead, settle } from '../ops/test-harness.ts';
+import { isKnownDisk } from './leftovers.ts';
+import { resources } from './query/resources.ts';
+import type { QueryKind } from './query/types.ts';
+import { type Bearer, permitOp } from './rapi/token-ops.ts';
+
+/** How often a table hands out an instance or a disk meanwhile, to whomever: of a list, those that are looked at. */
+async function rowsRead(work: () => unknown): Promise<number> {
+  let count = 0;
+  const counted = (row: unknown): unknown => {
+    if (row instanceof Object && ('owner_log' in row || 'logical_id' in row)) count += 1;
+    return row;
+  };
+  const { get, find, list } = Table.prototype;
+  mock.method(Table.prototype, 'get', function (this: Table<unknown>, key: string) {
+    return counted(get.call(this, key));
+  });
+  mock.method(Table.prototype, 'find', function (this: Table<unknown>, term: string) {
+    return find.call(this, term).map(counted);
+  });
+  mock.method(Table.prototype, 'list', function (this: Table<unknown>) {
+    return new Proxy(list.call(this), { get: (rows, at) => counted(Reflect.get(rows, at)) });
+  });
+  try {
+    await work();
+    return count;
+  } finally {
+    mock.reset();
+  }
+}
+
+/** By operation. @param others instances, with a disk each, on a node that nothing is done to */
+async function costs(others: number): Promise<ReadonlyMap<string, number>> {
+  const world = createFakeWorld(3);
+  const { state } = world;
+  for (let at = 0; at < others; at++) world.addInstance(`other${at}`, { node: node_uuid(3), up: false });
+  const [first = '', second] = state.list('nodes').map(({ name }) => name);
+  const engine = lead(world, 1);
+  const found = new Map<string, number>();
+  const note = async (what: string, work: () => unknown) => found.set(what, await rowsRead(work));
+  const run = (op: OpInput) =>
+    note(op.OP_ID, async () => {
+      const [id] = world.submit([op]);
+      await settle(world, () => ended(world, id!));
+      assert.equal(world.job(id!).status, 'success', JSON.stringify(world.job(id!).ops));
+    });
+  const onWeb = (verb: string, more = {}) =>
+    run({ OP_ID: `OP_INSTANCE_${verb}`, instance_name: 'web', ...more });
+  const query = (kind: QueryKind, name: string, ...fields: string[]) =>
+    note(`query of ${kind}`, () =>
+      resources[kind]
+        .prepare(fields, null, [name])
+        .run({ state, live: new Map(), leader: 1, voters: [1], wall_s: 1 }),
+    );
+  const lan = { network_name: 'lan', group_name: 'default' };
+  const token = { name: 'one', rights: ['instance:*:web'] };
+
+  await run({ OP_ID: 'OP_NETWORK_ADD', network_name: 'lan', network: '10.0.0.0/24' });
+  await run({ OP_ID: 'OP_NETWORK_CONNECT', ...lan, network_mode: 'bridged', network_link: 'br0' });
+  await onWeb('CREATE', {
+    ...{ mode: 'create', os_type: 'noop', hypervisor: 'fake', pnode: first, start: false },
+    ...{ disk_template: 'sharedfile', disks: [{ size: 1024 }], nics: [] },
+  });
+  await onWeb('SET_PARAMS', { nics: [['add', -1, { network: 'lan', ip: 'pool' }]] });
+  await run({ OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: 'lan', gateway: '10.0.0.254' });
+  await onWeb('STARTUP');
+  await onWeb('REBOOT', { reboot_type: 'hard' });
+  await run({ OP_ID: 'OP_TAGS_SET', kind: 'instance', name: 'web', tags: ['blue'] });
+  await query('instance', 'web', 'status', 'disk.sizes');
+  await query('node', first, 'pinst_list', 'sinst_list');
+  await query('network', 'lan', 'inst_list');
+  await note('rights', () =>
+    permitOp({ state, token } as unknown as Bearer, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web' }),
+  );
+  await note('leftovers', () => isKnownDisk(state, { uuid: 'gone', logical_id: ['loop', '/gone'] }));
+  await onWeb('MIGRATE', { target_node: second });
+  await onWeb('FAILOVER', { target_node: first });
+  await run({ OP_ID: 'OP_NODE_SET_PARAMS', node_name: second, drained: true });
+  await onWeb('SHUTDOWN');
+  await onWeb('GROW_DISK', { disk: 0, amount: 1 });
+  await onWeb('RENAME', { new_name: 'old', name_check: false, ip_check: false });
+  await onWeb('REMOVE', { instance_name: 'old' });
+  await run({ OP_ID: 'OP_NETWORK_DISCONNECT', ...lan });
+  engine.stop();
+  return found;
+}
+
+test('only what judges a whole group reads instances that it is not about, and each of them once', async () => {
+  const [small, large] = [await costs(10), await costs(110)];
+  const per_instance = [...large].map(([what, rows]) => [what, (rows - small.get(what)!) / 100] as const);
+  assert.deepEqual(Object.fromEntries(per_instance.filter(([, rows]) => rows !== 0)), {
+    // Whether any has an address of the network without being in it.
+    OP_NETWORK_CONNECT: 1,
+    // N+1: the instance and its disk.
+    OP_INSTANCE_CREATE: 2,
+    OP_INSTANCE_MIGRATE: 2,
+    OP_INSTANCE_FAILOVER: 2,
+  });
+});
