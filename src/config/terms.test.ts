@@ -63,6 +63,26 @@ test('what a command has taken away is free for the rest of it', () => {
   );
 });
 
+test('a network knows who is in it: once with two NICs, and in the command that enters them', () => {
+  const nics = [1, 2].map(
+    (at): Nic => ({
+      uuid: `nic-${at}`,
+      name: null,
+      mac: `aa:00:00:00:00:0${at}`,
+      ip: null,
+      network,
+      nicparams: {},
+    }),
+  );
+  const add = instanceAdd('a', 'diskless', { nics });
+  const disconnect: Command = { type: 'network-disconnect', time: now, uuid: network, group: 'group-1' };
+  const state = stateWith(init, ...networks);
+  const result = apply(state, { type: 'batch', time: now, commands: [add, disconnect] });
+  assert.match(result.ok ? '' : result.error.message, /instance a is in this network/);
+  accept(state, add);
+  assert.equal(state.find('instances', `network ${network}`).length, 1);
+});
+
 test('what is found follows renames, removals and snapshots', () => {
   const state = stateWith(
     init,

@@ -25,6 +25,8 @@ export function keepSsconf(member: Member): () => void {
   let written: Readonly<Record<string, string>> = {};
   /** What they were made of. */
   let sources: readonly unknown[] = [];
+  /** Of the instances: read anew only when one of them has changed. */
+  let names: { readonly of: unknown; readonly text: string } | null = null;
   let master = '';
   let changed = false;
   let busy = false;
@@ -35,11 +37,13 @@ export function keepSsconf(member: Member): () => void {
     // While nobody leads the last one stays.
     const leader = replica.status().leader;
     master = state.list('nodes').find((node) => node.member === leader)?.name ?? master;
+    const of = state.list('instances');
+    if (names?.of !== of) names = { of, text: of.map(({ name }) => name).join('\n') };
     const now = [
       master,
       state.get('cluster', cluster_key),
       ...(['groups', 'nodes', 'networks'] as const).map((table) => state.list(table)),
-      ...state.list('instances').map(({ name }) => name),
+      names.text,
     ];
     // Most changes are those of jobs, or of instances that keep their names.
     if (now.length === sources.length && now.every((source, at) => source === sources[at])) return;
