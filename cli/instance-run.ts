@@ -206,10 +206,10 @@ export function registerInstanceRun(parent: Command, wrap: Wrap): void {
       ),
     );
   addSelectOptions(parent.command('reboot'))
-    .description('reboot instances')
+    .description('reboot instances; those that do not run are started')
     .argument('[instances...]')
-    .option('-t, --type <type>', 'soft, hard (reset) or full (stop and start)', 'hard')
-    .option('--shutdown-timeout <time>', 'with full: how long the guest may take (2m)')
+    .option('-t, --type <type>', 'hard or full (shut down, then start), soft (reset at once)', 'hard')
+    .option('--shutdown-timeout <time>', 'unless soft: how long the guest may take (2m)')
     .action(
       wrap(async (session, names: string[], options: RebootOptions) =>
         runOnAll(session, 'reboot', names, options, (name) => rebootOp(name, options)),

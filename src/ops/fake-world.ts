@@ -457,6 +457,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       case 'test.secrets':
         return { found: Object.keys(args.secrets as object) };
       case 'instance.reset':
+        return node.guests.has(String(args.name)) ? null : 'not-running';
       case 'test.delay':
         return null;
       default:

@@ -168,7 +168,6 @@ const unfit: readonly [op: OpInput, message: RegExp][] = [
     { OP_ID: 'OP_INSTANCE_CREATE', ...create, beparams: { memory: '64g' } },
     /n2: needs 65536 MiB of memory, has 4096 MiB free/,
   ],
-  [{ OP_ID: 'OP_INSTANCE_REBOOT', instance_name: 'down', reboot_type: 'hard' }, /is down, not up/],
   [
     { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'local', target_node: 'n2' },
     /disk template file: expected sharedfile, mirror or diskless/,

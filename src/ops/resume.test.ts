@@ -145,8 +145,30 @@ const scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual([web(w)?.admin_state, runsOn(w)], ['down', []]),
   },
   {
-    name: 'reboot',
+    name: 'hard reboot',
     op: { OP_ID: 'OP_INSTANCE_REBOOT', instance_name: 'web', reboot_type: 'hard' },
+    prepare: withWeb(),
+    check: (w) =>
+      assert.deepEqual([...new Set(w.calls.map(({ verb }) => verb))], ['instance.stop', 'instance.start']),
+  },
+  {
+    name: 'reboot of one that is down',
+    op: { OP_ID: 'OP_INSTANCE_REBOOT', instance_name: 'web', reboot_type: 'hard' },
+    prepare: withWeb({ up: false }),
+    check: (w) => assert.deepEqual([web(w)?.admin_state, runsOn(w)], ['up', [node_uuid(1)]]),
+  },
+  {
+    name: 'soft reboot of one that has ended',
+    op: { OP_ID: 'OP_INSTANCE_REBOOT', instance_name: 'web', reboot_type: 'soft' },
+    prepare: (w) => {
+      w.addInstance('web');
+      w.nodes.get(node_uuid(1))?.guests.clear();
+    },
+    check: (w) => assert.deepEqual(runsOn(w), [node_uuid(1)]),
+  },
+  {
+    name: 'soft reboot',
+    op: { OP_ID: 'OP_INSTANCE_REBOOT', instance_name: 'web', reboot_type: 'soft' },
     prepare: withWeb(),
     check: (w) => assert.equal(w.calls.at(-1)?.verb, 'instance.reset'),
   },

@@ -147,7 +147,7 @@ export interface NodeVerbs {
   /** Once for a `key`, which a leader of an earlier version does not give. */
   'instance.reset': {
     args: { instance: string; name: string; hypervisor: string; key?: string };
-    result: null;
+    result: null | 'not-running';
   };
   /** Ends the guest at once, and removes taps, sockets and logs. */
   'instance.cleanup': { args: { instance: string; name: string; hypervisor: string }; result: null };

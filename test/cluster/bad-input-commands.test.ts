@@ -126,7 +126,6 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     failed(/there is no instance "nosuch"/, 'instance', 'remove', '-f', 'nosuch'),
     failed(/there is no instance "nosuch"/, 'instance', 'modify', 'nosuch', '-B', 'memory=128m'),
     refused(2, /--timeout "soon" is no duration/, 'instance', 'shutdown', 'web', '--timeout', 'soon'),
-    failed(/instance idle is down, not up/, 'instance', 'reboot', 'idle'),
     refused(2, /reboot type "warm" is not known/, 'instance', 'reboot', '-t', 'warm', 'web'),
     failed(
       /has disk template file: expected sharedfile, mirror or diskless/,

@@ -122,10 +122,6 @@ export function createCrashRuns(lab: Lab): CrashRuns {
     throw new Error('the armed leader lost its lead three times: nothing was tested');
   }
 
-  /** The guest's own count of resets apart. */
-  const withoutResets = (lines: readonly string[]): readonly string[] =>
-    lines.map((line) => line.replace(/resets [12]$/, 'resets'));
-
   return {
     async everyEntry(t, scenario, plan) {
       const whole = await retried(() => run(scenario, null, 'before', false));
@@ -134,7 +130,6 @@ export function createCrashRuns(lab: Lab): CrashRuns {
       const expected = named(await observe(lab, whole.cast.via), whole.cast);
       t.diagnostic(`${whole.seen.length} entries: ${whole.seen.join(', ')}`);
       await restore();
-      const view = (lines: readonly string[]) => (scenario.may_repeat ? withoutResets(lines) : lines);
       const resultsOf = ({ job, cast }: Run): string =>
         JSON.stringify(job.ops.map((op) => op.result))
           .replaceAll(cast.home, 'HOME')
@@ -151,7 +146,7 @@ export function createCrashRuns(lab: Lab): CrashRuns {
           await sameState(lab);
           assert.equal(done.job.status, 'success', `${context}: ${resultsOf(done)}`);
           const same = (lines: readonly string[]) =>
-            JSON.stringify(view(named(lines, done.cast))) === JSON.stringify(view(expected));
+            JSON.stringify(named(lines, done.cast)) === JSON.stringify(expected);
           await assertLooksLike(lab, done.cast.via, same, expected, context);
           if (!scenario.varying_result) assert.equal(resultsOf(done), resultsOf(whole), context);
           await restore();

@@ -11,8 +11,6 @@ export interface Scenario {
   readonly name: string;
   readonly prepare?: (cast: Cast) => readonly OpInput[];
   readonly ops: (cast: Cast) => readonly OpInput[];
-  /** A guest's file may say that it was reset twice: a node that died in a reset does it again. */
-  readonly may_repeat?: true;
   /** Its result names what differs from run to run. */
   readonly varying_result?: true;
 }
@@ -55,10 +53,9 @@ export const scenarios: readonly Scenario[] = [
   },
   { name: 'shutdown', prepare: (cast) => [create(cast)], ops: () => [web('OP_INSTANCE_SHUTDOWN')] },
   {
-    name: 'hard reboot',
+    name: 'soft reboot',
     prepare: (cast) => [create(cast)],
-    ops: () => [web('OP_INSTANCE_REBOOT', { reboot_type: 'hard' })],
-    may_repeat: true,
+    ops: () => [web('OP_INSTANCE_REBOOT', { reboot_type: 'soft' })],
   },
   {
     name: 'full reboot',

@@ -149,7 +149,9 @@ test(`${clients} clients, ${clients * jobs_of_each} jobs, and the leader killed 
       const jobs: number[] = [];
       // A reboot is counted by the guest itself: done twice, it shows.
       for (let count = 0; count < jobs_of_each; count++)
-        jobs.push((await client.ask('POST', `/2/instances/${names[number % instances]}/reboot`)) as number);
+        jobs.push(
+          (await client.ask('POST', `/2/instances/${names[number % instances]}/reboot?type=soft`)) as number,
+        );
       accepted.push(...jobs);
       for (const job of jobs) {
         const [status, results] = await client.untilEnded(job);

@@ -113,7 +113,7 @@ export const stateOfInstance: Actions['instance.state'] = async (world, args) =>
 export const resetInstance: Actions['instance.reset'] = async (world, args) => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
   const guest = (await driver.list()).find((candidate) => candidate.name === args.name);
-  if (!guest || guest.uuid !== args.instance) throw new Error(`${args.name} does not run here`);
+  if (guest?.uuid !== args.instance || guest.state === 'shutdown') return 'not-running';
   await driver.reset(args.name, args.key ?? world.env.uuid());
   return null;
 };

@@ -1,9 +1,13 @@
-/** Reboots an instance: `soft` and `hard` reset it in place, `full` ends it and starts it anew with its present parameters. */
+/**
+ * Reboots an instance, with Ganeti's meanings: `hard` and `full` shut it down in order and start it with its present parameters;
+ * `soft` does not wait for it and keeps those it runs with, by a reset. One that does not run is started.
+ */
 
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, oneOf, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
+import { instanceStartup } from './instance-startup.ts';
 import { ownForStart, startGuest, stopGuest } from './instance-steps.ts';
 import { guardWouldChange, instance_ref, instanceFacts, instanceLocks, refOf } from './lookup.ts';
 
@@ -22,7 +26,7 @@ interface RebootParams {
 
 export const instanceReboot: Opcode<RebootParams> = {
   id: 'OP_INSTANCE_REBOOT',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, shutdown_timeout, reboot_type } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), shutdown_timeout, reboot_type };
@@ -32,10 +36,10 @@ export const instanceReboot: Opcode<RebootParams> = {
   async run(ctx: RunContext, given) {
     const facts = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
-      if (found.admin_state !== 'up') {
+      if (found.admin_state === 'offline') {
         throw new OpError(
           'OpPrereqError',
-          `instance ${found.name} is ${found.admin_state}, not up; start it: skein instance startup ${found.name}`,
+          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
           'wrong_state',
         );
       }
@@ -47,21 +51,23 @@ export const instanceReboot: Opcode<RebootParams> = {
         );
       }
       // With the time: numbers of jobs may come again after a recovery.
-      const once = { key: `${ctx.job}.${ctx.op}@${ctx.wall()}` };
-      return { ...found, once, guard_changes: guardWouldChange(ctx.state, found.uuid, ctx.wall()) };
+      const key = `${ctx.job}.${ctx.op}@${ctx.wall()}`;
+      return { ...found, key, guard_changes: guardWouldChange(ctx.state, found.uuid, ctx.wall()) };
     });
     ctx.checkCanceled();
+    const { uuid, name, hypervisor, owner, key } = facts;
+    if (facts.admin_state === 'down') {
+      await ctx.log(`instance ${name} is down: it is started`);
+      return instanceStartup.run(
+        ctx,
+        instanceStartup.parse({ OP_ID: instanceStartup.id, instance_name: uuid }),
+      );
+    }
     // Half a reboot must go on to a running guest, never back.
     ctx.pointOfNoReturn();
-    const { uuid, name, hypervisor, owner } = facts;
-    if (given.reboot_type !== 'full') {
-      await ctx.step('reset', owner.node, 'instance.reset', {
-        instance: uuid,
-        name,
-        hypervisor,
-        ...facts.once,
-      });
-      return null;
+    if (given.reboot_type === 'soft') {
+      const args = { instance: uuid, name, hypervisor, key };
+      if ((await ctx.step('reset', owner.node, 'instance.reset', args)) !== 'not-running') return null;
     }
     if (!(await stopGuest(ctx, facts, given.shutdown_timeout))) {
       throw new OpError(
