@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { createJobEngine } from './engine.ts';
 import { createFakeWorld } from './fake-world.ts';
+import { opcodes } from './opcodes/registry.ts';
 import { ended, lead, settle } from './test-harness.ts';
 
 test('a job has the reasons of the one that made it, whose rate limit does not shut it out', async () => {
@@ -22,4 +24,18 @@ test('a job has the reasons of the one that made it, whose rate limit does not s
     ['gnt:opcode:node_evacuate', 'job=1;index=0', 1e9],
     ['skein', 'evacuation 1 of node n1', 0],
   ]);
+});
+
+test('a job goes on when the one that it made has ended, with no timer', async () => {
+  const world = createFakeWorld();
+  for (const name of ['web', 'db']) world.addInstance(name);
+  const engine = createJobEngine({ ...world.ports(), after: () => () => undefined }, opcodes);
+  world.onApplied(() => engine.wake());
+  engine.start(1);
+  world.submit([{ OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'all' }]);
+  await settle(world, () => ended(world, 1));
+  assert.deepEqual(
+    world.state.list('jobs').map(({ status }) => status),
+    ['success', 'success', 'success'],
+  );
 });

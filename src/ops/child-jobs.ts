@@ -16,7 +16,6 @@ export interface ChildEnd {
   readonly problem: string | null;
 }
 
-const poll_ms = 500;
 /** Lines of a trail that are handed down: a thousand jobs with them are one entry of the log. */
 const most_inherited = 20;
 
@@ -49,7 +48,8 @@ export async function submitChildren(
 /**
  * Submits one job, once, and resolves with what became of it when it has ended.
  * @param name unique within the op
- * @param isEnough from when this is true the job is canceled, and its end awaited
+ * @param isEnough from when this is true of the state the job is canceled, and its end awaited
+ * @param enough_ms with `isEnough`: the same after so long
  */
 export async function runChild(
   ctx: RunContext,
@@ -57,21 +57,23 @@ export async function runChild(
   op: OpInput | readonly OpInput[],
   why: string,
   isEnough?: () => boolean,
+  enough_ms?: number,
 ): Promise<ChildEnd> {
   const [job] = await submitChildren(ctx, name, [op], why);
   if (job === undefined)
     return { job: 0, problem: 'it was submitted so long ago that its number is not known any more' };
   if (isEnough !== undefined) {
-    while (!hasEnded(ctx, job) && !isEnough()) await ctx.pause(poll_ms);
+    await ctx.until(() => hasEnded(ctx, job) || isEnough(), enough_ms);
     if (!(await ctx.learn(`in-time-${name}`, () => hasEnded(ctx, job))))
       await ctx.commit(`cancel-${name}`, [{ type: 'job-cancel', time: ctx.wall(), job, or_ended: true }]);
   }
-  while (!hasEnded(ctx, job)) await ctx.pause(poll_ms);
+  await ctx.until(() => hasEnded(ctx, job));
   const problem = await ctx.learn(`end-${name}`, () => problemOf(ctx, job));
   return { job, problem };
 }
 
-function hasEnded(ctx: RunContext, job: number): boolean {
+/** One that has left the state has, too. */
+export function hasEnded(ctx: RunContext, job: number): boolean {
   const found = ctx.state.get('jobs', jobKey(job));
   return found === undefined || isFinal(found.status);
 }

@@ -29,6 +29,8 @@ import {
 
 /** A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in all. */
 const refused_retries = 6;
+/** Timers cannot be endless. */
+const longest_pause_ms = 3_600_000;
 
 /** Verbs that a cancellation interrupts. The others are short, and end by themselves before the op is undone. */
 const abortable: ReadonlySet<string> = new Set<VerbName>([
@@ -57,6 +59,12 @@ export interface RunContext extends OpContext {
   foretell(told: Foretold): void;
   /** Not recorded: waits, or throws when cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
+  /**
+   * Not recorded: waits until something holds of the state, which is asked whenever that has changed. false: the time is up.
+   * Throws as `pause` does.
+   * @param timeout_ms none where it waits for jobs, which have their own, or for people
+   */
+  until(holds: () => boolean, timeout_ms?: number): Promise<boolean>;
   /** Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares. */
   wall(): number;
   /** Chance, for use inside `learn` only: what is drawn must be recorded. */
@@ -73,6 +81,8 @@ export interface OpRun {
   readonly past_no_return: boolean;
   /** Called when cancellation was requested: interrupts what can be interrupted. */
   cancel(): void;
+  /** Called when the state has changed. */
+  wake(): void;
   /** Resolves when no step is under way any more. */
   settle(): Promise<void>;
   /** Name of the recorded step that is to be asked for next; null: nothing is recorded from here on. */
@@ -93,6 +103,8 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
   const told = [...(ports.state.get('jobs', jobKey(job))?.ops[op]?.log ?? [])];
   const cancellation = new AbortController();
   const under_way = new Set<Promise<boolean>>();
+  /** null: nobody waits for a change. */
+  let change: AbortController | null = null;
   let next_step = 0;
   let no_return = [...records.values()].some((step) => step.undo?.verb === 'keep');
 
@@ -345,6 +357,18 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       await session.pause(delay_ms, no_return ? undefined : cancellation.signal);
       checkCanceled();
     },
+    until: async (holds, timeout_ms = Number.POSITIVE_INFINITY) => {
+      const end_ms = ports.now_ms() + timeout_ms;
+      while (!holds()) {
+        // A cancellation is a change, too.
+        checkCanceled();
+        const left_ms = Math.ceil(end_ms - ports.now_ms());
+        if (left_ms <= 0) return false;
+        change ??= new AbortController();
+        await session.pause(Math.min(left_ms, longest_pause_ms), change.signal);
+      }
+      return true;
+    },
     foretell: () => undefined,
     wall: () => ports.wall_s(),
     draw: { uuid: () => ports.uuid(), random: () => ports.random() },
@@ -358,6 +382,10 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       return no_return;
     },
     cancel: () => cancellation.abort(),
+    wake: () => {
+      change?.abort('changed');
+      change = null;
+    },
     settle: async () => {
       while (under_way.size > 0) await Promise.all([...under_way]);
     },

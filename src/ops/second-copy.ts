@@ -53,7 +53,9 @@ export function awaitSecondCopy(
           text: `its second copy is not up to date after ${Math.round(waited_ms / 60_000)} min`,
           late: true,
         };
-      await ctx.pause(poll_ms);
+      // The good end is seen at once; whether to give up depends on reports of nodes, which wake nobody.
+      const now = () => instance.disks.flatMap((disk) => ctx.state.get('disks', disk) ?? []);
+      await ctx.until(() => (nodesInSync(now())?.size ?? 0) > 1, poll_ms);
     }
   });
 }

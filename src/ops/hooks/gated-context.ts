@@ -55,6 +55,7 @@ export function gatedContext(inner: RunContext, before: () => Promise<void> | nu
     uuid: behind(inner.uuid),
     log: behind(inner.log),
     pause: behind(inner.pause),
+    until: behind(inner.until),
     pointOfNoReturn() {
       enter();
       if (gate === 'open') inner.pointOfNoReturn();

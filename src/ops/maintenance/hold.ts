@@ -2,8 +2,6 @@
 import { jobKey } from '../../config/keys.ts';
 import type { RunContext } from '../op-context.ts';
 
-const poll_ms = 1_000;
-
 export function cancelWanted(ctx: RunContext): boolean {
   return ctx.state.get('jobs', jobKey(ctx.job))?.cancel_requested ?? false;
 }
@@ -14,7 +12,7 @@ function isHeld(ctx: RunContext): boolean {
 
 /** Not recorded: a leader that comes to this place again waits if the job is held then. */
 export async function whileHeld(ctx: RunContext): Promise<void> {
-  while (isHeld(ctx) && !cancelWanted(ctx)) await ctx.pause(poll_ms);
+  await ctx.until(() => !isHeld(ctx) || cancelWanted(ctx));
 }
 
 /** Stops here until somebody lets the job go on, or cancels it. @param name unique within the op */

@@ -329,14 +329,13 @@ async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
 async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceFacts): Promise<void> {
   const alone_ms = await ctx.learn('second', async () => {
     const begun_s = ctx.wall();
+    const hasBoth = () =>
+      (ctx.state.get('instances', uuid)?.disks ?? []).every(
+        (disk) => ctx.state.get('disks', disk)?.mirror?.in_sync.length !== 1,
+      );
     // 0: they did all the time, or do again by now.
-    for (let waited_ms = 0; ; waited_ms += second_poll_ms) {
-      const disks = ctx.state.get('instances', uuid)?.disks ?? [];
-      if (disks.every((disk) => ctx.state.get('disks', disk)?.mirror?.in_sync.length !== 1))
-        return waited_ms === 0 ? 0 : Math.round((ctx.wall() - begun_s) * 1000);
-      if (waited_ms >= second_timeout_ms) return null;
-      await ctx.pause(second_poll_ms);
-    }
+    if (hasBoth()) return 0;
+    return (await ctx.until(hasBoth, second_timeout_ms)) ? Math.round((ctx.wall() - begun_s) * 1000) : null;
   });
   if (alone_ms === null)
     await ctx.log(

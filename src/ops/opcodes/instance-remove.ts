@@ -117,7 +117,6 @@ async function removeEverything(
 }
 
 const second_copies_timeout_ms = 60_000;
-const second_copies_poll_ms = 500;
 
 /** Their hosts remove them by themselves: the log says that they are of no use before anything is removed. */
 async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts): Promise<void> {
@@ -129,18 +128,13 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts): Promis
   const left = () =>
     facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);
   await ctx.learn('second-gone', async () => {
-    for (let waited_ms = 0; left().length > 0; waited_ms += second_copies_poll_ms) {
-      if (waited_ms >= second_copies_timeout_ms) {
-        const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
-        throw new OpError(
-          'OpExecError',
-          `node ${names.join(' and ')} has not removed its copies of instance ${name}, and does so once it is back; to remove the instance all the same: skein instance remove --ignore-failures ${name}`,
-          'environment_error',
-        );
-      }
-      await ctx.pause(second_copies_poll_ms);
-    }
-    return null;
+    if (await ctx.until(() => left().length === 0, second_copies_timeout_ms)) return null;
+    const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
+    throw new OpError(
+      'OpExecError',
+      `node ${names.join(' and ')} has not removed its copies of instance ${name}, and does so once it is back; to remove the instance all the same: skein instance remove --ignore-failures ${name}`,
+      'environment_error',
+    );
   });
 }
 

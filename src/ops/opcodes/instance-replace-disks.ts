@@ -35,7 +35,6 @@ const parse = parser({
 });
 
 const remove_timeout_ms = 120_000;
-const remove_poll_ms = 100;
 
 interface ReplaceParams {
   readonly instance: string;
@@ -164,15 +163,11 @@ async function removeFormer(
   // Canceled now it would be left without.
   ctx.pointOfNoReturn();
   // Its host removes them, and says so, as it does when it was lost meanwhile.
-  const gone = await ctx.learn('gone', async () => {
-    for (let waited_ms = 0; waited_ms < remove_timeout_ms; waited_ms += remove_poll_ms) {
-      const disks = ctx.state.get('instances', uuid)?.disks ?? [];
-      if (disks.every((disk) => ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) !== true))
-        return true;
-      await ctx.pause(remove_poll_ms);
-    }
-    return false;
-  });
+  const isGone = () =>
+    (ctx.state.get('instances', uuid)?.disks ?? []).every(
+      (disk) => ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) !== true,
+    );
+  const gone = await ctx.learn('gone', () => ctx.until(isGone, remove_timeout_ms));
   if (gone) return;
   throw new OpError(
     'OpExecError',

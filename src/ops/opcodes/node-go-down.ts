@@ -6,13 +6,11 @@
  * It has a time limit, since the host goes down whatever becomes of this job: after that nothing more leaves, and what is
  * left is shut down. It never fails because of one instance.
  */
-import { jobKey } from '../../config/keys.ts';
 import type { HostShutdown, Node } from '../../config/model.ts';
-import { runChild, submitChildren } from '../child-jobs.ts';
+import { hasEnded, runChild, submitChildren } from '../child-jobs.ts';
 import { planEvacuation } from '../evacuation.ts';
 import { go_down_id } from '../going-down.ts';
 import { rememberHome } from '../home.ts';
-import { isFinal } from '../job-runner.ts';
 import { cancelWanted } from '../maintenance/hold.ts';
 import { howItMoves, moveOp } from '../move-op.ts';
 import type { RunContext } from '../op-context.ts';
@@ -126,7 +124,15 @@ async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s:
     ctx.progress({ text: instance.name, done: at, total: moves.length, unit: '', eta_s: null });
     const op = moveOp(instance, to, found, may_restart);
     const is_late = () => ctx.wall() >= until_s;
-    const { job, problem } = await runChild(ctx, `move-${at}`, op, `node ${node.name} goes down`, is_late);
+    const left_ms = (until_s - ctx.wall()) * 1000;
+    const { job, problem } = await runChild(
+      ctx,
+      `move-${at}`,
+      op,
+      `node ${node.name} goes down`,
+      is_late,
+      left_ms,
+    );
     if (problem !== null) {
       await ctx.log(`instance ${instance.name} has not left (job ${job}): ${problem}`, 'warning');
       continue;
@@ -176,14 +182,7 @@ async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Pro
     })),
     `node ${node.name} goes down`,
   );
-  const open = () =>
-    jobs.filter((id) => {
-      const job = ctx.state.get('jobs', jobKey(id));
-      return job !== undefined && !isFinal(job.status);
-    });
-  while (open().length > 0) await ctx.pause(poll_ms);
+  await ctx.until(() => jobs.every((job) => hasEnded(ctx, job)));
   await ctx.log(`stopped, until node ${node.name} is back: ${rest.map(({ name }) => name).join(', ')}`);
   return rest.length;
 }
-
-const poll_ms = 500;
