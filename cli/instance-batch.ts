@@ -1,8 +1,8 @@
 /** `skein instance batch-create`: many instances from a file, in the form of gnt-instance's and of the remote API. */
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { OpInput } from '../src/config/model.ts';
-import { usageError } from './exit-status.ts';
+import type { Job, OpInput } from '../src/config/model.ts';
+import { exit_status, usageError } from './exit-status.ts';
 import type { Wrap } from './register.ts';
 import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from './submit.ts';
 
@@ -40,18 +40,26 @@ function readText(file: string): string {
 
 export function registerBatchCreate(parent: Command, wrap: Wrap): void {
   addSubmitOptions(parent.command('batch-create'))
-    .description('create the instances that a JSON file lists, each by a job of its own')
+    .description('place the instances that a JSON file lists as a set, and create each by a job of its own')
     .argument('<file>')
     .option('-I, --iallocator <name>', 'hail chooses their nodes, the default')
     .addHelpText('after', `\nThe file: ${example}`)
     .action(
-      wrap((session, file: string, options: SubmitOptions & { readonly iallocator?: string }) => {
+      wrap(async (session, file: string, options: SubmitOptions & { readonly iallocator?: string }) => {
         const { iallocator } = options;
         const op = {
           ...batchCreateOp(readText(file), file),
           ...(iallocator === undefined ? {} : { iallocator }),
         };
-        return submitJobs(session, [[op]], options, { left: childJobs });
+        const failed: string[] = [];
+        const left = (job: Job): readonly number[] => {
+          failed.push(...((job.ops[0]?.result as { readonly failed?: string[] } | null)?.failed ?? []));
+          return childJobs(job);
+        };
+        const status = await submitJobs(session, [[op]], options, { left });
+        if (failed.length === 0) return status;
+        session.terminal.err(`not created, for want of room: ${failed.join(', ')}\n`);
+        return exit_status.failure;
       }),
     );
 }

@@ -422,6 +422,10 @@ test('batch-create takes the names of the remote API, and says what a file shoul
     assert.equal((await run('instance', 'batch-create', file)).status, 0);
     const instances = [{ instance_name: 'a', os_type: 'noop', disks: [{ size: '1g' }] }];
     assert.deepEqual(submitted(), [{ OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances }]);
+    agent.handle('job.watch', () => fakeJob(40, 'success', { result: { jobs: [], failed: ['a'] } }));
+    const left_out = await run('instance', 'batch-create', file);
+    assert.equal(left_out.status, 1);
+    assert.match(left_out.err, /not created, for want of room: a\n/);
     for (const [text, why] of [
       ['{', /is no JSON/],
       ['{}', /no list of objects/],

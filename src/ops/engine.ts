@@ -13,7 +13,7 @@ import { cluster_key, jobKey, meta_key } from '../config/keys.ts';
 import type { Job, LockRequest } from '../config/model.ts';
 import { checkOps, dependencyGate, jobLocks } from './job-gate.ts';
 import { hasStarted, isFinal, type JobRunner, runJob } from './job-runner.ts';
-import { createLockTable, type LockTable } from './locks.ts';
+import { createLockTable, type LockTable, type LockWish } from './locks.ts';
 import { EngineStopped, failureOf } from './op-result.ts';
 import { createQueueRules, type QueueRules } from './queue-rules.ts';
 import { createSession, isRefusal, messageOf, type Session } from './session.ts';
@@ -37,7 +37,7 @@ interface Waiting {
   /** What it waits for at the gate, in words; null: nothing, or nobody has looked yet. */
   why: string | null;
   priority: number;
-  locks: readonly LockRequest[];
+  locks: readonly LockWish[];
 }
 
 interface Duty {
@@ -256,7 +256,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
           continue;
         }
         mine.waiting.delete(id);
-        run(mine, job, locks, null);
+        run(mine, job, mine.locks.heldBy(id), null);
       }
     }
   }
@@ -265,6 +265,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     opcodes.get(job.ops[0]?.input.OP_ID ?? '')?.waits_for_jobs === true;
 
   function run(mine: Duty, job: Job, locks: readonly LockRequest[], reject: OpError | null): void {
+    ports.placement.forget(job.id);
     const runner = runJob(mine.session, opcodes, { job, locks, reject });
     mine.running.set(job.id, runner);
     if (isRepair(job)) mine.repairs.add(job.id);

@@ -4,9 +4,9 @@
  */
 import type { StateView } from '../config/api.ts';
 import { jobKey, meta_key } from '../config/keys.ts';
-import type { Job, LockRequest, OpInput } from '../config/model.ts';
+import type { Job, OpInput } from '../config/model.ts';
 import { isFinal } from './job-runner.ts';
-import { mergeLocks } from './locks.ts';
+import { type LockWish, mergeLocks } from './locks.ts';
 import { type Opcode, OpError } from './types.ts';
 
 export type Gate =
@@ -68,7 +68,7 @@ export function jobLocks(
   opcodes: ReadonlyMap<string, Opcode<unknown>>,
   job: Job,
   state: StateView,
-): readonly LockRequest[] {
+): readonly LockWish[] {
   return mergeLocks(
     job.ops.flatMap(({ input }) => {
       const opcode = opcodes.get(input.OP_ID);

@@ -11,11 +11,19 @@ import type { LockRequest } from '../config/model.ts';
 /** After this many more urgent jobs went first on locks that it waits for, a job is served before all others. */
 export const max_overtakes = 64;
 
+/** A lock as it is asked for. What was granted goes into the log as a plain {@link LockRequest}. */
+export interface LockWish extends LockRequest {
+  /** Never waited for: the job goes without it if another holds it, or waits for it and is ahead. */
+  readonly if_free?: true;
+}
+
 export interface LockTable {
   /** Takes locks that a running job already has by the log. Throws when they contradict another holder's. */
   retake(job: number, requests: readonly LockRequest[]): void;
   /** Enters the queue, or changes place and claims there. */
-  request(job: number, priority: number, requests: readonly LockRequest[]): void;
+  request(job: number, priority: number, wishes: readonly LockWish[]): void;
+  /** What a job was granted. */
+  heldBy(job: number): readonly LockRequest[];
   /** Gives up everything, held or waited for. */
   release(job: number): void;
   /**
@@ -34,14 +42,22 @@ interface Waiter {
   readonly job: number;
   priority: number;
   requests: readonly LockRequest[];
+  if_free: readonly LockRequest[];
   overtaken: number;
 }
 
-/** One request a lock name; exclusive wins. */
-export function mergeLocks(requests: readonly LockRequest[]): readonly LockRequest[] {
-  const merged = new Map<string, boolean>();
-  for (const { name, exclusive } of requests) merged.set(name, exclusive || (merged.get(name) ?? false));
-  return [...merged].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, exclusive]) => ({ name, exclusive }));
+/** One request a lock name; exclusive wins, and so does waiting for it. */
+export function mergeLocks(wishes: readonly LockWish[]): readonly LockWish[] {
+  const merged = new Map<string, LockWish>();
+  for (const wish of wishes) {
+    const { name, exclusive, if_free } = merged.get(wish.name) ?? wish;
+    merged.set(name, {
+      name,
+      exclusive: exclusive || wish.exclusive,
+      ...(if_free && wish.if_free && { if_free }),
+    });
+  }
+  return [...merged.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 export function createLockTable(): LockTable {
@@ -89,14 +105,16 @@ export function createLockTable(): LockTable {
       queue.delete(job);
       take(job, mergeLocks(requests));
     },
-    request(job, priority, requests) {
+    request(job, priority, wishes) {
       if (owned.has(job)) throw new Error(`lock table broken: job ${job} asks again for what it holds`);
-      const waiter = queue.get(job);
-      if (waiter) {
-        waiter.priority = priority;
-        waiter.requests = mergeLocks(requests);
-      } else queue.set(job, { job, priority, requests: mergeLocks(requests), overtaken: 0 });
+      const merged = mergeLocks(wishes);
+      const requests = merged.filter((wish) => !wish.if_free);
+      const if_free = merged
+        .filter((wish) => wish.if_free)
+        .map(({ name, exclusive }) => ({ name, exclusive }));
+      queue.set(job, { job, priority, requests, if_free, overtaken: queue.get(job)?.overtaken ?? 0 });
     },
+    heldBy: (job) => owned.get(job) ?? [],
     release(job) {
       queue.delete(job);
       for (const { name } of owned.get(job) ?? []) {
@@ -117,13 +135,11 @@ export function createLockTable(): LockTable {
         if (left.ordinary <= 0 && left.apart <= 0) break;
         const kind = apart(waiter.job) ? 'apart' : 'ordinary';
         if (kind === 'ordinary' && left.ordinary <= 0) continue;
-        const free =
-          left[kind] > 0 &&
-          conflict(waiter.job, waiter.requests, holders) === null &&
-          conflict(waiter.job, waiter.requests, claims) === null;
-        if (free) {
+        const areFree = (requests: readonly LockRequest[]): boolean =>
+          conflict(waiter.job, requests, holders) === null && conflict(waiter.job, requests, claims) === null;
+        if (left[kind] > 0 && areFree(waiter.requests)) {
           queue.delete(waiter.job);
-          take(waiter.job, waiter.requests);
+          take(waiter.job, [...waiter.requests, ...waiter.if_free.filter((lock) => areFree([lock]))]);
           granted.push(waiter.job);
           left[kind] -= 1;
           continue;

@@ -310,6 +310,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     ports: {
       placement: {
         choose: (ask, choiceOf) => session.wait(ports.placement.choose(ask, choiceOf)),
+        forget: (id) => ports.placement.forget(id),
         report: (ask) => session.wait(ports.placement.report(ask)),
       },
       live: (node) => ports.live(node),

@@ -44,6 +44,8 @@ export interface PlacementDesk {
    * @throws OpError when there is no answer, or too many wait for one
    */
   choose(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer>;
+  /** A job begins, or begins again: what it has chosen and not recorded is not to be in its own way. */
+  forget(job: number): void;
   /** Of the cluster as it is now, with what was chosen. @throws OpError when there is no answer */
   report<R extends Report>(ask: R): Promise<ReportOf<R>>;
 }
@@ -59,14 +61,14 @@ export const most_waiting = 200;
 
 export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps): PlacementDesk {
   const viewer = createPlacementViewer(state);
-  /** By job: it runs one op at a time. */
-  const on_their_way = new Map<number, Choice>();
+  /** By job: it runs one op at a time. New instances add up; any other choice replaces the one before. */
+  const on_their_way = new Map<number, readonly [Choice, ...Choice[]]>();
   let waiting = 0;
   let last: Promise<unknown> = Promise.resolve();
 
   function choices(): readonly Choice[] {
-    for (const [job, choice] of on_their_way) if (!isOnItsWay(state, choice)) on_their_way.delete(job);
-    return [...recordedChoices(state), ...on_their_way.values()];
+    for (const [job, [choice]] of on_their_way) if (!isOnItsWay(state, choice)) on_their_way.delete(job);
+    return [...recordedChoices(state), ...[...on_their_way.values()].flat()];
   }
 
   async function serve(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer> {
@@ -83,11 +85,14 @@ export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps):
     }
     const [chosen, second] = answer.nodes ?? [];
     const choice = chosen === undefined ? null : choiceOf(chosen.node, second?.node);
-    if (choice !== null) on_their_way.set(choice.job, choice);
+    if (choice === null) return answer;
+    const before = on_their_way.get(choice.job);
+    on_their_way.set(choice.job, before && choice.kind === 'new' ? [...before, choice] : [choice]);
     return answer;
   }
 
   return {
+    forget: (job) => void on_their_way.delete(job),
     async report(ask) {
       try {
         return await engine.report(viewer.view(live, choices()), ask);

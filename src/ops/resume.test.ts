@@ -313,7 +313,10 @@ const scenarios: readonly Scenario[] = [
     name: 'two instances at once',
     op: {
       OP_ID: 'OP_INSTANCE_MULTI_ALLOC',
-      instances: [create, { ...create, instance_name: 'db', pnode: null, start: false }],
+      instances: [
+        { ...create, pnode: null },
+        { ...create, instance_name: 'db', pnode: null, start: false },
+      ],
     },
     check: (w) => {
       assert.deepEqual(

@@ -3,11 +3,13 @@
  * it does or learns goes through {@link OpContext}, is recorded in the log before the next step begins, and is not done
  * again when another leader runs the function from the top.
  */
+
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine, Params } from '../config/model.ts';
 import type { OobCommand, OobPayload } from '../drivers/types.ts';
+import type { LockWish } from './locks.ts';
 
 export interface PlacedDisk {
   readonly template: string;
@@ -534,7 +536,7 @@ export interface Opcode<P> {
   parse(input: OpInput): P;
   /** Ganeti's one-line summary, e.g. `INSTANCE_CREATE(web1)`. */
   summary(params: P): string;
-  locks(params: P, state: StateView): readonly LockRequest[];
+  locks(params: P, state: StateView): readonly LockWish[];
   /**
    * It spends its time waiting for jobs of its own: it counts not against the number of running jobs, or it might wait for ever.
    * Nor may it take the lock `cluster`: whoever waited for that would stand between it and them.

@@ -10,7 +10,7 @@ import { heldLocks, type LockRow } from './job-fields.ts';
 function wanted(state: StateView, job: Job): readonly LockRequest[] {
   if (!isPending(job.status) || dependencyGate(state, job).type !== 'open') return [];
   try {
-    return jobLocks(opcodes, job, state);
+    return jobLocks(opcodes, job, state).filter(({ if_free }) => !if_free);
   } catch (error) {
     // It waits for nothing: the leader ends it with this error.
     if (error instanceof OpError) return [];

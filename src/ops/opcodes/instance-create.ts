@@ -67,6 +67,7 @@ import {
 } from './lookup.ts';
 import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { checkNics } from './nic-check.ts';
+import { candidateLocks, checkOpportunistic, nodesNotHeld } from './opportunistic.ts';
 import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
 import {
   checkBeParams,
@@ -104,7 +105,7 @@ const parse = parser({
   wait_for_sync: optional(flag, false),
   ignore_ipolicy: optional(flag, false),
   conflicts_check: optional(flag, true),
-  opportunistic_locking: { ...optional(flag, false), unused: true },
+  opportunistic_locking: optional(flag, false),
   source_shutdown_timeout: optional(integer(0, 86_400), 120),
   ...name_checks,
   file_driver: only(null, 'loop'),
@@ -155,6 +156,7 @@ export interface CreateParams extends NameChecks {
   readonly pnode: string | null;
   readonly snode: string | null;
   readonly group_name: string | null;
+  readonly opportunistic_locking: boolean;
   readonly start: boolean;
   readonly wait_for_sync: boolean;
   readonly tags: readonly string[];
@@ -230,6 +232,7 @@ export const instanceCreate: Opcode<CreateParams> = {
         'OP_INSTANCE_CREATE: parameter os_type is missing: expected the name of an OS definition, or no_install',
       );
     const where = { pnode: pnode_uuid ?? pnode, snode: snode_uuid ?? snode };
+    checkOpportunistic('OP_INSTANCE_CREATE', rest.opportunistic_locking, where.pnode);
     const disk_requests = disks.map(readDisk);
     const source = imports ? sourceOf(instance_name, src, src_path) : null;
     if (rest.disk_template !== null) checkSecondNode({ ...where, disks: disk_requests }, rest.disk_template);
@@ -255,13 +258,9 @@ export const instanceCreate: Opcode<CreateParams> = {
     );
     const nodes =
       given.pnode !== null && named.length > 0
-        ? named
-        : state.list('nodes').filter((node) => node.vm_capable);
-    return [
-      cluster_shared,
-      { name: `instance/${given.name}`, exclusive: true },
-      ...nodes.map((node) => nodeLock(node.uuid, false)),
-    ];
+        ? named.map((node) => nodeLock(node.uuid, false))
+        : candidateLocks(state, given.opportunistic_locking);
+    return [cluster_shared, { name: `instance/${given.name}`, exclusive: true }, ...nodes];
   },
   async run(ctx: RunContext, asked) {
     const found = asked.source === null ? null : await findBackup(ctx, asked.source);
@@ -370,7 +369,8 @@ async function restore(
     await tellSystem(ctx, uuid, primary_node, backup.name);
 }
 
-async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
+/** Judges what is asked for, and chooses its nodes; for use inside `learn`. */
+export async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const { state } = ctx;
   const cluster = clusterOf(state);
   if (findInstance(state, given.name))
@@ -423,10 +423,11 @@ async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
     nic_count: given.nics.length,
     disk_template,
   });
+  const locked = given.opportunistic_locking ? nodesNotHeld(state, ctx.job) : [];
   const { node, second, warning } =
     given.pnode !== null
       ? await pickNamed(ctx, wanted, given.pnode, given.snode)
-      : await pickNode(ctx, wanted, group?.uuid ?? null, given.ignore_ipolicy ? null : subject);
+      : await pickNode(ctx, wanted, group?.uuid ?? null, given.ignore_ipolicy ? null : subject, locked);
   const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
   const ignored = obeyPolicy(given.name, violations, given.ignore_ipolicy);
 

@@ -2,12 +2,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';
+import { createJobEngine } from '../engine.ts';
 import { createFakeWorld, type FakeWorld, leftovers, node_uuid } from '../fake-world.ts';
 import { ended, lead, runOp, settle } from '../test-harness.ts';
+import { opcodes } from './registry.ts';
 
 const one: Omit<OpInput, 'OP_ID'> = {
   ...{ instance_name: 'web', disk_template: 'diskless', disks: [], nics: [], no_install: true },
 };
+
+/** A node has room for one. */
+const large = (instance_name: string) => ({ ...one, instance_name, beparams: { memory: 3_000 } });
 
 function led(...instances: readonly Parameters<FakeWorld['addInstance']>[]): FakeWorld {
   const world = createFakeWorld();
@@ -16,7 +21,7 @@ function led(...instances: readonly Parameters<FakeWorld['addInstance']>[]): Fak
   return world;
 }
 
-test('of many instances none is made if one cannot be read, or is there', async () => {
+test('of many instances none is made if one cannot be read, is there, or fits nowhere beside the others', async () => {
   const world = led(['db', {}]);
   const make = (...instances: unknown[]) => runOp(world, { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances });
   for (const [instances, why] of [
@@ -24,11 +29,52 @@ test('of many instances none is made if one cannot be read, or is there', async 
     [[one, one], /web is given twice/],
     [[one, { ...one, instance_name: 'db' }], /there is an instance db already/],
     [[one, { ...one, OP_ID: 'OP_TEST_DELAY' }], /instance 1: OP_ID is "OP_TEST_DELAY"/],
+    [[one, { ...one, instance_name: 'x', pnode: 'n1' }], /x has a pnode and web has none/],
+    [[{ ...one, iallocator: 'hail' }], /instance 0: iallocator is given/],
+    [['a', 'b', 'c', 'd'].map(large), /instance d: no node will do/],
     [[], /expected at least one/],
   ] as const)
     assert.match(String(await make(...instances)), why);
   assert.equal(world.state.count('instances'), 1);
-  assert.equal(world.state.count('jobs'), 5, 'and no job was made');
+  assert.equal(world.state.count('jobs'), 8, 'and no job was made');
+});
+
+test('one of many that its group has no room for is left out, and a dry run says the same', async () => {
+  const world = led();
+  const instances = ['a', 'b', 'c', 'd'].map((name) => ({ ...large(name), group_name: 'default' }));
+  const op = { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances };
+  const answer = { allocatable: ['a', 'b', 'c'], failed: ['d'] };
+  assert.deepEqual(await runOp(world, { ...op, dry_run: true }), { ...answer, jobs: [] });
+  const jobs = [3, 4, 5];
+  assert.deepEqual(await runOp(world, op), { ...answer, jobs: jobs.map((job) => [true, job]) });
+  assert.match(String(world.job(2).ops[0]!.log), /instance d: no node will do/);
+  await settle(world, () => jobs.every((job) => ended(world, job)));
+  assert.deepEqual(jobs.map((job) => world.job(job).ops[0]!.input['pnode']).sort(), ['n1', 'n2', 'n3']);
+  assert.equal(world.state.count('instances'), 3);
+});
+
+test('a mirrored one of many is given both its nodes', async () => {
+  const world = led();
+  const instances = [{ ...one, disk_template: 'mirror', disks: [{ size: 1_024 }] }];
+  await runOp(world, { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances });
+  await settle(world, () => ended(world, 2));
+  assert.equal(world.job(2).status, 'success');
+});
+
+test('many that are placed again, since their plan did not reach the log, are not in their own way', async () => {
+  const world = createFakeWorld();
+  const ports = world.ports();
+  let plans = 0;
+  const propose: typeof ports.propose = (command) =>
+    command.type === 'step-end' && plans++ === 0
+      ? Promise.reject(new Error('slow disk'))
+      : ports.propose(command);
+  const engine = createJobEngine({ ...ports, propose }, opcodes);
+  world.onApplied(() => engine.wake());
+  engine.start(1);
+  const op = { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances: ['a', 'b'].map(large), dry_run: true };
+  assert.deepEqual(await runOp(world, op), { jobs: [], allocatable: ['a', 'b'], failed: [] });
+  assert.equal(plans, 2);
 });
 
 test('into another group each goes as it can: one that is down with its own disks is moved', async () => {

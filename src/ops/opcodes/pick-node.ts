@@ -6,7 +6,12 @@ import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
 import { nodesInSync } from '../../config/protected.ts';
 import { describeLoss, readLoss } from '../../placement/loss.ts';
-import { type AdmitAsk, explainRefusals, type PlacementAnswer } from '../../placement/placement-ask.ts';
+import {
+  type AdmitAsk,
+  type AllocateAsk,
+  explainRefusals,
+  type PlacementAnswer,
+} from '../../placement/placement-ask.ts';
 import type { Choice, ChosenInstance, NewChoice } from '../choices.ts';
 import type { RunContext } from '../op-context.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';
@@ -50,28 +55,41 @@ export const admissionOf = (cluster: Cluster) => ({
  * Throws `insufficient_resources` saying of every node why it will not do.
  * @param group uuid of the only one that will do
  * @param subject what has to keep to the policy of its group; null: nothing has
+ * @param locked uuids of nodes that other jobs have: where it would do only with them, `temp_insufficient_resources` is thrown
  */
 export async function pickNode(
   ctx: RunContext,
   wanted: NewInstance,
   group: string | null,
   subject: PolicySubject | null,
+  locked: readonly string[],
 ): Promise<PickedNew> {
   const cluster = clusterOf(ctx.state);
   const mirrored = wanted.instance.disk_template === mirror_template;
+  const ask: AllocateAsk = {
+    type: 'allocate',
+    instance: rowOf(cluster, wanted),
+    node_count: mirrored ? 2 : 1,
+    group,
+    exclude: subject === null ? [] : againstPolicy(ctx, cluster, subject),
+    ...admissionOf(cluster),
+    // Done above, in words that say by how much.
+    check_policy: false,
+  };
   const answer = await ctx.ports.placement.choose(
-    {
-      type: 'allocate',
-      instance: rowOf(cluster, wanted),
-      node_count: mirrored ? 2 : 1,
-      group,
-      exclude: subject === null ? [] : againstPolicy(ctx, cluster, subject),
-      ...admissionOf(cluster),
-      // Done above, in words that say by how much.
-      check_policy: false,
-    },
+    { ...ask, exclude: [...ask.exclude, ...locked.map((uuid) => [uuid, 'is locked'] as const)] },
     (node, second) => newChoice(ctx, wanted, node, mirrored ? second : undefined),
   );
+  if (answer.nodes === null && locked.length > 0) {
+    const unlocked = await ctx.ports.placement.choose(ask, () => null);
+    // Throws where waiting would not help either.
+    picked(ctx, unlocked);
+    throw new OpError(
+      'OpPrereqError',
+      `no node will do while other jobs have their locks; try again: there is room on ${unlocked.nodes?.map(({ name }) => name).join(' and ')}`,
+      'temp_insufficient_resources',
+    );
+  }
   const second = mirrored ? answer.nodes?.[1] : undefined;
   return { ...picked(ctx, answer), second: second === undefined ? null : needNode(ctx.state, second.node) };
 }
