@@ -39,6 +39,11 @@ function begin(extra: Partial<OpInput>, prepare: (world: FakeWorld) => void, hoo
   return { world, engine, job: job! };
 }
 
+/** The first move takes some turns and other jobs none, so that a test can act before the second. */
+const unhurried: Hooks = {
+  call: ({ key }) => (key.job === 2 ? new Promise((resolve) => setImmediate(resolve)) : undefined),
+};
+
 async function outcome(extra: Partial<OpInput>, prepare: (world: FakeWorld) => void) {
   const { world, engine, job } = begin(extra, prepare);
   await settle(world, () => ended(world, job));
@@ -303,9 +308,13 @@ test('it ends at the first move that fails, and says how far it came', async () 
 });
 
 test('canceled, it ends before the next move, and what was moved stays', async () => {
-  const { world, engine, job } = begin({}, (w) => {
-    for (const name of ['a', 'b', 'c']) w.addInstance(name);
-  });
+  const { world, engine, job } = begin(
+    {},
+    (w) => {
+      for (const name of ['a', 'b', 'c']) w.addInstance(name);
+    },
+    unhurried,
+  );
   await settle(world, () => moves(world).length === 1);
   world.apply({ type: 'job-cancel', time: 3, job });
   await settle(world, () => ended(world, job));
@@ -323,7 +332,7 @@ test('what is gone when its turn comes is left out; what was started meanwhile i
   const first = (hypervisor: 'fake' | 'lxc') => (world: FakeWorld) => {
     for (const name of ['a', 'b']) world.addInstance(name, { up: false, hypervisor });
   };
-  const gone = begin({}, first('fake'));
+  const gone = begin({}, first('fake'), unhurried);
   await settle(gone.world, () => moves(gone.world).length === 1);
   const [removal] = gone.world.submit([{ OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'b' }]);
   await settle(gone.world, () => ended(gone.world, gone.job) && ended(gone.world, removal!));
@@ -334,7 +343,7 @@ test('what is gone when its turn comes is left out; what was started meanwhile i
   );
 
   const started = async (hypervisor: 'fake' | 'lxc') => {
-    const { world, engine, job } = begin({}, first(hypervisor));
+    const { world, engine, job } = begin({}, first(hypervisor), unhurried);
     await settle(world, () => moves(world).length === 1);
     world.submit([{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'b' }]);
     await settle(world, () => ended(world, job));
