@@ -172,7 +172,7 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
     const { job: id } = parse(job_schema, 'job.watch', params);
     await readState(member, false);
     if (member.archive && state.get('jobs', jobKey(id)) === undefined) {
-      const [job] = await member.archive.read([id], () => true);
+      const [job] = await member.archive.read([id], null);
       if (job) {
         ctx.event({ type: 'job', job } satisfies JobEvent);
         return job;

@@ -4,9 +4,9 @@ import { jobKey } from '../config/keys.ts';
 import { isDestroyed } from './destroyed.ts';
 import type { JobArchive } from './job-archive.ts';
 import type { ChangesHandler } from './machine.ts';
-import { compileFilter } from './query/filter.ts';
-import { type JobRow, job_fields } from './query/job-fields.ts';
+import type { JobRow } from './query/job-fields.ts';
 import type { QueryFilter } from './query/types.ts';
+import type { SharedArchive } from './shared-archive.ts';
 
 /** What is to be told of all changes from now on. */
 export function feedArchive(state: StateView, archive: Pick<JobArchive, 'add'>): ChangesHandler {
@@ -28,8 +28,6 @@ export function feedArchive(state: StateView, archive: Pick<JobArchive, 'add'>):
   };
 }
 
-const fields = new Map(job_fields.map((field) => [field.name, field]));
-
 const asksForArchived = (part: unknown): boolean =>
   Array.isArray(part) && (part[1] === 'archived' || part.some(asksForArchived));
 
@@ -39,7 +37,7 @@ const asksForArchived = (part: unknown): boolean =>
  */
 export async function withArchived(
   state: StateView,
-  archive: Pick<JobArchive, 'read'>,
+  archive: SharedArchive,
   { names, filter, all }: { names: readonly string[]; filter: QueryFilter | null; all: boolean },
 ): Promise<readonly JobRow[] | null> {
   const gone = names
@@ -50,8 +48,7 @@ export async function withArchived(
   if (by_name ? gone.length === 0 : !all && !asksForArchived(filter)) return null;
   // Before the archive is read: one that leaves meanwhile is in one of the two.
   const queued = state.list('jobs');
-  const holds = filter === null || by_name ? () => true : compileFilter(filter, fields).holds;
-  const found = await archive.read(by_name ? gone : null, (job) => holds({ ...job, archived: true }));
+  const found = await (by_name ? archive.read(gone, null) : archive.read(null, filter));
   const rows = new Map<number, JobRow>(found.map((job) => [job.id, { ...job, archived: true }]));
   for (const job of queued) rows.set(job.id, job);
   return [...rows.values()].sort((a, b) => a.id - b.id);

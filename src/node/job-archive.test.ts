@@ -9,7 +9,9 @@ import type { Job } from '../config/model.ts';
 import { stateWith, three_nodes } from '../config/test-fixtures.ts';
 import { feedArchive, withArchived } from './archived-jobs.ts';
 import { openJobArchive } from './job-archive.ts';
+import { type Mesh, RpcError, type RpcHandler } from './mesh-types.ts';
 import type { QueryFilter } from './query/types.ts';
+import { shareArchive } from './shared-archive.ts';
 import { createTestEnv } from './test-env.ts';
 
 function setUp(t: TestContext, limits: Parameters<typeof openJobArchive>[2] = {}) {
@@ -28,9 +30,25 @@ function setUp(t: TestContext, limits: Parameters<typeof openJobArchive>[2] = {}
   };
 }
 
-test('what leaves the state is found by number, by filter and with all, and not otherwise', async (t) => {
-  const { archive } = setUp(t);
+/** Three hosts, of which only the last has seen jobs 1 and 3 leave the state; the first does not answer. */
+function threeHosts(t: TestContext, limits: Parameters<typeof setUp>[1] = {}) {
+  const { archive, env } = setUp(t, limits);
   const state = stateWith(...three_nodes);
+  const handlers = new Map<number, RpcHandler>();
+  const asked: number[] = [];
+  const meshOf = (member: number): Pick<Mesh, 'call' | 'handle' | 'isUp'> => ({
+    isUp: () => true,
+    handle: (_method, handler) => void handlers.set(member, handler),
+    async call(to, _method, params) {
+      asked.push(to);
+      if (to === 1) throw new RpcError('timeout', 'no answer');
+      return handlers.get(to)!(member, params, { note: () => undefined, signal: t.signal }).catch((error) => {
+        throw new RpcError(error.code, error.message);
+      });
+    },
+  });
+  const lacks = shareArchive(setUp(t).archive, { state, env, mesh: meshOf(2), member: 2 });
+  const has = shareArchive(archive, { state, env, mesh: meshOf(3), member: 3 });
   const feed = feedArchive(state, archive);
   const apply = (command: Command) => {
     assert.ok(state.apply(state.index + 1, command).ok);
@@ -40,15 +58,30 @@ test('what leaves the state is found by number, by filter and with all, and not 
   apply({ type: 'job-submit', time: 1, request_id: 'request-1', jobs: [job, job, job] });
   for (const id of [1, 3]) apply({ type: 'job-cancel', time: 2, job: id });
   apply({ type: 'job-archive', time: 3, jobs: [1, 3] });
-  const seen = async (names: readonly string[], filter: QueryFilter | null, all = false) =>
-    (await withArchived(state, archive, { names, filter, all }))?.map(
-      (row) => `${row.id}${row.archived ? ` ${row.status}` : ''}`,
-    );
-  assert.deepEqual(await seen([], null, true), ['1 canceled', '2', '3 canceled']);
-  assert.deepEqual(await seen(['1', '9'], null), ['1 canceled', '2']);
-  assert.deepEqual(await seen([], ['&', ['?', 'archived'], ['>', 'id', 1]]), ['2', '3 canceled']);
-  assert.equal(await seen([], ['>', 'id', 1]), undefined);
-  assert.equal(await seen(['2'], null), undefined);
+  return { state, archive, asked, has, lacks };
+}
+
+for (const host of ['has', 'lacks'] as const)
+  test(`what leaves the state is found by number, by filter and with all, on a host that ${host} it`, async (t) => {
+    const { state, asked, [host]: archive } = threeHosts(t);
+    const seen = async (names: readonly string[], filter: QueryFilter | null, all = false) =>
+      (await withArchived(state, archive, { names, filter, all }))?.map(
+        (row) => `${row.id}${row.archived ? ` ${row.status}` : ''}`,
+      );
+    assert.deepEqual(await seen([], null, true), ['1 canceled', '2', '3 canceled']);
+    assert.deepEqual(await seen(['1', '9'], null), ['1 canceled', '2']);
+    assert.deepEqual(await seen([], ['&', ['?', 'archived'], ['>', 'id', 1]]), ['2', '3 canceled']);
+    assert.equal(await seen([], ['>', 'id', 1]), undefined);
+    assert.equal(await seen(['2'], null), undefined);
+    assert.equal(asked.length > 0, host === 'lacks');
+  });
+
+test('much comes from another host in pages, and too much is refused as it is there', async (t) => {
+  const { archive, asked, lacks } = threeHosts(t);
+  for (const id of [1, 3]) archive.add({ id, ops: [{ result: 'é'.repeat(900_000) }] } as unknown as Job);
+  assert.equal((await lacks.read(null, null)).length, 2);
+  assert.deepEqual(asked, [1, 3, 3]);
+  await assert.rejects(threeHosts(t, { answer_chars: 10 }).lacks.read(null, null), /expected fewer/);
 });
 
 test('a torn line costs that job alone, and one that comes twice is there once', async (t) => {

@@ -42,7 +42,6 @@ import type { LeaseRenewal } from './ha-types.ts';
 import { createHealthWatch } from './health-watch.ts';
 import { createHookRecord } from './hook-record.ts';
 import type { Host } from './host.ts';
-import type { JobArchive } from './job-archive.ts';
 import { askJoinHooks } from './join-hooks.ts';
 import { admitJoiner, joinIsOpen } from './join-server.ts';
 import { openJournal } from './journal.ts';
@@ -66,6 +65,7 @@ import { serveSurvey } from './recover-survey.ts';
 import { watchLog } from './recover-watch.ts';
 import { createReleaseRecord, type ReleaseRecord } from './release-record.ts';
 import { beginAnew, watchOwnNumber } from './renewal.ts';
+import { type SharedArchive, shareArchive } from './shared-archive.ts';
 import { openStores } from './storage-fault.ts';
 import { tellRemoved } from './tell-removed.ts';
 import { createWatchdogRecord } from './watchdog-record.ts';
@@ -88,7 +88,7 @@ export interface Member {
   readonly file: MemberFile;
   readonly placement: PlacementService;
   /** null: this host keeps none. */
-  readonly archive: Pick<JobArchive, 'read'> | null;
+  readonly archive: SharedArchive | null;
   readonly measures: Pick<Host['measures'], 'lookUpName'>;
   readonly opcodeNames: readonly string[];
   /** Tests only; null in a real agent. */
@@ -733,7 +733,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     },
     node_uuid: file.node_uuid,
     placement,
-    archive,
+    archive: archive && shareArchive(archive, { state, mesh, env, member: file.member }),
     measures: host.measures,
     opcodeNames: [...opcodes.keys()],
     crash: deps.crash,

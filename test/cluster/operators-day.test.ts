@@ -1,14 +1,14 @@
 /** A script of Ganeti's commands, as administrators write them, against real agents; the guests are none. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import process from 'node:process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { packageRoot } from '../../cli/lab/host.ts';
-import { allMembers, waitUntil, withLab } from './support.ts';
+import { allMembers, rowOf, waitUntil, withLab } from './support.ts';
 
 const script = fileURLToPath(new URL('./operators-day.sh', import.meta.url));
 const programs = ['backup', 'cluster', 'debug', 'filter', 'instance', 'job', 'node'];
@@ -29,4 +29,6 @@ test('an operator’s day: the commands of Ganeti do what they did there', { tim
   assert.match(stdout, /a good day\n$/);
   const master = () => readFileSync(join(lab.node('n3').run_dir, 'ssconf/ssconf_master_node'), 'utf8');
   await waitUntil(() => master() === `${node.name}\n`, 'the ssconf files to name the new leader');
+  rmSync(join(lab.node('n3').data_dir, 'archive'), { recursive: true });
+  assert.equal((await rowOf(lab, 'n3', 'job', '1')).status, 'success', 'who lacks a job asks the others');
 });

@@ -39,7 +39,7 @@ function inputs(job: Job): unknown {
   });
 }
 
-/** A job of the state, or of this host's archive. */
+/** A job of the state, or of an archive. */
 export type JobRow = Job & { readonly archived?: true };
 
 export const job_fields: readonly Field<JobRow>[] = [
