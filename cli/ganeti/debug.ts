@@ -11,6 +11,7 @@ import type { Session } from '../session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../submit.ts';
 import { addAllocatorCommand } from './allocator.ts';
 import { readJsonList } from './json-file.ts';
+import { repeatEvery } from './repeat.ts';
 import { testJobQueue } from './test-jobqueue.ts';
 
 interface DelayOptions extends SubmitOptions {
@@ -74,12 +75,11 @@ export function addDebugCommands(debug: Command, wrap: Wrap): void {
     );
   addListOptions(debug.command('locks'))
     .description('what jobs have locked')
-    .option('--interval <seconds>', 'refused: see watch(1)')
+    .option('--interval <seconds>', 'again and again, until Ctrl-C')
     .action(
       wrap((session, options: ListOptions & { readonly interval?: string }) => {
-        if (options.interval !== undefined)
-          throw usageError('--interval is not there', `watch -n ${options.interval} gnt-debug locks`);
-        return printList(session, 'lock', [], options);
+        const print = () => printList(session, 'lock', [], options);
+        return options.interval === undefined ? print() : repeatEvery(session, options.interval, print);
       }),
     );
   debug

@@ -55,6 +55,23 @@ test('every command of Ganeti is known, and every option of those that are there
   assert.deepEqual(lacking, []);
 });
 
+test('gnt-debug locks --interval lists until Ctrl-C', async (t) => {
+  serveRows(agent, { lock: [{ name: 'node/n1' }] });
+  const { status, out } = await runCli(
+    agent.socket,
+    'gnt-debug locks --no-headers -o name --interval 0.02'.split(' '),
+    {
+      onStart(interrupt) {
+        const presses = setInterval(() => agent.requests.length >= 3 && interrupt(), 5);
+        t.after(() => clearInterval(presses));
+      },
+    },
+  );
+  assert.equal(status, 0);
+  assert.match(out, /^(node\/n1\n\n){2,}node\/n1\n$/);
+  assert.match((await run('gnt-debug locks --interval soon')).err, /"soon": expected seconds/);
+});
+
 test('the same commands, options, output and exit statuses as Ganeti’s', async () => {
   const list = await run('gnt-instance list --no-headers --separator=| -o name,pnode,oper_ram');
   assert.deepEqual([list.status, list.out], [0, 'db1|n2|-\nweb1|n1|1536\nweb2|n3|?\n']);
