@@ -44,6 +44,7 @@ beforeEach(() => {
   const document = ganetiDocument(2, 5);
   for (const [at, { name }] of world.state.list('nodes').entries())
     document.nodes[uuidOf('b0b0', at)].name = name;
+  document.cluster.zeroing_image = '/srv/zero.img';
   writeFileSync(file, JSON.stringify(document));
 });
 
@@ -55,7 +56,7 @@ test('without --yes it only says what would be', async () => {
   assert.equal(status, 0, err);
   assert.match(out, /^Cluster ganeti.example.com of Ganeti 3.0, 2 nodes, 2 of them members here$/m);
   assert.match(out, /^instances +5 +0 +0$/m);
-  assert.match(out, /^ {2}the cluster: uid_pool is left out: guests take no users from a pool$/m);
+  assert.match(out, /^ {2}the cluster: zeroing_image is left out: there are no helper guests$/m);
   assert.match(err, /Nothing was changed. To enter it: the same with --yes/);
   const both = await run('import', 'ganeti', '--yes', '--dry-run', 'config.data');
   assert.match(both.err, /Nothing was changed/);

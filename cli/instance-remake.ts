@@ -124,7 +124,7 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
     .option('-n, --node <node>', 'where it goes')
     .option('-f, --force', 'do not ask')
     .option('--shutdown-timeout <time>', 'how long the guest may take (2m)')
-    .option('--compress <how>', 'only none: holes are not sent')
+    .option('--compress <how>', 'none or gzip: of the data on their way')
     .option('--ignore-consistency', 'accepted for Ganeti’s sake')
     .option('--ignore-ipolicy', 'beyond the limits of the other group’s instance policy')
     .action(

@@ -156,10 +156,14 @@ export function describeCluster(info: Dict): Dict {
       'file storage path': info.file_storage_dir,
       'shared file storage path': info.shared_file_storage_dir,
       'maintenance of node health': info.maintain_node_health,
+      'uid pool': ((info.uid_pool ?? []) as readonly number[][])
+        .map((range) => [...new Set(range)].join('-'))
+        .join(', '),
       'default instance allocator': info.default_iallocator,
       'primary ip version': info.primary_ip_version,
       'preallocation wipe disks': info.prealloc_wipe_disks,
       'enabled disk templates': info.enabled_disk_templates,
+      'instance communication network': info.instance_communication_network,
       'enabled user shutdown': info.enabled_user_shutdown,
     },
     'Default node parameters': info.ndparams,

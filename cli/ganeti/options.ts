@@ -33,6 +33,15 @@ const list = (param: string): Effect => ({
   param,
   read: (value) => value.split(',').filter((word) => word !== ''),
 });
+/** `4000-4019,4100`, as pairs. */
+const uids = (param: string): Effect => ({
+  param,
+  read: (value, option) =>
+    (value.match(/[^, ]+/g) ?? []).map((range) => {
+      const ends = range.split('-').map((end) => parseWhole(end, option));
+      return ends.length === 1 ? [...ends, ...ends] : ends;
+    }),
+});
 /** `kvm:key=value`, or `plain/xenvg:key=value` with a name below the kind. May be repeated. */
 const sets = (param: string): Effect => ({
   param,
@@ -73,7 +82,7 @@ const cluster_settings: Effects = {
   ...states,
   '--vg-name <vg>': text('vg_name'),
   '--maintain-node-health <yes|no>': yesNo('maintain_node_health'),
-  '--uid-pool <uids>': list('uid_pool'),
+  '--uid-pool <uids>': uids('uid_pool'),
   '--drbd-usermode-helper <path>': text('drbd_helper'),
   '-I, --default-iallocator <name>': text('default_iallocator'),
   '--default-iallocator-params <params>': pairs('default_iallocator_params'),
@@ -178,8 +187,8 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       ...cluster_settings,
       '--max-tracked-jobs <n>': whole('max_tracked_jobs'),
       '--instance-communication-network <name>': text('instance_communication_network'),
-      '--add-uids <uids>': list('add_uids'),
-      '--remove-uids <uids>': list('remove_uids'),
+      '--add-uids <uids>': uids('add_uids'),
+      '--remove-uids <uids>': uids('remove_uids'),
       '--reserved-lvs <list>': list('reserved_lvs'),
       '--modify-etc-hosts <yes|no>': yesNo('modify_etc_hosts'),
       '--enabled-data-collectors <params>': pairs('enabled_data_collectors'),

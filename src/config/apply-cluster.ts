@@ -47,8 +47,22 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
   const before = draft.cluster();
   const { ha, ...changes } = command.changes;
   if (changes.rapi_pem !== undefined) checkLevel('a given certificate', before.feature_level);
-  const { rapi_pem, ...merged } = { ...before, ...changes, ha: { ...before.ha, ...ha } };
-  const after: Cluster = touched({ ...merged, ...(rapi_pem && { rapi_pem }) }, command.time);
+  const {
+    rapi_pem,
+    uid_pool = [],
+    instance_communication_network: network = '',
+    ...rest
+  } = { ...before, ...changes };
+  // Absent when empty: a lower feature level knows none of them.
+  const later = {
+    ...(rapi_pem && { rapi_pem }),
+    ...(uid_pool.length > 0 && { uid_pool }),
+    ...(network !== '' && { instance_communication_network: network }),
+  };
+  const after: Cluster = touched({ ...rest, ...later, ha: { ...before.ha, ...ha } }, command.time);
+  if (changes.uid_pool !== undefined) checkLevel('a uid pool', after.feature_level);
+  if (network !== '' && ![...draft.values('networks')].some(({ name }) => name === network))
+    refuse('not-found', `there is no network ${network}`);
   checkShape(clusterShape, after, 'cluster');
   if (after.generation !== before.generation) {
     // Every member's mesh says it: nothing but a recovery may change it.

@@ -3,9 +3,11 @@
  * NICs', and whoever owns an instance reaches its networks. Addresses are given here, when the entry is applied: whichever
  * leader asked, and whatever it knew.
  */
+
 import { canonical, parseRange } from './addresses.ts';
 import type { Command } from './commands.ts';
 import { born, type Draft, touched } from './draft.ts';
+import { cluster_key } from './keys.ts';
 import { limits } from './limits.ts';
 import type { Instance, Network, Nic, NodeGroup } from './model.ts';
 import {
@@ -36,6 +38,13 @@ export function applyNetworkAdd(draft: Draft, command: Of<'network-add'>): strin
 /** Value: null. */
 export function applyNetworkSet(draft: Draft, command: Of<'network-set'>): null {
   const { uuid, changes, reserve, release, time } = command;
+  const cluster = draft.cluster();
+  if (changes.name !== undefined && cluster.instance_communication_network === draft.network(uuid).name)
+    draft.put(
+      'cluster',
+      cluster_key,
+      touched({ ...cluster, instance_communication_network: changes.name }, time),
+    );
   put(draft, touched({ ...draft.network(uuid), ...changes }, time), reserve, release);
   return null;
 }
@@ -82,6 +91,8 @@ export function applyNetworkRemove(draft: Draft, command: Of<'network-remove'>):
     if (group.networks?.[uuid] !== undefined)
       refuse('in-use', `node group ${group.name} is connected to network ${name}`);
   }
+  if (draft.cluster().instance_communication_network === name)
+    refuse('in-use', `network ${name} is the cluster's instance_communication_network`);
   draft.delete('networks', uuid);
   return null;
 }

@@ -23,7 +23,12 @@ export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 export const known_levels: KnownLevels = { oldest: 1, newest: 2 };
 
 /** A command, or what a field of one asks for. */
-type Feature = Command['type'] | 'a detached disk' | 'a forthcoming instance' | 'a given certificate';
+type Feature =
+  | Command['type']
+  | 'a detached disk'
+  | 'a forthcoming instance'
+  | 'a given certificate'
+  | 'a uid pool';
 
 /** What the first level did not have. */
 const since: { readonly [type in Feature]?: number } = {
@@ -39,6 +44,7 @@ const since: { readonly [type in Feature]?: number } = {
   'a detached disk': 2,
   'a forthcoming instance': 2,
   'a given certificate': 2,
+  'a uid pool': 2,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -48,6 +54,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['disks', 2, 'detached disks', 'detached'],
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
   ['cluster', 2, 'certificates of renew-crypto --rapi-certificate', 'rapi_pem'],
+  ['cluster', 2, 'uids in a pool', 'uid_pool'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

@@ -30,6 +30,7 @@ export const limits = {
   addresses_per_nic: 16,
   /** Of reserved addresses, in a network. */
   reserved_ranges: 10_000,
+  uid_ranges: 256,
   disks_per_instance: 16,
   /** Of a mirrored disk: hosts that had a copy and have not removed it yet. */
   stale_copies: 16,

@@ -126,6 +126,10 @@ export interface Cluster extends Item, Tagged, StaticState {
   readonly blacklisted_os?: readonly string[];
   /** Instances with the parameter `user_shutdown` that shut themselves down stay down. Absent: no. */
   readonly enabled_user_shutdown?: boolean;
+  /** Users that guests with `security_model=pool` run as, in ranges. Absent: none. */
+  readonly uid_pool?: readonly (readonly [first: number, last: number])[];
+  /** Name of the network in which guests reach their hosts. Absent: none. */
+  readonly instance_communication_network?: string;
   /** See {@link Admission}. Absent: `warn`. */
   readonly admission?: Admission;
   /** What loss it is about: so many nodes of a group at once (`2`), or a level of failure domains (`rack`). Absent: `1`. */

@@ -52,6 +52,11 @@ export interface DiskCopyOptions {
 }
 
 export interface StorageDriver {
+  /** For ranges on their way to another host, beside the event loop. Absent: they go as they are. */
+  readonly packing?: {
+    pack(bytes: Uint8Array): Promise<Uint8Array>;
+    unpack(packed: Uint8Array, most_bytes: number): Promise<Uint8Array>;
+  };
   readonly template: string;
   capabilities(): Promise<Capabilities>;
   /** The path a new disk gets: known before it exists, so that undo can name it. */
@@ -422,6 +427,8 @@ export interface GuestSpec {
   readonly protected: boolean;
   /** Whole cores, or whole NUMA nodes, that no other guest of its host runs on. Absent: it shares them. */
   readonly exclusive?: 'cpu' | 'numa';
+  /** The cluster's, for `security_model=pool`. */
+  readonly uid_pool?: readonly (readonly [first: number, last: number])[];
 }
 
 export interface GuestInfo {
@@ -456,6 +463,8 @@ export interface MigrationDoor {
   readonly port: number;
   /** Where it takes in what is on the disks; null: both hosts reach them. */
   readonly disks_port: number | null;
+  /** It expects memory over several connections. */
+  readonly multifd?: boolean;
   /** Who does not know it is not let in, and cannot read along: never logged, never part of the configuration. */
   readonly key: string;
 }
@@ -773,3 +782,9 @@ export interface MasterIpDriver {
   /** Whether the address is on this host. */
   holds(params: MasterIpParams): Promise<boolean>;
 }
+
+/** The link of routed NICs that lead to the guest's own host, and no further. Ganeti's name. */
+export const communication_link = 'communication_rt';
+
+/** What every host is on that link. */
+export const communication_address = '169.254.169.254';

@@ -1,4 +1,5 @@
 /** What of a Ganeti cluster's own settings is to be set here: only what differs. */
+
 import { default_beparams, default_nicparams } from '../config/defaults.ts';
 import { checkIPolicy, checkIPolicyParts, fillIPolicy } from '../config/ipolicy.ts';
 import type { Cluster, GroupIPolicy, IPolicy, Params } from '../config/model.ts';
@@ -101,6 +102,7 @@ export function clusterParameters(
     'blacklisted_os',
     cluster.blacklisted_os.map((os) => ['add', os]),
   );
+  put('uid_pool', cluster.uid_pool);
   const plain = {
     mac_prefix: cluster.mac_prefix,
     candidate_pool_size: cluster.candidate_pool_size,

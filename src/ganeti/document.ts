@@ -135,6 +135,7 @@ const cluster = z.looseObject({
   file_storage_dir: optional(z.string()),
   shared_file_storage_dir: optional(z.string()),
   enabled_user_shutdown: optional(z.boolean()),
+  uid_pool: list(z.tuple([z.int(), z.int()])),
   hidden_os: list(z.string()),
   blacklisted_os: list(z.string()),
 });

@@ -134,6 +134,8 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     shared_file_storage_dir: cluster.shared_file_storage_dir,
     hidden_os: cluster.hidden_os ?? [],
     blacklisted_os: cluster.blacklisted_os ?? [],
+    uid_pool: cluster.uid_pool ?? [],
+    instance_communication_network: cluster.instance_communication_network ?? '',
     enabled_user_shutdown: cluster.enabled_user_shutdown ?? false,
     ...stateThere(cluster, 'the cluster', notes),
     ...fixed_settings,
@@ -149,7 +151,6 @@ const fixed_settings = {
   max_tracked_jobs: 25,
   default_iallocator: 'hail',
   default_iallocator_params: {},
-  uid_pool: [],
   highest_used_port: 10_999,
   tcpudp_port_pool: [],
   modify_etc_hosts: true,
@@ -161,7 +162,6 @@ const fixed_settings = {
   candidate_certs: {},
   install_image: '',
   zeroing_image: '',
-  instance_communication_network: '',
   compression_tools: ['gzip', 'gzip-fast', 'gzip-slow'],
   data_collectors: Object.fromEntries(
     ['cpu-avg-load', 'xen-cpu-avg-load', 'diskstats', 'drbd', 'inst-status-xen', 'lv'].map((name) => [

@@ -148,7 +148,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   document.disks[at(1).disks[0]].dev_type = 'rbd';
   Object.assign(at(3), { forthcoming: true, primary_node: null, disks: [] });
   at(4).nics[0].ip = '10.99.0.1';
-  document.cluster.hvparams.kvm.security_model = 'pool';
+  document.cluster.hvparams.kvm.disk_type = 'mtd';
   at(6).name = 'Not_A_Host';
   const planned = plan(world, document);
   const named = (...indices: readonly number[]) => indices.map((index) => `instance ${instanceName(index)}`);
@@ -159,9 +159,10 @@ test('what has no place here is left out by name and reason, and comes when ther
   assert.deepEqual(noteOf(planned, /no instance has it/), [`disk ${uuidOf('d0d0', 3)}`]);
   assert.deepEqual(noteOf(planned, /10.99.0.1 is not in network lan/), named(4));
   assert.deepEqual(noteOf(planned, /"Not_A_Host" is no host name/), ['instance Not_A_Host']);
-  assert.deepEqual(noteOf(planned, /security_model="pool" is left out/), ['the cluster']);
+  assert.deepEqual(noteOf(planned, /disk_type="mtd" is left out/), ['the cluster']);
   assert.deepEqual(planned.fates.instances, { taken: 1, there: 0, left_out: 8 });
   await carryOut(world, planned);
+  assert.deepEqual(presentIn(world.state).cluster.uid_pool, [[4000, 4019]]);
   // Addresses of those that are not here are nobody's to give.
   const reserved = presentIn(world.state).networks[0]?.reserved;
   assert.deepEqual(reserved, ['10.20.0.2-10.20.0.8', '10.20.0.10', '10.20.255.246-10.20.255.254']);

@@ -122,7 +122,6 @@ export function takeNdParams(given: Params, about: string, notes: Notes): Params
 
 /** Settings of Ganeti's that have no like here: the values that ask for nothing, and what becomes of others. */
 const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[], becomes: string])[] = [
-  ['uid_pool', [[]], 'guests take no users from a pool'],
   ['reserved_lvs', [[]], 'there is no LVM, and so nothing to reserve in it'],
   ['maintain_node_health', [false], 'hosts that are cut off end their guests themselves'],
   ['prealloc_wipe_disks', [false], 'new disks are empty files: there is nothing to wipe'],
@@ -130,7 +129,11 @@ const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[
   ['default_iallocator_params', [{}], 'placement is built in'],
   ['install_image', [''], 'there are no installations by a helper guest'],
   ['zeroing_image', [''], 'there are no helper guests'],
-  ['instance_communication_network', [''], 'guests and their hosts do not communicate'],
+  [
+    'instance_communication_network',
+    [''],
+    'name it once its network is here: gnt-cluster modify --instance-communication-network',
+  ],
 ];
 
 export function noteIdleSettings(cluster: GanetiCluster, notes: Notes): void {

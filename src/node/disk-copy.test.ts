@@ -1,12 +1,14 @@
 /** Real images, both on this host: what is copied, what is not sent, and that it goes on after a while without an answer. */
+
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createFileStorageDriver } from '../drivers/storage/file.ts';
 import type { DiskSpec, StorageDriver } from '../drivers/types.ts';
-import { type CopyOptions, chunk_bytes, copyDiskHere } from './disk-copy.ts';
+import { type CopyOptions, chunk_bytes, copyDiskHere, readRange } from './disk-copy.ts';
 
 const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c02';
 const size = 6;
@@ -84,4 +86,23 @@ test('a host that does not answer for a while is asked again; what it refuses en
   await assert.rejects(copyDiskHere(to.storage, to.disk, refusing), /remote/);
   const silent = optionsFor(from, [], () => code('unreachable'));
   await assert.rejects(copyDiskHere(to.storage, to.disk, silent), /unreachable/);
+});
+
+test('compressed, a range is sent shorter, or as it is where that gains nothing', async (t) => {
+  const [from, to] = [await side(t), await side(t)];
+  await writeAt(from.disk, 5, 'first');
+  await from.storage.write(from.disk, chunk_bytes, randomBytes(chunk_bytes));
+  let sent_bytes = 0;
+  await copyDiskHere(to.storage, to.disk, {
+    ...optionsFor(from, [], () => null),
+    compress: true,
+    async ask(params) {
+      const bytes = await readRange(from.storage, from.disk, params);
+      sent_bytes += bytes?.byteLength ?? 0;
+      return bytes;
+    },
+  });
+  assert.ok(sent_bytes < 1.1 * chunk_bytes, `${sent_bytes}`);
+  const [one, two] = await Promise.all([from, to].map(({ disk }) => readFile(String(disk.logical_id[1]))));
+  assert.ok(one!.equals(two!));
 });

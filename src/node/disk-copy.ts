@@ -24,9 +24,12 @@ export interface ReadAsk {
   readonly length: number;
   /** Of what is here: the same is not sent. */
   readonly hash: string;
+  /** The answer may be gzipped: it is if it is shorter than the range. */
+  readonly compress?: true;
 }
 
 export interface CopyOptions {
+  readonly compress?: boolean;
   /** To the other host. */
   ask(params: ReadAsk): Promise<unknown>;
   now_ms(): number;
@@ -35,13 +38,14 @@ export interface CopyOptions {
   progress(done_bytes: number): void;
 }
 
-/** Resolves with how many bytes were sent, once all of it is on this host's disk. */
+/** Resolves with how many bytes were copied, once all of it is on this host's disk. */
 export async function copyDiskHere(
   storage: StorageDriver,
   disk: DiskSpec,
   options: CopyOptions,
 ): Promise<number> {
   const size_bytes = disk.size * bytes_per_mib;
+  const packing = options.compress ? storage.packing : undefined;
   let next = 0;
   let done_bytes = 0;
   let copied_bytes = 0;
@@ -52,7 +56,16 @@ export async function copyDiskHere(
       const length = Math.min(chunk_bytes, size_bytes - offset);
       next += length;
       const [hash = ''] = await storage.hash(disk, offset, length, length);
-      const bytes = await askAgain(options, { disk: disk.uuid, offset, length, hash }, () => failed);
+      const ask: ReadAsk = {
+        disk: disk.uuid,
+        offset,
+        length,
+        hash,
+        ...(packing && { compress: true }),
+      };
+      let bytes = await askAgain(options, ask, () => failed);
+      if (packing && bytes instanceof Uint8Array && bytes.byteLength < length)
+        bytes = await packing.unpack(bytes, length);
       if (bytes !== null) {
         if (!(bytes instanceof Uint8Array) || bytes.byteLength !== length)
           throw new Error(`the other host did not answer with ${length} bytes from ${offset} on`);
@@ -98,12 +111,15 @@ async function askAgain(options: CopyOptions, params: ReadAsk, isOver: () => boo
 export async function readRange(
   storage: StorageDriver,
   disk: DiskSpec,
-  { offset, length, hash }: Omit<ReadAsk, 'disk'>,
+  { offset, length, hash, compress }: Omit<ReadAsk, 'disk'>,
 ): Promise<Uint8Array | null> {
   if (!(length > 0 && length <= chunk_bytes))
     throw new Error(`a range of ${length} bytes: expected at most ${chunk_bytes}`);
   const [own] = await storage.hash(disk, offset, length, length);
-  return own === hash ? null : await storage.read(disk, offset, length);
+  if (own === hash) return null;
+  const bytes = await storage.read(disk, offset, length);
+  const packed = compress && storage.packing ? await storage.packing.pack(bytes) : bytes;
+  return packed.byteLength < bytes.byteLength ? packed : bytes;
 }
 
 /** Whether the log has a node read the disks of an instance now: it is being moved there, or a backup is written there. */

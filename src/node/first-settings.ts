@@ -11,7 +11,13 @@ import { ApiFailure } from './api-server.ts';
 type Settings = Readonly<Record<string, unknown>>;
 
 /** There is no key yet that secrets could be sealed to, and the others need their job. */
-const not_at_founding = ['osparams_private_cluster', 'cluster_domain_secret', 'ha', 'admission_loss'];
+const not_at_founding = [
+  'osparams_private_cluster',
+  'cluster_domain_secret',
+  'ha',
+  'admission_loss',
+  'instance_communication_network',
+];
 const at_joining = ['secondary_ip', 'ndparams', 'hv_state', 'disk_state'];
 
 function reading<T>(command: string, read: () => T): T {

@@ -86,6 +86,7 @@ export function guestSpec(
     nics: nicSpecs(state, instance, instance.owner.node),
     tags: instance.tags,
     protected: instance.guarded,
+    ...(cluster.uid_pool && { uid_pool: cluster.uid_pool }),
     ...(exclusive === null ? {} : { exclusive }),
   };
 }

@@ -1,7 +1,9 @@
 /** What Ganeti's `ssconf_*` files say, which scripts read on every node. Pure. */
+
 import type { StateView } from '../config/api.ts';
 import { default_hvparams } from '../config/defaults.ts';
 import type { Node } from '../config/model.ts';
+import { rangeTexts } from '../ops/opcodes/uid-pool.ts';
 import { ganeti_version } from './api-types.ts';
 
 const yesNo = (value: boolean): string => (value ? 'True' : 'False');
@@ -45,6 +47,7 @@ export function ssconfOf(state: StateView, master: string): Readonly<Record<stri
     online_nodes: names(nodes.filter((node) => !node.offline)),
     primary_ip_family: [String(cluster.primary_ip_family)],
     release_version: [ganeti_version],
+    uid_pool: rangeTexts(cluster.uid_pool ?? []),
   };
   return Object.fromEntries(
     Object.entries(lists).map(([name, lines]) => [name, lines.map((line) => `${line}\n`).join('')]),

@@ -114,6 +114,7 @@ function choicesOf(state: StateView, step: Step, { input }: JobOp): readonly Cho
     }
     case 'OP_INSTANCE_SET_PARAMS':
     case 'OP_INSTANCE_FAILOVER':
+    case 'OP_INSTANCE_MOVE':
     case 'OP_INSTANCE_MIGRATE': {
       const { facts, target } = plan;
       if (facts === undefined || target === undefined) return [];

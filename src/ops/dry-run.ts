@@ -21,6 +21,7 @@ const looks: ReadonlySet<string> = new Set([
   'node.check',
   'node.check-certificate',
   'node.look-up',
+  'node.storage',
   'node.verify',
   'instance.describe',
   'instance.state',

@@ -602,6 +602,21 @@ const scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual([web(w)?.forthcoming, runsOn(w)], [undefined, [node_uuid(2)]]),
   },
   {
+    name: 'a forthcoming instance is moved',
+    op: { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'web', target_node: 'n3' },
+    prepare: (w) => {
+      const { instance } = instanceAdd('web', 'diskless');
+      const own = {
+        primary_node: node_uuid(2),
+        hypervisor: 'fake',
+        admin_state: 'down',
+        forthcoming: true,
+      } as const;
+      w.apply({ type: 'instance-add', time: 1, boot: 1, disks: [], instance: { ...instance, ...own } });
+    },
+    check: (w) => assert.deepEqual([web(w)?.forthcoming, web(w)?.owner.node], [true, node_uuid(3)]),
+  },
+  {
     name: 'a detached disk is removed',
     op: { OP_ID: 'OP_DISK_REMOVE', disk: 'disk-old' },
     prepare: withDetached,

@@ -30,7 +30,7 @@ export interface NodeVerbs {
   /** What this host has of a disk. */
   'disk.info': { args: { disk: string }; result: { exists: boolean; path: string; size_mib: number } };
   /** Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not run. */
-  'disk.copy': { args: { disk: string; from: string }; result: { copied_bytes: number } };
+  'disk.copy': { args: { disk: string; from: string; compress?: boolean }; result: { copied_bytes: number } };
   /** `disks`: in the place of those that the instance has. */
   'os.create': {
     args: {
@@ -47,12 +47,15 @@ export interface NodeVerbs {
   /** Tells what is installed that its instance has another name now. */
   'os.rename': { args: { instance: string; old_name: string }; result: null };
   /** Writes a backup of an instance whose guest does not run, from the disks of the node `from`. */
-  'backup.write': { args: { instance: string; from: string }; result: { copied_bytes: number } };
+  'backup.write': {
+    args: { instance: string; from: string; compress?: boolean };
+    result: { copied_bytes: number };
+  };
   /** What a backup that is here says of its instance; null: there is none. */
   'backup.describe': { args: { name: string }; result: InstanceBackup | null };
   /** Fills a disk of this node from an image, `image`, of the backup `name` that the node `from` has. `image_mib`: where the disk is larger. */
   'backup.restore': {
-    args: { disk: string; from: string; name: string; image: string; image_mib?: number };
+    args: { disk: string; from: string; name: string; image: string; image_mib?: number; compress?: boolean };
     result: { copied_bytes: number };
   };
   'backup.remove': { args: { name: string }; result: { was_there: boolean } };

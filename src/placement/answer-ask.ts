@@ -262,7 +262,7 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
       return refusedBy([{ node: ask.second, name: cluster.nodes[second]!.name, ...refusal }]);
   }
   // To name a node is no way past its reservations; they give way to what is in the cluster already.
-  for (const at of index === -1 ? [node, second] : []) {
+  for (const at of index === -1 || ask.reserves ? [node, second] : []) {
     if (at === -1 || view.refusals[at]?.code === 'no-live-data') continue;
     const reserved =
       ask.reserves ||

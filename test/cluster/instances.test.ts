@@ -49,7 +49,7 @@ describe('what instances are made into', { timeout: 600_000 }, () => {
 
   test('moved, renamed, another disk, a backup, installed anew, restored', async () => {
     const [first = 0] = await countOnConsole(lab, leader, 'web1', 1);
-    await run('instance', 'move', '-f', '-n', other, 'web1');
+    await run('instance', 'move', '-f', '--compress', 'gzip', '-n', other, 'web1');
     const [moved = 0] = await countOnConsole(lab, leader, 'web1', 1);
     assert.ok(moved > first, `it goes on from ${first}, not at ${moved}`);
     assert.deepEqual([directoriesOn(home), directoriesOn(other)], [[], ['web1']]);

@@ -89,8 +89,13 @@ is 'its memory' "$memory" 32:64
 # Its disk outlives an instance, and goes to one that was only reserved at first.
 gnt-instance modify --disk 0:name=data --disk add:size=8m --disk data:detach old
 for name in old new; do gnt-instance remove -f "$name"; done
+gnt-cluster modify --uid-pool 4000-4019,4100 --instance-communication-network talk
+is 'the uid pool' "$(gnt-cluster info | sed -n 's/^ *uid pool: //p')" '4000-4019, 4100'
 gnt-instance add --forthcoming -t sharedfile -s 8m -B memory=64m heir
 is 'what is reserved' "$(gnt-instance list --no-headers -o name -F forthcoming)" heir
+gnt-instance modify -c yes heir
+is 'who communicates' "$(gnt-instance list --no-headers -o nic.ips heir | grep -o '169[0-9.]*')" 169.254.0.1
+gnt-instance failover -f heir
 is 'what verify says of both' "$(gnt-cluster verify 2>&1 | grep -E 'heir|belongs to no' || true)" ''
 gnt-instance add --commit -o noop --no-start heir
 gnt-instance modify --disk attach:name=data --disk 0:remove heir

@@ -31,6 +31,12 @@ await inNamespaces(import.meta.url, guest_programs, () => {
     assert.match(await said('ip -6 route show table 100'), /^2001:db8::9 dev sk/);
     await network.up('web1', nic, []);
     assert.equal((await said('ip rule')).match(/iif sk/g)?.length, 1);
+    // On the link of instance communication it reaches its host, and nobody behind that.
+    await network.up('web1', { ...nic, link: 'communication_rt', more_ips: [] }, []);
+    await said('ip route add 192.0.2.1 dev wire');
+    await said('ping -c1 -w30 -I 192.0.2.2 192.0.2.9');
+    assert.match(await said('ip route get 192.0.2.9'), /src 169.254.169.254/);
+    await assert.rejects(said(`ip route get 192.0.2.1 from 192.0.2.9 iif ${tapName(nic.uuid)}`), /No route/);
     await driver.stop('web1', 0);
     await driver.cleanup('web1');
     for (const what of ['link', 'rule', '-6 rule'])

@@ -2,9 +2,17 @@
  * NIC mode `routed`: the host routes the NIC's addresses to its tap, and answers the guest's ARP for all others. `link` is the
  * routing table that has these routes and is asked for what the guest sends; '' is the main one.
  */
+
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { DriverError, type NetworkDriver, type NicLink, type NicSpec } from '../types.ts';
+import {
+  communication_address,
+  communication_link,
+  DriverError,
+  type NetworkDriver,
+  type NicLink,
+  type NicSpec,
+} from '../types.ts';
 import { createTapDriver, listed, run, type TapOptions } from './tap.ts';
 
 /** Those that this kernel has. */
@@ -15,6 +23,7 @@ const families = () =>
   ].filter(({ conf }) => existsSync(conf));
 
 async function check({ link }: NicLink): Promise<void> {
+  if (link === communication_link) return;
   await run('ip', 'rule', 'show', 'table', link || 'main').catch((error: Error) => {
     throw new DriverError(
       'not-found',
@@ -31,11 +40,23 @@ async function forget(tap: string): Promise<void> {
       await run('ip', flag, 'rule', 'del', 'iif', tap);
 }
 
+/** Nothing is forwarded. IPv6 has no such switch for one device, so it is off. */
+async function attachToHost(tap: string, addresses: readonly string[]): Promise<void> {
+  for (const { flag, conf } of families())
+    if (flag === '-4') await writeFile(`${conf}/${tap}/forwarding`, '0');
+    else await writeFile(`${conf}/${tap}/disable_ipv6`, '1');
+  await run('ip', 'address', 'replace', `${communication_address}/32`, 'dev', tap, 'scope', 'link');
+  await run('ip', 'link', 'set', 'dev', tap, 'up');
+  for (const address of addresses)
+    await run('ip', 'route', 'replace', address, 'dev', tap, 'proto', 'static');
+}
+
 async function attach(tap: string, nic: NicSpec): Promise<void> {
   const addresses = [nic.ip ?? [], nic.more_ips ?? []].flat();
   if (addresses.length === 0)
     throw new DriverError('invalid', `NIC ${nic.index} is routed and has no ip: expected an address`);
   await forget(tap);
+  if (nic.link === communication_link) return attachToHost(tap, addresses);
   for (const { flag, conf, proxy } of families()) {
     if (nic.link !== '') await run('ip', flag, 'rule', 'add', 'iif', tap, 'table', nic.link);
     for (const setting of [proxy, 'forwarding']) await writeFile(`${conf}/${tap}/${setting}`, '1');

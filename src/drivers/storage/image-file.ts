@@ -4,6 +4,7 @@
  * symbolic links say; a create that fails leaves nothing. It never makes the base directory itself: where that is
  * missing, a mount usually is, and writing beneath it would hide a disk.
  */
+
 import { createHash } from 'node:crypto';
 import { constants, fstatSync, ftruncateSync } from 'node:fs';
 import {
@@ -19,6 +20,8 @@ import {
   statfs,
 } from 'node:fs/promises';
 import { basename, dirname, join, normalize, relative } from 'node:path';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
 import { syncDirectory } from '../process/durable-file.ts';
 import { type Capabilities, type DiskSpec, DriverError, type StorageDriver } from '../types.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
@@ -246,6 +249,10 @@ export function createImageFileDriver(
   const driver: StorageDriver = {
     template,
     ...(template === 'file' ? {} : { fenced }),
+    packing: {
+      pack: (bytes) => promisify(gzip)(bytes, { level: 1 }),
+      unpack: (packed, most_bytes) => promisify(gunzip)(packed, { maxOutputLength: most_bytes }),
+    },
 
     async capabilities(): Promise<Capabilities> {
       const dirs = options.allowedDirs();

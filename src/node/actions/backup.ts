@@ -37,7 +37,11 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
   };
 }
 
-export const writeBackup: Actions['backup.write'] = async (world, { instance: uuid, from }, ctx) => {
+export const writeBackup: Actions['backup.write'] = async (
+  world,
+  { instance: uuid, from, compress = false },
+  ctx,
+) => {
   const { state, drivers, env } = world;
   const { backup } = drivers;
   const instance = instanceOf(world, uuid);
@@ -54,6 +58,7 @@ export const writeBackup: Actions['backup.write'] = async (world, { instance: uu
       const total = spec.size * bytes_per_mib;
       copied_bytes += await copyDiskHere(backup.images, image, {
         ...copying(world, ctx, `copying disk ${spec.index}`, total),
+        compress: compress && from !== world.node_uuid,
         ask(params) {
           ctx.signal.throwIfAborted();
           if (from !== world.node_uuid) return world.ask(from, read_method, params);
@@ -78,13 +83,14 @@ export const describeBackup: Actions['backup.describe'] = async ({ drivers }, { 
 };
 
 export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx) => {
-  const { disk, from, name, image, image_mib } = args;
+  const { disk, from, name, image, image_mib, compress = false } = args;
   const { spec: whole, template } = specOf(world, disk);
   const spec = { ...whole, size: image_mib ?? whole.size };
   const more = { name, image, size_mib: spec.size };
   const copied_bytes = await withFencedStorage(world, template, ctx.signal, (storage) =>
     copyDiskHere(storage, spec, {
       ...copying(world, ctx, `filling disk ${spec.index}`, spec.size * bytes_per_mib),
+      compress: compress && from !== world.node_uuid,
       ask(params) {
         ctx.signal.throwIfAborted();
         return from === world.node_uuid

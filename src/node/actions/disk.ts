@@ -64,12 +64,13 @@ export function copying(
   };
 }
 
-export const copyDisk: Actions['disk.copy'] = async (world, { disk, from }, ctx) => {
+export const copyDisk: Actions['disk.copy'] = async (world, { disk, from, compress = false }, ctx) => {
   const { spec, template } = specOf(world, disk);
   const total = spec.size * bytes_per_mib;
   const copied_bytes = await withFencedStorage(world, template, ctx.signal, (storage) =>
     copyDiskHere(storage, spec, {
       ...copying(world, ctx, `copying disk ${spec.index}`, total),
+      compress,
       ask(params) {
         // Also before it asks again a host that does not answer.
         ctx.signal.throwIfAborted();

@@ -3,9 +3,11 @@
  * copy may wait and be sent its state, and nobody lets the guest go on, here or there; once the instance was given to
  * the copy it goes on there; once the migration is over without that, it goes on here.
  */
+
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Instance, Migration } from '../../config/model.ts';
 import type { HypervisorDriver, MigrationDoor, NicSpec } from '../../drivers/types.ts';
+import { clusterOf } from '../../ops/opcodes/lookup.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs, nicSpecs } from '../guest-spec.ts';
 import { RpcError } from '../mesh-types.ts';
@@ -52,7 +54,8 @@ export const receiveInstance: Actions['instance.receive'] = async (
   // Where its host writes replicas to is of no use here; where this one does is known once the instance is its own.
   const disks = guest.disks.map(({ mirror: _there, ...disk }) => disk);
   const nics = nicsHere(world, instance, guest.nics);
-  const copy = { ...guest, disks, nics };
+  const { uid_pool = [] } = clusterOf(world.state);
+  const copy = { ...guest, disks, nics, ...(guest.uid_pool && { uid_pool }) };
   const driver = hypervisorOf(world.drivers, hypervisor);
   const refusal = await driver.receive(copy, with_disks, address, port, postcopy);
   return refusal === null ? null : { no_postcopy: refusal };

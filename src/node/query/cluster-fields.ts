@@ -35,6 +35,13 @@ const stored: readonly (readonly [name: keyof Cluster, title: string, kind: Fiel
   ['file_storage_dir', 'FileStorageDir', 'text', 'For file disks'],
   ['shared_file_storage_dir', 'SharedFileStorageDir', 'text', 'For sharedfile disks'],
   ['enabled_user_shutdown', 'UserShutdown', 'bool', 'Whether instances may shut themselves down'],
+  ['uid_pool', 'UidPool', 'other', 'Users of guests with security_model=pool'],
+  [
+    'instance_communication_network',
+    'CommunicationNetwork',
+    'other',
+    'Network in which guests reach their hosts',
+  ],
   ['ha', 'HA', 'other', 'Leases and repair'],
   ['admission', 'Admission', 'text', 'What happens to a job after which a loss could not be made up for'],
   ['admission_loss', 'AdmissionLoss', 'text', 'Which loss that is about'],

@@ -53,7 +53,7 @@ const rules: Readonly<Record<string, Rule>> = {
   OP_BACKUP_EXPORT: [
     'instance',
     'export',
-    'mode target_node shutdown compress x509_key_name destination_x509_ca',
+    'mode target_node shutdown long_sleep compress x509_key_name destination_x509_ca',
   ],
   OP_BACKUP_REMOVE: ['instance', 'export'],
   OP_NODE_SET_PARAMS: ['node', 'modify', 'drained offline master_candidate auto_promote'],

@@ -3,14 +3,15 @@
  * all disks are of one moment, and started again. A former backup on that node stays until the new one is complete.
  * In mode `remote` the disks go to another cluster instead, which was told to expect them (backup-send.ts).
  */
+
 import type { RunContext } from '../op-context.ts';
 import {
   flag,
+  idle,
   integer,
   name,
   nullable,
   oneOf,
-  only,
   optional,
   type Param,
   parser,
@@ -20,7 +21,15 @@ import {
 import { summary } from '../summary.ts';
 import { type ExportTarget, type Opcode, OpError } from '../types.ts';
 import { sendElsewhere } from './backup-send.ts';
-import { type ExportSource, exportFacts, startAfterExport, stopForExport } from './export-source.ts';
+import {
+  type ExportSource,
+  exportFacts,
+  startAfterExport,
+  staysDown,
+  stopForExport,
+} from './export-source.ts';
+import { no_helpers } from './idle-params.ts';
+import { removeStopped } from './instance-remove.ts';
 import {
   findNode,
   type InstanceFacts,
@@ -50,10 +59,11 @@ const parse = parser({
   ignore_remove_failures: optional(flag, false),
   x509_key_name: nullable(signedText),
   destination_x509_ca: nullable(text),
-  zero_free_space: only(false),
-  zeroing_timeout_fixed: only(null),
-  zeroing_timeout_per_mib: only(null),
-  long_sleep: only(false),
+  zero_free_space: idle(no_helpers, false),
+  zeroing_timeout_fixed: idle(no_helpers, null),
+  zeroing_timeout_per_mib: idle(no_helpers, null),
+  // Leave for the guest to be down until its disks are copied, as it always is.
+  long_sleep: optional(flag, false),
 });
 
 interface ExportParams extends ExportSource {
@@ -65,7 +75,9 @@ export const backupExport: Opcode<ExportParams> = {
   id: 'OP_BACKUP_EXPORT',
   version: 1,
   parse(input) {
-    const { instance_name, instance_uuid, mode, ...others } = parse(input);
+    const { instance_name, instance_uuid, mode, long_sleep, ...others } = parse(input);
+    if (long_sleep && !others.shutdown)
+      throw wrongInput('OP_BACKUP_EXPORT: long_sleep is given, and shutdown is false: expected true');
     const { target_node, target_node_uuid, x509_key_name, destination_x509_ca, ...rest } = others;
     const instance = refOf('instance_name', instance_name, instance_uuid);
     if (mode === 'remote') {
@@ -78,14 +90,6 @@ export const backupExport: Opcode<ExportParams> = {
     if (x509_key_name !== null || destination_x509_ca !== null || Array.isArray(target_node))
       throw wrongInput(
         'OP_BACKUP_EXPORT: where another cluster takes disks is given: expected it in mode remote only',
-      );
-    if (rest.compress)
-      throw wrongInput(
-        'OP_BACKUP_EXPORT: compress is given: expected none in mode local, where holes are not written',
-      );
-    if (rest.remove_instance)
-      throw wrongInput(
-        'OP_BACKUP_EXPORT: remove_instance is true: expected false in mode local; remove it when you have seen the backup',
       );
     return {
       ...rest,
@@ -121,9 +125,14 @@ async function writeBackup(ctx: RunContext, given: ExportSource, ref: string): P
   const { uuid, owner } = facts;
   await stopForExport(ctx, facts, given.shutdown_timeout);
   await ctx.log(`copying ${facts.disks.length} disks of instance ${facts.name} to node ${target.name}`);
-  const written = await ctx.step('write', target.uuid, 'backup.write', { instance: uuid, from: owner.node });
-  await startAfterExport(ctx, facts);
+  const args = { instance: uuid, from: owner.node, ...(given.compress && { compress: true }) };
+  const written = await ctx.step('write', target.uuid, 'backup.write', args, {
+    commit: () => staysDown(ctx, facts, given),
+  });
+  if (given.remove_instance) ctx.pointOfNoReturn();
+  else await startAfterExport(ctx, facts);
   const mib = Math.round(written.copied_bytes / (1 << 20));
   await ctx.log(`backup ${facts.name} is on node ${target.name}: ${mib} MiB`);
+  if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);
   return facts;
 }

@@ -6,9 +6,14 @@
 import type { RunContext } from '../op-context.ts';
 import { wrongInput } from '../params.ts';
 import type { ExportTarget } from '../types.ts';
-import { type ExportSource, exportFacts, startAfterExport, stopForExport } from './export-source.ts';
+import {
+  type ExportSource,
+  exportFacts,
+  startAfterExport,
+  staysDown,
+  stopForExport,
+} from './export-source.ts';
 import { removeStopped } from './instance-remove.ts';
-import { setAdminState } from './instance-steps.ts';
 import type { InstanceFacts } from './lookup.ts';
 
 export async function sendElsewhere(
@@ -27,11 +32,8 @@ export async function sendElsewhere(
   await ctx.step('check', owner.node, 'transfer.check', target);
   await stopForExport(ctx, facts, given.shutdown_timeout);
   await ctx.log(`sending ${facts.disks.length} disks of instance ${facts.name} to another cluster`);
-  // One entry: whoever hears that it is there knows that it does not run here any more.
-  const stays_down = () =>
-    given.remove_instance && facts.admin_state === 'up' ? [setAdminState(ctx, uuid, 'down', 'admin')] : [];
   const args = { ...target, instance: uuid, compress: given.compress };
-  await ctx.step('send', owner.node, 'transfer.send', args, { commit: stays_down });
+  await ctx.step('send', owner.node, 'transfer.send', args, { commit: () => staysDown(ctx, facts, given) });
   if (given.remove_instance) ctx.pointOfNoReturn();
   await ctx.log(`the other cluster has all disks of instance ${facts.name}`);
   if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);

@@ -29,6 +29,7 @@ import { newViolators, violators } from '../policy-check.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { balancingChange, changedBalancing } from './balancing-change.ts';
+import { networkCommands } from './communication.ts';
 import { idle_cluster_params } from './idle-params.ts';
 import { changedClusterIPolicy, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_params, cluster_shared, clusterOf } from './lookup.ts';
@@ -46,6 +47,7 @@ import {
   type ParamSets,
 } from './param-check.ts';
 import { changedState, state_params } from './static-state.ts';
+import { changedPool, uid_ranges } from './uid-pool.ts';
 
 const osHvp: Param<{ readonly [os: string]: ParamSets }> = {
   expected: 'an object of OS names, each with an object of hypervisors, each with its parameters',
@@ -110,6 +112,10 @@ const parse = parser({
   enabled_user_shutdown: nullable(flag),
   hidden_os: nullable(osChanges),
   blacklisted_os: nullable(osChanges),
+  uid_pool: nullable(uid_ranges),
+  add_uids: nullable(uid_ranges),
+  remove_uids: nullable(uid_ranges),
+  instance_communication_network: nullable(text),
   ...state_params,
   ...idle_cluster_params,
 }); // prettier-ignore
@@ -174,20 +180,24 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       if (given.admission_loss !== null) needLoss(ctx.state, given.admission_loss);
       for (const field of ['file_storage_dir', 'shared_file_storage_dir'] as const)
         if (given[field] !== null) needNoDisksIn(ctx.state, field, given[field]);
-      const wanted = changesOf(clusterOf(ctx.state), given);
+      const ref = given.instance_communication_network;
+      const instance_communication_network = ctx.state.get('networks', ref ?? '')?.name ?? ref;
+      const wanted = changesOf(clusterOf(ctx.state), { ...given, instance_communication_network });
       const defaults = { ...clusterOf(ctx.state), ...wanted };
-      if (given.hvparams || given.os_hvp)
+      if (given.hvparams || given.os_hvp || wanted.uid_pool)
         for (const instance of ctx.state.list('instances')) checkHvConflicts(defaults, instance);
       return wanted;
     });
     if (Object.keys(changes).length === 0) return null;
+    const { instance_communication_network: network } = changes;
+    const before = network ? await ctx.learn('network', () => networkCommands(ctx, network)) : [];
     const cluster = clusterOf(ctx.state);
     const after = { ...cluster, ...changes, ha: cluster.ha };
     const warning = newViolators(violators(ctx.state, cluster), violators(ctx.state, after));
     // Before the change: afterwards another leader could not tell any more who kept to the policy of then.
     if (warning !== null) await ctx.log(warning, 'warning');
     if (given.ha?.['lease_ms'] === undefined && given.ha?.['guard_slack_ms'] === undefined) {
-      await ctx.commit('set', [{ type: 'cluster-set', time: ctx.wall(), changes }]);
+      await ctx.commit('set', [...before, { type: 'cluster-set', time: ctx.wall(), changes }]);
       return null;
     }
     const { margin_ms, meanwhile } = await ctx.learn('margin', () => {
@@ -199,6 +209,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     });
     const first = meanwhile === null ? {} : { margin_ms: meanwhile.margin_ms };
     await ctx.commit('set', [
+      ...before,
       { type: 'cluster-set', time: ctx.wall(), changes: { ...changes, ha: { ...changes.ha, ...first } } },
     ]);
     if (meanwhile === null) return null;
@@ -215,8 +226,9 @@ export const clusterSetParams: Opcode<ClusterParams> = {
 export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   const { hvparams, os_hvp, beparams, nicparams, ndparams, osparams, diskparams, ha, balancing, ...rest } =
     given;
-  const { ipolicy, hidden_os, blacklisted_os, osparams_private_cluster, hv_state, disk_state, ...plain } =
+  const { ipolicy, hidden_os, blacklisted_os, osparams_private_cluster, hv_state, disk_state, ...most } =
     rest;
+  const { uid_pool, add_uids, remove_uids, instance_communication_network: network, ...plain } = most;
   const changes: Record<string, unknown> = Object.fromEntries(
     Object.entries(plain).filter(([, value]) => value !== null),
   );
@@ -242,6 +254,11 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   }
   if (hidden_os) changes.hidden_os = changedList(cluster.hidden_os ?? [], hidden_os);
   if (blacklisted_os) changes.blacklisted_os = changedList(cluster.blacklisted_os ?? [], blacklisted_os);
+  const pool = changedPool(uid_pool ?? cluster.uid_pool ?? [], add_uids ?? [], remove_uids ?? []);
+  // What is empty and stays so is not named: that is possible at any feature level.
+  if (String(pool) !== String(cluster.uid_pool ?? [])) changes.uid_pool = pool;
+  if (network || (network === '' && cluster.instance_communication_network))
+    changes.instance_communication_network = network;
   if (ha) changes.ha = ha;
   if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);

@@ -7,7 +7,7 @@ import { mirror_template } from '../../config/apply-mirror.ts';
 import type { RunContext } from '../op-context.ts';
 import { type NodeVerbs, OpError } from '../types.ts';
 import { type DeviceChange, gives, takes } from './device-changes.ts';
-import { type InstanceFacts, instanceFacts } from './lookup.ts';
+import { factsOfAny, type InstanceFacts } from './lookup.ts';
 
 export interface PlugWish {
   /** null: as if it were true, which is Ganeti's default since 3.1. */
@@ -61,7 +61,7 @@ export async function whenToPlug(
   given: Changes & PlugWish,
 ): Promise<Plugging> {
   if (areNamesOnly(given)) return down;
-  const facts = await ctx.learn('guest', () => instanceFacts(ctx.state, instance));
+  const facts = await ctx.learn('guest', () => factsOfAny(ctx.state, instance));
   if (facts.admin_state !== 'up') return down;
   const change = changeOf(given);
   if (!change.disks && !change.nics) return later;

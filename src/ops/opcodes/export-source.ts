@@ -1,9 +1,10 @@
 /** The instance whose disks are copied to a backup or to another cluster: its guest is down meanwhile. */
+import type { Command } from '../../config/commands.ts';
 import { unfitSource } from '../../config/sound-copy.ts';
 import type { RunContext } from '../op-context.ts';
 import { wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
-import { startGuest, stopGuest } from './instance-steps.ts';
+import { setAdminState, startGuest, stopGuest } from './instance-steps.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from './lookup.ts';
 import { awaitDown } from './need-down.ts';
 
@@ -46,6 +47,13 @@ export async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeo
     `node ${facts.node_name} was lost while instance ${facts.name} was stopped there`,
     'environment_error',
   );
+}
+
+/** For the entry that ends the copy: whoever hears that it is there knows that one which is to be removed runs no more. */
+export function staysDown(ctx: RunContext, facts: InstanceFacts, given: ExportSource): readonly Command[] {
+  return given.remove_instance && facts.admin_state === 'up'
+    ? [setAdminState(ctx, facts.uuid, 'down', 'admin')]
+    : [];
 }
 
 export async function startAfterExport(ctx: RunContext, facts: InstanceFacts): Promise<void> {

@@ -5,8 +5,9 @@ import type { RunContext } from '../op-context.ts';
 import { name, nullable, oneOf, params, paramsByName, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
+import { connection } from './communication.ts';
 import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from './ipolicy-change.ts';
-import { cluster_shared, groupLock } from './lookup.ts';
+import { cluster_shared, clusterOf, findNetwork, groupLock } from './lookup.ts';
 import { checkDiskParamSets, checkNdParams, mergeByName, mergeParams } from './param-check.ts';
 import { changedState, type StateChange, state_params } from './static-state.ts';
 
@@ -41,9 +42,11 @@ export const groupAdd: Opcode<NewGroup> = {
   summary: (given) => summary('OP_GROUP_ADD', given.group_name),
   locks: (given) => [cluster_shared, groupLock(given.group_name, true)],
   async run(ctx: RunContext, given) {
-    const group = await ctx.learn('group', () => ({
+    const { network, ...group } = await ctx.learn('group', () => ({
       uuid: ctx.draw.uuid(),
       tags: [],
+      network:
+        findNetwork(ctx.state, clusterOf(ctx.state).instance_communication_network ?? '')?.uuid ?? null,
       name: given.group_name,
       alloc_policy: given.alloc_policy ?? 'preferred',
       ndparams: mergeParams({}, given.ndparams ?? {}),
@@ -51,7 +54,10 @@ export const groupAdd: Opcode<NewGroup> = {
       ...changedState({}, given),
       ...(given.ipolicy === null ? {} : { ipolicy: changedGroupIPolicy({}, given.ipolicy) }),
     }));
-    await ctx.commit('add', [{ type: 'group-add', time: ctx.wall(), group }]);
+    await ctx.commit('add', [
+      { type: 'group-add', time: ctx.wall(), group },
+      ...(network ? [connection(ctx.wall(), network, group.uuid)] : []),
+    ]);
     return null;
   },
 };

@@ -18,9 +18,13 @@ function allOf(value: unknown, why: string): Param<null> {
 
 const no_lvm = 'disks are files, and there is no LVM';
 const no_drbd = 'disks are mirrored without DRBD (docs/mirror.md)';
-const no_uids = 'guests take no users from a pool';
 const no_collectors = 'nodes report by themselves, and nothing is collected';
-const no_communication = 'there is no communication between guests and their hosts';
+/** Why nothing is installed or zeroed by a guest. */
+export const no_helpers =
+  'helper guests are not built: no guest but its own is started on the disks of an instance';
+
+/** Of a new instance, and of a conversion. */
+export const file_driver = idle('blktap and blktap2 belong to Xen', null, 'loop');
 
 /** Of OP_CLUSTER_SET_PARAMS, with Ganeti's defaults. */
 export const idle_cluster_params = {
@@ -28,18 +32,14 @@ export const idle_cluster_params = {
   reserved_lvs: idle(no_lvm, null, []),
   drbd_helper: idle(no_drbd, null, '', '/bin/true'),
   max_tracked_jobs: idle('no job is followed through files: max_running_jobs is the limit', null, 25),
-  uid_pool: idle(no_uids, null, []),
-  add_uids: idle(no_uids, null, []),
-  remove_uids: idle(no_uids, null, []),
   maintain_node_health: idle('hosts that are cut off end their guests themselves (docs/ha.md)', null, false),
   prealloc_wipe_disks: idle('new disks are empty files: there is nothing to wipe', null, false),
   default_iallocator: idle('placement is built in', null, '', 'hail'),
   default_iallocator_params: idle('placement is built in', null, {}),
   modify_etc_hosts: idle('agents find one another without /etc/hosts, and leave it alone', null, true, false),
   gluster_storage_dir: idle('there are no gluster disks', null, '', '/var/run/ganeti/gluster'),
-  install_image: idle('there are no installations by a helper guest', null, ''),
-  instance_communication_network: idle(no_communication, null, ''),
-  zeroing_image: idle('there are no helper guests', null, ''),
+  install_image: idle(no_helpers, null, ''),
+  zeroing_image: idle(no_helpers, null, ''),
   compression_tools: idle('nothing is compressed by a tool', null, [], ['gzip', 'gzip-fast', 'gzip-slow']),
   enabled_data_collectors: allOf(true, no_collectors),
   data_collector_interval: allOf(5_000_000, no_collectors),

@@ -2,6 +2,7 @@
  * Plans the making of a forthcoming instance, as it was reserved. Its disks get uuids of their own with each try: what one
  * that failed has left on a lost host is a leftover like any other, and never taken for them.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { StateView } from '../../config/api.ts';
 import type { Instance, Params } from '../../config/model.ts';
@@ -9,8 +10,10 @@ import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '.
 import { addressesOf, isWish } from '../../config/pool.ts';
 import type { RunContext } from '../op-context.ts';
 import { shorten, wrongInput } from '../params.ts';
-import { OpError } from '../types.ts';
+import { type InstanceBackup, OpError } from '../types.ts';
+import { communicates } from './communication.ts';
 import type { CreateParams, Plan } from './instance-create.ts';
+import { disksOf } from './instance-import.ts';
 import {
   clusterOf,
   groupOfNode,
@@ -39,13 +42,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
     );
   const had = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   refuseOtherwise(state, given, found, had);
-  // Only a recovery names epochs of one. The entries that it lost may have made it, and started a guest under epoch 1.
-  if (found.last_epoch !== undefined)
-    throw new OpError(
-      'OpPrereqError',
-      `instance ${found.name} was reserved before the cluster was recovered, and may have been made since: add it anew after skein instance remove ${found.name}`,
-      'wrong_state',
-    );
+  refuseRecovered(found);
   const node = needUsableNode(needNode(state, found.owner.node));
   const second = had[0]?.mirror?.nodes[1] ?? null;
   if (second !== null) needUsableNode(needNode(state, second));
@@ -82,7 +79,40 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   };
 }
 
-function asEntered(instance: Instance): Plan['instance'] {
+/** A backup gives a reservation its data, and its OS if that has none. @throws OpError where the disks do not hold it */
+export function intoReserved(state: StateView, asked: CreateParams, backup: InstanceBackup): CreateParams {
+  const found = needInstance(state, asked.name);
+  const disks = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  if (disks.length < backup.disks.length)
+    throw wrongInput(
+      `${disks.length} disks are reserved: expected at least the ${backup.disks.length} of the backup`,
+    );
+  disksOf(
+    disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name })),
+    backup,
+  );
+  if (found.os !== '' || asked.os_type !== null) return asked;
+  return {
+    ...asked,
+    os_type: backup.os,
+    osparams: { ...backup.osparams, ...found.osparams, ...asked.osparams },
+    osparams_private: { ...backup.osparams_private, ...found.osparams_private, ...asked.osparams_private },
+  };
+}
+
+/** @throws OpError for a reservation that must not be entered anew */
+export function refuseRecovered(found: Instance): void {
+  // Only a recovery names epochs of one. The entries that it lost may have made it, and started a guest under epoch 1.
+  if (found.last_epoch !== undefined)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${found.name} was reserved before the cluster was recovered, and may have been made since: add it anew after skein instance remove ${found.name}`,
+      'wrong_state',
+    );
+}
+
+/** What `instance-add` takes of it; not that it is forthcoming. */
+export function asEntered(instance: Instance): Plan['instance'] {
   const { uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams } = instance;
   const { osparams_private, admin_state, admin_state_source, disk_template, disks, nics } = instance;
   return {
@@ -129,9 +159,11 @@ function refuseOtherwise(
     const { size, mode, name } = disks[at]!;
     sameParams(`disk ${at}`, { ...asked }, { size_mib: size, mode, name });
   }
-  same('the number of NICs', given.skein_no_nics ? 0 : given.nics.length || null, found.nics.length);
+  same('instance_communication', given.instance_communication || null, found.nics.some(communicates));
+  const nics = given.nics.some(communicates) ? found.nics : found.nics.filter((nic) => !communicates(nic));
+  same('the number of NICs', given.skein_no_nics ? 0 : given.nics.length || null, nics.length);
   for (const [at, { mac, name, network, ips, nicparams }] of given.nics.entries()) {
-    const nic = found.nics[at]!;
+    const nic = nics[at]!;
     sameParams(
       `nic ${at}`,
       { ...nicparams, mac, name, network: network && needNetwork(state, network).uuid },

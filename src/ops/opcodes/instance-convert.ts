@@ -18,16 +18,16 @@ import { announceRemoval, removeFormer } from './former-disks.ts';
 import {
   clusterOf,
   diskLocks,
+  factsOfAny,
   groupOfNode,
   type InstanceFacts,
-  instanceFacts,
   moveLocks,
   needInstance,
   needNode,
 } from './lookup.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
 import { checkHvConflicts } from './param-check.ts';
-import { admissionOf, needUsableNode, pickSecond, warningOf } from './pick-node.ts';
+import { admissionOf, admitReservation, needUsableNode, pickSecond, warningOf } from './pick-node.ts';
 
 /** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
 export const convertible = ['file', 'sharedfile', mirror_template] as const;
@@ -64,16 +64,19 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   const { facts, second, others, disks } = plan;
   for (const warning of plan.warnings) await ctx.log(warning, 'warning');
   const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
-  // Hosts that have copies and make none; the others are told by what they make.
-  await announceRemoval(ctx, former, others);
   const { node } = facts.owner;
-  await makeNewDisks(ctx, facts, placed(facts.name, disks), node, second, former);
+  if (!facts.forthcoming) {
+    // Hosts that have copies and make none; the others are told by what they make.
+    await announceRemoval(ctx, former, others);
+    await makeNewDisks(ctx, facts, placed(facts.name, disks), node, second, former);
+  }
   const { uuid, owner, name } = facts;
   const { disk_template } = given;
   await ctx.commit('switch', [
     { type: 'instance-disks', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk_template, disks },
   ]);
   ctx.pointOfNoReturn();
+  if (facts.forthcoming) return;
   await ctx.log(`instance ${name} has disk template ${disk_template} now; its former disks are removed`);
   await removeFormer(ctx, former, node, others);
 }
@@ -81,7 +84,7 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
 async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   const { state } = ctx;
   const { disk_template, second: wanted } = given;
-  const facts = instanceFacts(state, given.instance);
+  const facts = factsOfAny(state, given.instance);
   const refuse = (what: string): never => {
     throw new OpError('OpPrereqError', `instance ${facts.name} ${what}`, 'wrong_state');
   };
@@ -115,6 +118,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     second?.uuid ?? null,
     given.file_storage_dir,
   );
+  if (facts.forthcoming) await admitReservation(ctx, changed, disks);
   return {
     facts,
     disks,

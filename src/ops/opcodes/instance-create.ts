@@ -12,12 +12,12 @@ import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import {
   flag,
+  idle,
   integer,
   listOf,
   name,
   nullable,
   oneOf,
-  only,
   optional,
   params,
   parser,
@@ -29,9 +29,11 @@ import { newRuleProblem } from '../rule-check.ts';
 import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
+import { withCommunication } from './communication.ts';
 import { withoutDefaults } from './identify-defaults.ts';
+import { file_driver, no_helpers } from './idle-params.ts';
 import { expectDisks, nicFrom, type Sender, senderOf, takeDisks } from './instance-arrival.ts';
-import { planCommit } from './instance-commit.ts';
+import { intoReserved, planCommit } from './instance-commit.ts';
 import {
   type BackupSource,
   disksOf,
@@ -108,7 +110,7 @@ const parse = parser({
   opportunistic_locking: optional(flag, false),
   source_shutdown_timeout: optional(integer(0, 86_400), 120),
   ...name_checks,
-  file_driver: only(null, 'loop'),
+  file_driver,
   file_storage_dir: nullable(sub_directory),
   iallocator: { ...nullable(built_in_allocator), unused: true },
   identify_defaults: optional(flag, false),
@@ -125,15 +127,16 @@ const parse = parser({
   compress: compression,
   forthcoming: optional(flag, false),
   commit: optional(flag, false),
-  instance_communication: only(false),
-  helper_startup_timeout: only(null),
-  helper_shutdown_timeout: only(null),
+  instance_communication: optional(flag, false),
+  helper_startup_timeout: idle(no_helpers, null),
+  helper_shutdown_timeout: idle(no_helpers, null),
 }); // prettier-ignore
 
 /** What is asked for. */
 export interface CreateParams extends NameChecks {
   readonly forthcoming: boolean;
   readonly commit: boolean;
+  readonly instance_communication: boolean;
   readonly name: string;
   readonly disks: readonly DiskRequest[];
   readonly nics: readonly NicRequest[];
@@ -166,6 +169,7 @@ export interface CreateParams extends NameChecks {
   readonly source: BackupSource | null;
   /** null: they are not from another cluster. */
   readonly sender: Sender | null;
+  readonly compress: boolean;
 }
 
 type NewInstance = Omit<Instance, 'serial_no' | 'ctime' | 'mtime' | 'owner' | 'guarded' | 'owner_log'>;
@@ -208,7 +212,8 @@ export const instanceCreate: Opcode<CreateParams> = {
       );
     const imports = mode === 'import';
     const sender = senderOf(mode, {
-      ...{ source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, compress },
+      ...{ source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout },
+      compress: compress && !imports,
     });
     const src = src_node_uuid ?? src_node;
     if (!imports && (src !== null || src_path !== null))
@@ -219,8 +224,6 @@ export const instanceCreate: Opcode<CreateParams> = {
       throw wrongInput(`OP_INSTANCE_CREATE: ${nics.length} NICs are given: expected none with skein_no_nics`);
     if (rest.forthcoming && rest.commit)
       throw wrongInput('OP_INSTANCE_CREATE: forthcoming and commit are given: expected one of the two');
-    if ((rest.forthcoming || rest.commit) && mode !== 'create')
-      throw wrongInput(`OP_INSTANCE_CREATE: mode is ${mode}: expected create with forthcoming and commit`);
     if (rest.forthcoming && Object.keys(rest.osparams_secret ?? {}).length > 0)
       throw wrongInput(
         'OP_INSTANCE_CREATE: osparams_secret are never kept: expected them with commit, not with forthcoming',
@@ -241,6 +244,7 @@ export const instanceCreate: Opcode<CreateParams> = {
       ...where,
       source,
       sender,
+      compress,
       name: instance_name,
       install,
       start: rest.start && !rest.forthcoming,
@@ -277,7 +281,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     await checkNode(ctx, plan, given);
     await checkSecond(ctx, plan);
     const { sender } = given;
-    const offer = sender === null ? null : await expectDisks(ctx, instance, disks, sender);
+    const offer =
+      sender === null || given.forthcoming ? null : await expectDisks(ctx, instance, disks, sender);
 
     const time = ctx.wall();
     const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
@@ -303,7 +308,7 @@ export const instanceCreate: Opcode<CreateParams> = {
         await ctx.step(`create-second-${index}`, second, 'disk.create', { disk: uuid }, { undo });
       }
     }
-    if (found !== null) await restore(ctx, plan, found);
+    if (found !== null) await restore(ctx, plan, found, given.compress);
     if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
     if (given.install && !(given.commit && disks.length === 0)) {
       const osparams = osParamTexts(instance.osparams);
@@ -336,6 +341,7 @@ export const instanceCreate: Opcode<CreateParams> = {
 
 /** What was not asked for is as the backup has it. */
 function asItWas(ctx: RunContext, asked: CreateParams, { backup }: FoundBackup): CreateParams {
+  if (asked.commit) return intoReserved(ctx.state, asked, backup);
   const { os, disk_template, hypervisor } = backup;
   return {
     ...asked,
@@ -356,13 +362,21 @@ async function restore(
   ctx: RunContext,
   { instance, disks }: Plan,
   { node, backup }: FoundBackup,
+  compress: boolean,
 ): Promise<void> {
   const { primary_node, uuid } = instance;
   for (const [at, { uuid: image, size }] of backup.disks.entries()) {
     const disk = disks[at]!;
     await ctx.log(`filling disk ${at} (${size} MiB) from backup ${backup.name}`);
     const part = size < disk.size ? { image_mib: size } : {};
-    const args = { disk: disk.uuid, from: node, name: backup.name, image, ...part };
+    const args = {
+      disk: disk.uuid,
+      from: node,
+      name: backup.name,
+      image,
+      ...part,
+      ...(compress && { compress }),
+    };
     await ctx.step(`restore-${at}`, primary_node, 'backup.restore', args);
   }
   if (instance.name !== backup.name && instance.os !== '' && backup.disks.length > 0)
@@ -370,8 +384,11 @@ async function restore(
 }
 
 /** Judges what is asked for, and chooses its nodes; for use inside `learn`. */
-export async function makePlan(ctx: RunContext, given: CreateParams): Promise<Plan> {
+export async function makePlan(ctx: RunContext, asked: CreateParams): Promise<Plan> {
   const { state } = ctx;
+  const given = asked.instance_communication
+    ? { ...asked, nics: withCommunication(state, asked.name, asked.nics) }
+    : asked;
   const cluster = clusterOf(state);
   if (findInstance(state, given.name))
     throw new OpError('OpPrereqError', `there is an instance ${given.name} already`, 'already_exists');

@@ -19,7 +19,14 @@ import { changeDevices, type DeviceChange, deviceChanges } from './device-change
 import { areNamesOnly, type Plugging, plug, unplug } from './device-plug.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { max_disks, max_nics, planDisks, planNics, readDisk, readNic } from './instance-spec.ts';
-import { clusterOf, findNetwork, groupOfNode, type InstanceFacts, instanceFacts } from './lookup.ts';
+import {
+  clusterOf,
+  factsOfAny,
+  findNetwork,
+  groupOfNode,
+  type InstanceFacts,
+  instanceFacts,
+} from './lookup.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { makeNewDisks, type NewDisk, placed } from './new-disks.ts';
 import { checkNics } from './nic-check.ts';
@@ -66,7 +73,9 @@ export function planDevices(
   { when, reconnects }: Plugging,
 ): DevicePlan | null {
   if (given.disks.length + given.nics.length === 0) return null;
-  const facts = instanceFacts(ctx.state, instance.uuid);
+  // A reservation has no data to give away, and would lose what it was given when it is made.
+  const hands = given.disks.some(({ verb }) => verb === 'attach' || verb === 'detach');
+  const facts = (hands ? instanceFacts : factsOfAny)(ctx.state, instance.uuid);
   if (when === 'down' && !areNamesOnly(given)) refuseUnlessDown(facts);
   const had = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []).map(withoutBirth);
   const { node } = instance.owner;
@@ -228,7 +237,7 @@ function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<strin
 /** Up to the entry that {@link deviceCommands} is a part of. */
 export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
   const { facts, made, removed, second } = plan;
-  if (plan.disks === null && plan.nics === null) return;
+  if (facts.forthcoming || (plan.disks === null && plan.nics === null)) return;
   const changes = made.length + removed.length > 0 || plan.links.length > 0 || plan.handed !== undefined;
   if (changes && plan.when === 'down') await awaitDown(ctx, facts);
   for (const { uuid } of plan.handed?.attach ?? []) {
@@ -267,6 +276,7 @@ export function deviceCommands(
 
 /** After it. */
 export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
+  if (plan.facts.forthcoming) return;
   if (plan.removed.length > 0) {
     const [owner, ...others] = holders(plan);
     await removeFormer(ctx, plan.removed, owner!, others);

@@ -36,6 +36,7 @@ import {
 } from './lookup.ts';
 import { cleanUp } from './migration-cleanup.ts';
 import { built_in_allocator, pickCopy, pickTarget } from './pick-node.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -94,6 +95,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
   locks: (given, state) => moveLocks(state, given.instance, given.target),
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
+    if (!given.skein_repair && isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));
     const { facts, target } = plan;
     ctx.foretell({ target: target.uuid });

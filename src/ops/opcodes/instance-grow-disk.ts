@@ -2,6 +2,7 @@
  * Makes a disk larger, whether its guest runs or not. The log says so first; then each host that has a copy makes it as
  * large, the owner's last, and a guest that runs is told. Who dies halfway does that when the disk is used next.
  */
+import { dirname } from 'node:path';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, optional, parser, wrongInput } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
@@ -10,13 +11,14 @@ import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import {
   clusterOf,
+  factsOfAny,
   groupOfNode,
   instance_ref,
-  instanceFacts,
   instanceLocks,
   needInstance,
   refOf,
 } from './lookup.ts';
+import { admitReservation } from './pick-node.ts';
 
 const growing_templates: ReadonlySet<string> = new Set(['file', 'sharedfile', 'mirror']);
 
@@ -51,9 +53,10 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
   summary: (given) => summary('OP_INSTANCE_GROW_DISK', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { facts, disk, size, nodes, ignored } = await ctx.learn('plan', () => makePlan(ctx, given));
+    const { facts, disk, size, nodes, ignored, shared } = await ctx.learn('plan', () => makePlan(ctx, given));
     if (ignored) await ctx.log(ignored, 'warning');
     const { uuid, owner } = facts;
+    if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
     await ctx.commit('grow', [
       { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
     ]);
@@ -66,9 +69,9 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
   },
 };
 
-function makePlan(ctx: RunContext, given: GrowParams) {
+async function makePlan(ctx: RunContext, given: GrowParams) {
   const { state } = ctx;
-  const facts = instanceFacts(state, given.instance);
+  const facts = factsOfAny(state, given.instance);
   const { name, disk_template } = facts;
   if (!growing_templates.has(disk_template))
     throw new OpError(
@@ -94,10 +97,15 @@ function makePlan(ctx: RunContext, given: GrowParams) {
   const second = state
     .get('disks', found.spec.uuid)
     ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
-  const nodes = [...(second ?? []), facts.owner.node];
+  const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
   if (disk_template !== 'sharedfile') checkRoom(ctx, nodes, size - before);
+  const instance = needInstance(state, facts.uuid);
+  if (facts.forthcoming) {
+    const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+    await admitReservation(ctx, instance, disks.with(given.disk, { ...disks[given.disk]!, size }));
+  }
   const cluster = clusterOf(state);
-  const subject = policySubjectOf(state, cluster, needInstance(state, facts.uuid));
+  const subject = policySubjectOf(state, cluster, instance);
   const disks_mib = subject.disks_mib.map((mib, at) => (at === given.disk ? size : mib));
   const violations = violationsIn(cluster, groupOfNode(state, facts.owner.node), { ...subject, disks_mib });
   return {
@@ -105,6 +113,10 @@ function makePlan(ctx: RunContext, given: GrowParams) {
     disk: found.spec.uuid,
     size,
     nodes,
+    shared:
+      disk_template === 'sharedfile' && !facts.forthcoming
+        ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }
+        : null,
     ignored: obeyPolicy(name, violations, given.ignore_ipolicy),
   };
 }
@@ -120,4 +132,26 @@ function checkRoom({ state, ports }: RunContext, nodes: readonly string[], more_
       'insufficient_resources',
     );
   }
+}
+
+/** No node reports it by itself. One that is lost does not keep the disk from growing. */
+async function checkSharedRoom(
+  ctx: RunContext,
+  node: string,
+  directory: string,
+  more_mib: number,
+): Promise<void> {
+  const room: { free: number } | null = await ctx.step(
+    'room',
+    node,
+    'node.storage',
+    { directory },
+    { tolerate_lost: true },
+  );
+  if (room === null || room.free >= more_mib) return;
+  throw new OpError(
+    'OpPrereqError',
+    `${directory} has ${room.free} MiB free for disks, expected ${more_mib}`,
+    'insufficient_resources',
+  );
 }

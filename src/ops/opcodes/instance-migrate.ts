@@ -38,6 +38,7 @@ import {
 } from './lookup.ts';
 import { cleanUp } from './migration-cleanup.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from './pick-node.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -111,6 +112,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   locks: (given, state) => moveLocks(state, given.instance, given.target),
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
+    if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));
     if ('failover' in plan) {
       await ctx.log(`${plan.failover}: it fails over`);

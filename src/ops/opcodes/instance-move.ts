@@ -6,10 +6,11 @@
  * back if anything fails, its guest started again; from the entry that gives it to the other node on, that one's disks
  * count, and the first ones are removed, by their host itself if that is lost meanwhile (src/node/leftovers.ts).
  */
+
 import type { Migration, Owner } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import type { RunContext } from '../op-context.ts';
-import { flag, integer, name, nullable, only, optional, parser } from '../params.ts';
+import { flag, integer, name, nullable, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { policyOfMove } from './instance-failover.ts';
@@ -26,6 +27,8 @@ import {
 } from './lookup.ts';
 import { awaitDown } from './need-down.ts';
 import { pickTargetWithDisks } from './pick-node.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
+import { compression } from './transfer-params.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -33,7 +36,7 @@ const parse = parser({
   target_node_uuid: nullable(name),
   shutdown_timeout: optional(integer(0, 86_400), 120),
   ignore_ipolicy: optional(flag, false),
-  compress: { ...only('none'), expected: 'none: holes and what is there already are not sent' },
+  compress: compression,
   // There is one copy of each disk, and it is the one that is read.
   ignore_consistency: { ...optional(flag, false), unused: true },
 });
@@ -43,6 +46,7 @@ interface MoveParams {
   readonly target: string;
   readonly shutdown_timeout: number;
   readonly ignore_ipolicy: boolean;
+  readonly compress: boolean;
 }
 
 interface Plan {
@@ -66,6 +70,7 @@ export const instanceMove: Opcode<MoveParams> = {
   summary: (given) => summary('OP_INSTANCE_MOVE', given.instance),
   locks: (given, state) => moveLocks(state, given.instance, given.target),
   async run(ctx: RunContext, given) {
+    if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));
     const { facts, target } = plan;
     ctx.foretell({ target: target.uuid });
@@ -73,7 +78,7 @@ export const instanceMove: Opcode<MoveParams> = {
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await checkTarget(ctx, plan);
     await endGuest(ctx, facts, given.shutdown_timeout);
-    const epoch = await copyDisks(ctx, plan);
+    const epoch = await copyDisks(ctx, plan, given.compress);
     // The log says who owns it now; going back would be another move.
     ctx.pointOfNoReturn();
     await ctx.log(`instance ${facts.name} is now owned by node ${target.name}, epoch ${epoch}`);
@@ -147,7 +152,7 @@ async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number
 }
 
 /** Answers the epoch under which the instance is the other node's. */
-async function copyDisks(ctx: RunContext, { facts, target }: Plan): Promise<number> {
+async function copyDisks(ctx: RunContext, { facts, target }: Plan, compress: boolean): Promise<number> {
   const { uuid, name: instance_name, owner, disks } = facts;
   // Asks nothing that is not known: its host keeps the undo, and removes its disks by it if they are of no use any more.
   await ctx.step(
@@ -174,7 +179,7 @@ async function copyDisks(ctx: RunContext, { facts, target }: Plan): Promise<numb
     } as const;
     await ctx.step(`create-${index}`, target.uuid, 'disk.create', { disk: disk_uuid }, { undo });
     await ctx.log(`copying disk ${index} (${disk.spec.size} MiB) from ${facts.node_name} to ${target.name}`);
-    const args = { disk: disk_uuid, from: owner.node };
+    const args = { disk: disk_uuid, from: owner.node, ...(compress && { compress }) };
     copied_bytes += (await ctx.step(`copy-${index}`, target.uuid, 'disk.copy', args)).copied_bytes;
   }
   const mib = Math.round(copied_bytes / (1 << 20));

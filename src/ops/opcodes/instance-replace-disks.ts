@@ -2,6 +2,7 @@
  * Gives an instance with mirrored disks other second copies: on another node, or anew where they are. What counts until
  * they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its host brings them up to date.
  */
+
 import { mirror_template } from '../../config/apply-mirror.ts';
 import { lastingProblem } from '../disk-troubles.ts';
 import type { RunContext } from '../op-context.ts';
@@ -20,6 +21,7 @@ import {
   refOf,
 } from './lookup.ts';
 import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from './pick-node.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -102,6 +104,8 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
       );
       return null;
     }
+    if (given.mode === 'replace_new_secondary' && !given.skein_repair && isReserved(ctx, given.instance))
+      return moveReservation(ctx, { ...given, target: given.node }, 'second');
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));
     if (plan === null) {
       await ctx.log(

@@ -9,11 +9,11 @@ import { redactedParams } from '../../config/secrets.ts';
 import type { RunContext } from '../op-context.ts';
 import {
   flag,
+  idle,
   integer,
   name,
   nullable,
   oneOf,
-  only,
   optional,
   params,
   parser,
@@ -23,7 +23,9 @@ import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
 import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type NodeVerbs, type Opcode, OpError } from '../types.ts';
+import { communicationChanges } from './communication.ts';
 import { type PlugWish, whenToPlug } from './device-plug.ts';
+import { file_driver } from './idle-params.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from './instance-convert.ts';
 import {
   clearDevices,
@@ -55,7 +57,7 @@ import {
   checkHvParams,
   mergeParams,
 } from './param-check.ts';
-import { admitGrowth, built_in_allocator } from './pick-node.ts';
+import { admitGrowth, admitReservation, built_in_allocator } from './pick-node.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
 import { sub_directory } from './sub-directory.ts';
 
@@ -73,8 +75,8 @@ const parse = parser({
     ...nullable(oneOf(...convertible)),
     expected: `one of ${convertible.join(', ')} (diskless is not converted from or to), or null`,
   },
-  ext_params: only({}),
-  file_driver: only(null, 'loop'),
+  ext_params: idle('there is no disk template ext', {}),
+  file_driver,
   file_storage_dir: nullable(sub_directory),
   pnode: nullable(name),
   pnode_uuid: nullable(name),
@@ -89,7 +91,7 @@ const parse = parser({
   conflicts_check: optional(flag, true),
   hotplug: nullable(flag),
   hotplug_if_possible: optional(flag, false),
-  instance_communication: only(null),
+  instance_communication: nullable(flag),
 });
 
 interface SetParams extends DeviceChanges, PlugWish {
@@ -102,6 +104,7 @@ interface SetParams extends DeviceChanges, PlugWish {
   readonly osparams_private: Params;
   readonly os_name: string | null;
   readonly offline: boolean | null;
+  readonly instance_communication: boolean | null;
   readonly ignore_ipolicy: boolean;
   readonly wait_for_sync: boolean;
   /** Do not ask its node whether it has the OS definition. */
@@ -156,7 +159,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     const nothing = [given.beparams, given.hvparams, given.osparams, given.osparams_private].every(
       (set) => Object.keys(set).length === 0,
     );
-    const no_device = given.disks.length + given.nics.length === 0;
+    const no_device = given.disks.length + given.nics.length === 0 && given.instance_communication === null;
     const no_set =
       nothing && no_device && given.runtime_mem === null && given.os_name === null && given.offline === null;
     if (given.pnode !== null && (!no_set || given.conversion !== null))
@@ -179,7 +182,8 @@ export const instanceSetParams: Opcode<SetParams> = {
       ? diskLocks(state, given.instance)
       : conversionLocks(state, given.conversion);
   },
-  async run(ctx: RunContext, given) {
+  async run(ctx: RunContext, asked) {
+    const given = await withNicChanges(ctx, asked);
     if (given.pnode !== null) {
       await changePrimary(ctx, given.instance, given.pnode, given.ignore_ipolicy);
       return [['pnode', given.pnode]];
@@ -200,6 +204,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       const devices = planDevices(ctx, instance, given, when);
       if (changes.hvparams !== undefined || changes.beparams !== undefined)
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
+      if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
       return {
         uuid: instance.uuid,
         changes,
@@ -262,6 +267,16 @@ export const instanceSetParams: Opcode<SetParams> = {
   },
 };
 
+/** `instance_communication` is one more change of NICs. */
+async function withNicChanges(ctx: RunContext, asked: SetParams): Promise<SetParams> {
+  const { instance, instance_communication: wanted } = asked;
+  if (wanted === null) return asked;
+  const more = await ctx.learn('communication', () =>
+    communicationChanges(ctx.state, needInstance(ctx.state, instance), wanted),
+  );
+  return { ...asked, nics: [...asked.nics, ...more] };
+}
+
 /** What its node would refuse at the next start is refused now, while the guest still runs. */
 async function checkStart(
   ctx: RunContext,
@@ -282,6 +297,20 @@ async function checkStart(
       return [];
     });
   if (problems.length > 0) throw new OpError('OpPrereqError', problems.join('; '), 'wrong_input');
+}
+
+/** A reservation may always shrink, also on a node that has become too full for it. */
+async function admitLarger(
+  ctx: RunContext,
+  before: Instance,
+  { beparams = before.beparams }: Changes,
+  devices: DevicePlan | null,
+): Promise<void> {
+  const cluster = clusterOf(ctx.state);
+  const grows = fillBeParams(cluster, { beparams }).maxmem > fillBeParams(cluster, before).maxmem;
+  if (!grows && !devices?.made.length) return;
+  const disks = devices?.disks ?? before.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
+  await admitReservation(ctx, { ...before, beparams }, disks);
 }
 
 /** Of an instance that is up and is to have more memory than now. */

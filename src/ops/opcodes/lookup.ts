@@ -166,6 +166,8 @@ export interface InstanceFacts {
   /** The boot that its node is in now; another than `owner.boot`: the node was restarted since. */
   readonly node_boot: number;
   readonly node_offline: boolean;
+  /** Only from {@link factsOfAny}. */
+  readonly forthcoming?: true;
   /** Its node never starts it again under this epoch, and why. Absent: it may. */
   readonly released?: string;
   readonly disks: readonly {
@@ -188,7 +190,7 @@ export function instanceFacts(state: StateView, ref: string): InstanceFacts {
 }
 
 /** For ops that know what to do with a forthcoming instance. */
-export function factsOfAny(state: StateView, ref: string): InstanceFacts & Pick<Instance, 'forthcoming'> {
+export function factsOfAny(state: StateView, ref: string): InstanceFacts {
   const instance = needInstance(state, ref);
   const node = state.get('nodes', instance.owner.node);
   if (!node)

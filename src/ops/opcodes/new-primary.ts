@@ -2,10 +2,12 @@
  * `modify --new-primary`. Ganeti only rewrites its configuration; here an owner changes on evidence alone, so this is the
  * failover of an instance that is down, and no `force` makes it less.
  */
+
 import type { RunContext } from '../op-context.ts';
 import { OpError } from '../types.ts';
 import { instanceFailover } from './instance-failover.ts';
 import { instanceFacts } from './lookup.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
 
 /** @throws OpError if it is to run or runs, or `target` does not have its data */
 export async function changePrimary(
@@ -14,6 +16,10 @@ export async function changePrimary(
   target: string,
   ignore_ipolicy: boolean,
 ): Promise<void> {
+  if (isReserved(ctx, ref)) {
+    await moveReservation(ctx, { instance: ref, target, ignore_ipolicy }, 'primary');
+    return;
+  }
   const facts = await ctx.learn('facts', () => instanceFacts(ctx.state, ref));
   const { uuid: instance, name, hypervisor, owner, node_name } = facts;
   const refusal = (why: string, command: string) =>

@@ -116,11 +116,16 @@ export function checkCpuMask(
 
 /** Now, rather than when its guest is to be started after a failure. @throws OpError `wrong_input` */
 export function checkHvConflicts(
-  cluster: Pick<Cluster, 'hvparams' | 'os_hvp'>,
+  cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'uid_pool'>,
   instance: Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
 ): void {
   if (instance.hypervisor !== 'kvm') return;
-  const [conflict] = kvmConflicts(fillHvParams(cluster, instance), instance.disk_template);
+  const filled = fillHvParams(cluster, instance);
+  if (filled['security_model'] === 'pool' && !cluster.uid_pool?.length)
+    throw wrongInput(
+      `instance ${instance.name}: hypervisor parameter security_model="pool": expected users in the cluster's uid_pool: gnt-cluster modify --uid-pool FIRST-LAST`,
+    );
+  const [conflict] = kvmConflicts(filled, instance.disk_template);
   if (conflict !== undefined)
     throw wrongInput(`instance ${instance.name}: ${conflict.text}; give it another value with -H`);
 }

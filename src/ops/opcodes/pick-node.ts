@@ -169,6 +169,19 @@ export async function admitReserved(
   return picked(ctx, await admitWhereItIs(ctx, instance, admissionOf(clusterOf(state)), choice)).warning;
 }
 
+/** A forthcoming instance as it is to be, on these nodes. @throws OpError unless they have that much unreserved room */
+export async function admitReservation(
+  ctx: RunContext,
+  instance: Instance,
+  disks: readonly Pick<Disk, 'size' | 'mirror'>[],
+  node = instance.owner.node,
+): Promise<void> {
+  const row = rowOf(clusterOf(ctx.state), { instance, disks, starts: false });
+  const second = disks[0]?.mirror?.nodes[1];
+  const ask = { type: 'admit', instance: row, node, reserves: true, admission: 'off' } as const;
+  picked(ctx, await ctx.ports.placement.choose({ ...ask, ...(second && { second }) }, () => null));
+}
+
 /** Whether an instance may run where it is. */
 function admitWhereItIs(
   { state, ports }: RunContext,

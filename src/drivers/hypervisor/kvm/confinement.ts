@@ -12,18 +12,22 @@ import type { GuestFiles } from './guest-directory.ts';
 type Params = GuestSpec['hvparams'];
 
 const help_timeout_ms = 10_000;
+/** Users of the pool need no account, and so have no group of their own. */
+const nogroup = 65_534;
 
 /** That clears its parent-death signal. */
-export const changesUser = (params: Params): boolean => params['security_model'] === 'user';
+export const changesUser = (params: Params): boolean =>
+  params['security_model'] === 'user' || params['security_model'] === 'pool';
 
 /** It opens nothing of the host's once it has begun. */
 export const isConfined = (params: Params): boolean => changesUser(params) || params['use_chroot'] === true;
 
-/** Makes the directory that QEMU is to be started in, and answers its arguments. */
+/** Makes the directory that QEMU is to be started in, and answers its arguments. @param uid from the pool; null: none */
 export async function confine(
   qemu: string,
   params: Params,
   { jail }: GuestFiles,
+  uid: number | null,
 ): Promise<readonly string[]> {
   await rm(jail, { recursive: true, force: true });
   if (!isConfined(params)) return [];
@@ -34,9 +38,10 @@ export async function confine(
   const { stdout } = await runCommand([qemu, '-help'], { timeout_ms: help_timeout_ms });
   const option = (old: string, key: string, value: string) =>
     stdout.includes(`\n${old} `) ? [old, value] : ['-run-with', `${key}=${value}`];
+  const user = uid === null ? String(params['security_domain']) : `${uid}:${nogroup}`;
   return [
     ...(params['use_chroot'] === true ? option('-chroot', 'chroot', '.') : []),
-    ...(changesUser(params) ? option('-runas', 'user', String(params['security_domain'])) : []),
+    ...(changesUser(params) ? option('-runas', 'user', user) : []),
   ];
 }
 

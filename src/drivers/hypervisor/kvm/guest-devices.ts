@@ -90,7 +90,7 @@ export function diskParts(
     'auto-read-only': false,
   };
   const device = {
-    driver: type === 'paravirtual' ? 'virtio-blk-pci' : type === 'ide' ? 'ide-hd' : 'scsi-hd',
+    driver: { paravirtual: 'virtio-blk-pci', ide: 'ide-hd', scsi: 'scsi-hd' }[type] ?? type,
     id: deviceId(name),
     drive: name,
     serial: disk.uuid.replaceAll('-', '').slice(0, 20),

@@ -35,6 +35,8 @@ export interface GuestRecord {
   /** Started to be sent its state by another host. */
   readonly incoming?: true;
   readonly accel: 'kvm' | 'tcg';
+  /** Its user, if that is from the pool. */
+  readonly uid?: number;
   /** uuids of disks and NICs that the guest was told to let go of, and has not. */
   readonly asked?: readonly string[];
 }

@@ -2,7 +2,9 @@
  * From the description of a guest to QEMU's command line: a pure function. Every guest starts with its CPUs stopped
  * (`-S`) so that its start is confirmed over QMP, never detaches, and has no device that it was not given.
  */
+
 import type { GuestSpec } from '../../types.ts';
+import { cdrom_images, imageSource } from './cdrom-image.ts';
 import { bootIndex, diskParts, escaped, flag, nicParts, str } from './guest-devices.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { peripherals } from './peripherals.ts';
@@ -66,19 +68,16 @@ function disks({ guest }: KvmArguments): readonly string[] {
 function cdroms({ guest }: KvmArguments): readonly string[] {
   const argv: string[] = [];
   const type = str(guest.hvparams, 'cdrom_disk_type', 'ide');
-  for (const [index, name] of ['cdrom_image_path', 'cdrom2_image_path'].entries()) {
+  for (const [index, name] of cdrom_images.entries()) {
     const path = str(guest.hvparams, name);
     if (path === '') continue;
     const node = `cdrom${index}`;
     const boot = bootIndex(guest.hvparams, 'cdrom', index);
-    argv.push(
-      '-blockdev',
-      JSON.stringify({ driver: 'file', 'node-name': node, filename: path, 'read-only': true }),
-    );
+    argv.push('-blockdev', JSON.stringify({ ...imageSource(path), 'node-name': node, 'read-only': true }));
     argv.push(
       '-device',
       JSON.stringify({
-        driver: type === 'ide' ? 'ide-cd' : type === 'paravirtual' ? 'virtio-blk-pci' : 'scsi-cd',
+        driver: { ide: 'ide-cd', paravirtual: 'virtio-blk-pci', scsi: 'scsi-cd' }[type] ?? type,
         id: `dev-${node}`,
         drive: node,
         ...(boot === null ? {} : { bootindex: boot }),

@@ -4,6 +4,7 @@
  * pause or kill ever waits for a guest that takes its time to shut down. A guest is said to be gone only when the
  * keeper has proven it, and is never asked to `quit`: on a stalled disk that hangs all of QEMU, while SIGKILL works.
  */
+
 import { existsSync } from 'node:fs';
 import { access, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,6 +24,7 @@ import {
   type ProcessKeeper,
 } from '../../types.ts';
 import { balloon, memoryOf } from './balloon.ts';
+import { isUrl } from './cdrom-image.ts';
 import { changesUser, confine, isConfined } from './confinement.ts';
 import { checkNamedCpus, createCpuBinding } from './cpu-binding.ts';
 import { fullDisks, io_error } from './full-disks.ts';
@@ -52,6 +54,7 @@ import { doorOf, forgetKey, openDoor, send, stay, type Talk } from './migration.
 import { closeDisks } from './migration-disks.ts';
 import { query } from './migration-info.ts';
 import { plugProblem, withSlots } from './pci-slots.ts';
+import { createPoolUsers } from './pool-users.ts';
 import { isPostcopy, isWhole, listenAgain, sendRest } from './postcopy.ts';
 import { createQemuChoice } from './qemu-choice.ts';
 import type { QmpClient } from './qmp.ts';
@@ -148,7 +151,7 @@ async function checkFiles(guest: GuestSpec): Promise<void> {
     ...guest.disks.map((disk, index) => [`disk ${index}`, disk.path] as const),
   ];
   for (const [what, path] of wanted) {
-    if (typeof path !== 'string' || path === '') continue;
+    if (typeof path !== 'string' || path === '' || isUrl(path)) continue;
     await access(path).catch((error: NodeJS.ErrnoException) => {
       const problem = error.code === 'ENOENT' ? 'no such file' : error.message;
       throw new DriverError('not-found', `${what} of ${guest.name}: "${path}": ${problem}`);
@@ -184,6 +187,10 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     running: async () => await Promise.all((await guestProcesses()).map(withSpec)),
   });
 
+  const users = createPoolUsers(async () =>
+    (await Promise.all((await guestProcesses()).map(withSpec))).map(({ uid }) => uid),
+  );
+
   async function guestProcesses(): Promise<readonly KeptProcess[]> {
     return (await keeper.list()).filter((process) => process.name.startsWith(name_prefix));
   }
@@ -191,7 +198,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   async function withSpec({ name: kept_name, pid }: KeptProcess) {
     const name = kept_name.slice(name_prefix.length);
     const record = await readGuestRecord(guestFiles(run_dir, name));
-    return { pid, guest: record?.guest ?? { name, vcpus: 0, memory_mib: 0, hvparams: {} } };
+    return { pid, uid: record?.uid, guest: record?.guest ?? { name, vcpus: 0, memory_mib: 0, hvparams: {} } };
   }
 
   async function kept(name: string): Promise<KeptProcess | undefined> {
@@ -294,12 +301,15 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     const former = await readGuestRecord(files);
     if (former !== null) await nicsDown(former.guest);
     const waits = incoming === null ? {} : ({ incoming: true } as const);
-    await writeGuestRecord(files, { version: 1, guest, paused, ...waits, accel });
+    const record = { version: 1, guest, paused, ...waits, accel } as const;
+    await writeGuestRecord(files, record);
     await removeSockets(files);
     await forgetKey(files);
     await boundConsoleLog(files);
     try {
       starting.add(guest.name);
+      const uid = guest.hvparams['security_model'] === 'pool' ? await users.claim(guest) : null;
+      if (uid !== null) await writeGuestRecord(files, { ...record, uid });
       const bound = await cpus.claim(guest);
       const taps: (string | null)[] = [];
       for (const nic of guest.nics.map((each) => withQueues(guest.hvparams, each))) {
@@ -307,7 +317,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
         const prepared = incoming === null ? undefined : await driver.prepare?.(guest.name, nic);
         taps.push((prepared ?? (await driver.up(guest.name, nic, guest.tags))).ifname);
       }
-      const confined = await confine(qemu, guest.hvparams, files);
+      const confined = await confine(qemu, guest.hvparams, files, uid);
       const screen = await prepareScreen(guest, files, options.spice_dir ?? run_dir);
       await keeper.spawn({
         name: `${name_prefix}${guest.name}`,
@@ -332,6 +342,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     } finally {
       starting.delete(guest.name);
       cpus.unclaim(guest.name);
+      users.unclaim(guest.name);
     }
   }
 
@@ -341,7 +352,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     try {
       await cpus.bind(guest);
       const disks = listen.with_disks ? diskNames(guest.disks) : [];
-      return await openDoor(client, files, disks, listen.host, listen.port, listen.postcopy);
+      const multifd = String(guest.hvparams['migration_caps']).includes('multifd');
+      return await openDoor(client, files, disks, listen.host, listen.port, listen.postcopy, multifd);
     } finally {
       client.close();
     }

@@ -2,12 +2,15 @@
  * The KVM hypervisor's parameters: Ganeti's names, what this driver accepts for each, and what it does not do yet. One
  * table gives both the check and its error text. A value that we would have to ignore is refused.
  */
+
 import { isIP } from 'node:net';
 import { cpu_mask_grammar, parseCpuMask } from '../../cpu-mask.ts';
 import { DriverError, type GuestSpec } from '../../types.ts';
+import { cdrom_images, isUrl } from './cdrom-image.ts';
 import { changesUser, isConfined } from './confinement.ts';
 import { send_capabilities } from './migration.ts';
-import { sound_cards, usbDevices } from './peripherals.ts';
+import { usbDevices } from './peripherals.ts';
+import { sound_cards, soundCards } from './sound-cards.ts';
 
 type Value = string | number | boolean | null;
 
@@ -28,6 +31,16 @@ const text: Rule = {
 const path: Rule = {
   expected: 'an absolute path or ""',
   accepts: (value) => value === '' || (text.accepts(value) && String(value).startsWith('/')),
+};
+const image: Rule = {
+  expected: 'an absolute path, a URL (http, https, ftp, ftps) without user and password, or ""',
+  accepts: (value) => path.accepts(value) || isUrl(value),
+};
+const diskType = (...more: readonly string[]): Rule => {
+  const { expected, accepts } = oneOf('paravirtual', 'ide', 'scsi', 'scsi-hd', 'scsi-cd', ...more);
+  const why =
+    'scsi-block and scsi-generic need a SCSI device of the host; a PC has no sd or mtd, and its pflash is firmware';
+  return { expected: `${expected} (${why})`, accepts };
 };
 const count = (min: number, max: number): Rule => ({
   expected: `a whole number from ${min} to ${max}`,
@@ -64,10 +77,10 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
   initrd_path: path,
   kernel_args: text,
   root_path: text,
-  cdrom_image_path: path,
-  cdrom2_image_path: path,
+  cdrom_image_path: image,
+  cdrom2_image_path: image,
   floppy_image_path: path,
-  cdrom_disk_type: oneOf('', 'ide', 'paravirtual', 'scsi', 'scsi-cd'),
+  cdrom_disk_type: diskType(''),
   cpu_cores: count(0, 256),
   cpu_sockets: count(0, 256),
   cpu_threads: count(0, 256),
@@ -76,7 +89,7 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
     accepts: (value) => value === '' || (typeof value === 'string' && parseCpuMask(value) !== null),
   },
   cpu_type: text,
-  disk_type: oneOf('paravirtual', 'ide', 'scsi', 'scsi-hd'),
+  disk_type: diskType(),
   scsi_controller_type: oneOf('lsi', 'virtio-scsi-pci', 'megasas'),
   disk_cache: oneOf('default', 'none', 'writethrough', 'writeback'),
   disk_aio: oneOf('threads', 'native', 'io_uring'),
@@ -117,7 +130,7 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
   },
   migration_bandwidth: count(0, 1_000_000),
   migration_caps: {
-    expected: `"" or a colon-separated list of ${send_capabilities.join(', ')} (others are not supported yet)`,
+    expected: `"" or a colon-separated list of ${send_capabilities.join(', ')} (why no others: docs/migration.md)`,
     accepts: (value) =>
       typeof value === 'string' &&
       value.split(':').every((item) => item === '' || send_capabilities.includes(item)),
@@ -126,7 +139,7 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
   migration_mode: oneOf('live', 'non-live'),
   migration_port: count(0, 65_535),
   reboot_behavior: oneOf('reboot', 'exit'),
-  security_model: oneOf('none', 'user'),
+  security_model: oneOf('none', 'user', 'pool'),
   security_domain: {
     expected: 'the name of a user, or ""',
     accepts: (value) => typeof value === 'string' && /^([a-z_][\w.-]{0,31})?$/i.test(value),
@@ -137,7 +150,11 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
       ' ',
     ),
   ),
-  soundhw: oneOf('', ...Object.keys(sound_cards)),
+  soundhw: {
+    expected: `"", all, or a list of ${Object.keys(sound_cards).join(', ')}`,
+    accepts: (value) =>
+      typeof value === 'string' && soundCards(value).every((card) => Object.hasOwn(sound_cards, card)),
+  },
   spice_bind: address,
   spice_ip_version: { expected: '0, 4 or 6', accepts: (value) => value === 0 || value === 4 || value === 6 },
   spice_password_file: path,
@@ -190,7 +207,13 @@ function conflictOf(params: GuestSpec['hvparams']): readonly [name: string, expe
     return ['spice_ip_version', 'a spice_bind of that version'];
   if (vnc && params['vnc_x509_verify'] && !(vnc_tls && vnc_x509_path))
     return ['vnc_x509_verify', 'vnc_tls and vnc_x509_path'];
-  if (changesUser(params) && !params['security_domain']) return ['security_model', 'security_domain'];
+  if (params['security_model'] === 'user' && !params['security_domain'])
+    return ['security_model', 'security_domain'];
+  if (['multifd', 'postcopy-ram'].every((each) => String(params['migration_caps']).includes(each)))
+    return ['migration_caps', 'only one of multifd and postcopy-ram'];
+  // Each new connection needs the host's resolver and authorities.
+  const remote = cdrom_images.find((name) => isUrl(params[name]));
+  if (remote && params['use_chroot'] === true) return [remote, 'no use_chroot'];
   // QEMU opens them whenever they appear.
   if (
     isConfined(params) &&
@@ -225,7 +248,7 @@ export function kvmConflicts(params: GuestSpec['hvparams'], disk_template: strin
   if (changesUser(params) && disk_template !== 'file')
     found.push({
       name: 'security_model',
-      text: `hypervisor parameter security_model="user": expected disk template file with it, not ${disk_template}: a QEMU that changes its user does not die with its keeper, and could run on after a failover`,
+      text: `hypervisor parameter security_model="${params['security_model']}": expected disk template file with it, not ${disk_template}: a QEMU that changes its user does not die with its keeper, and could run on after a failover`,
     });
   if (params['use_chroot'] === true && disk_template === 'mirror')
     found.push({

@@ -47,7 +47,10 @@ import type { QmpClient } from './qmp.ts';
 export type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
 
 /** QEMU's, as they may be asked for. */
-export const send_capabilities: readonly string[] = ['auto-converge', 'xbzrle', postcopy_capability];
+export const send_capabilities: readonly string[] = [
+  ...['auto-converge', 'xbzrle', postcopy_capability, 'return-path', 'validate-uuid', 'events'],
+  ...['late-block-activate', 'zero-blocks', 'rdma-pin-all', 'multifd'],
+];
 const credentials = 'migration-tls';
 const user = 'skein';
 const key_pattern = /^[0-9a-f]{64}$/;
@@ -142,6 +145,14 @@ async function useKey(
   await client.execute('migrate-set-parameters', { 'tls-creds': credentials }, command_timeout_ms);
 }
 
+/** Those that this QEMU has, and whether they are on. */
+async function capabilitiesOf(client: QmpClient): Promise<ReadonlyMap<string, boolean>> {
+  const all = await client.execute('query-migrate-capabilities', undefined, command_timeout_ms);
+  return new Map(
+    (all as { capability: string; state: boolean }[]).map(({ capability, state }) => [capability, state]),
+  );
+}
+
 async function setCapabilities(client: QmpClient, wanted: Readonly<Record<string, boolean>>): Promise<void> {
   const capabilities = Object.entries(wanted).map(([capability, state]) => ({ capability, state }));
   await client.execute('migrate-set-capabilities', { capabilities }, command_timeout_ms);
@@ -159,12 +170,13 @@ export async function openDoor(
   host: string,
   port: number,
   postcopy: boolean,
+  multifd: boolean,
 ): Promise<string | null> {
   if ((await query(client))['socket-address'] !== undefined)
     return postcopy ? await postcopyRefusal(client) : null;
   await useKey(client, files, randomBytes(32).toString('hex'), 'server');
   // What the copy's disks hold is looked at when it goes on, not before: until then they are the other host's.
-  await setCapabilities(client, { 'late-block-activate': true });
+  await setCapabilities(client, { 'late-block-activate': true, multifd: multifd && !postcopy });
   const refusal = postcopy ? await preparePostcopy(client, files, host, port) : null;
   const first_for_disks = port === 0 ? 0 : port + ports_tried;
   if (disks.length > 0) await takeDisksIn(client, files, disks, host, first_for_disks, credentials);
@@ -180,14 +192,21 @@ export async function doorOf(client: QmpClient, files: GuestFiles): Promise<Migr
   const port = Number(address?.port);
   if (address?.host === undefined || !Number.isInteger(port) || key === null)
     throw new DriverError('not-found', 'it waits for no state');
-  return { host: address.host, port, disks_port: await disksPort(files), key };
+  const multifd = (await capabilitiesOf(client)).get('multifd') === true;
+  return { host: address.host, port, disks_port: await disksPort(files), key, multifd };
 }
 
 async function begin(client: QmpClient, door: MigrationDoor, limits: MigrationLimits): Promise<void> {
-  const wanted = send_capabilities.map((name) => [name, limits.capabilities.includes(name)] as const);
+  const known = await capabilitiesOf(client);
+  // Not every QEMU has all of them: that is an error only for one that is asked for.
+  const wanted = send_capabilities
+    .map((name) => [name, limits.capabilities.includes(name)] as const)
+    .filter(([name, asked]) => asked || known.has(name));
   // Between the guest's standing still and its end there the last of the disks is sent.
   const pause_before = { 'pause-before-switchover': door.disks_port !== null };
-  await setCapabilities(client, { ...Object.fromEntries(wanted), ...pause_before });
+  // Both ends must agree, whatever is configured by now.
+  const multifd = door.multifd === true;
+  await setCapabilities(client, { ...Object.fromEntries(wanted), ...pause_before, multifd });
   const bytes_s = (limits.bandwidth_mib_s || unlimited_mib_s) * 1024 * 1024;
   await client.execute(
     'migrate-set-parameters',

@@ -1,7 +1,10 @@
 /** What hypervisor parameters make of a real QEMU, as its monitor and the kernel tell. No guest has a system. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { copyFile, mkdtemp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
@@ -18,7 +21,8 @@ import { dh_params } from './dh-params.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
 import { createKvmDriver } from './kvm-driver.ts';
-import { sound_cards } from './peripherals.ts';
+import { send_capabilities } from './migration.ts';
+import { sound_cards } from './sound-cards.ts';
 
 const name = 'web1';
 
@@ -102,12 +106,40 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     await waitFor('boot', 20_000, async () => (await readFile(files.console_log, 'utf8')).includes('FLOPPY'));
   });
 
+  test('a guest boots from a URL; disks and CD-ROMs pass for each other', async (t) => {
+    const { start, driver, info, image, files } = await host(t);
+    const bytes = Buffer.concat([bootSector('REMOTE.', 'tick')], 1 << 20);
+    const server = createServer(({ headers: { range } }, answer) => {
+      const [first = 0, last = bytes.length] = range?.match(/\d+/g)?.map(Number) ?? [];
+      const part = bytes.subarray(first, last + 1);
+      answer
+        .writeHead(range ? 206 : 200, { 'Accept-Ranges': 'bytes', 'Content-Length': part.length })
+        .end(part);
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    t.after(() => server.close());
+    const cdrom_image_path = `http://127.0.0.1:${(server.address() as AddressInfo).port}/a,b.iso`;
+    await start(
+      { cdrom_image_path, cdrom_disk_type: 'scsi-hd', disk_type: 'scsi-cd', boot_order: 'cdrom' },
+      { disks: [{ path: image, mode: 'rw', uuid: 'disk' }] },
+    );
+    assert.match(await info('qtree'), /dev: scsi-cd, id ..dev-disk0/);
+    await driver.resume(name);
+    await waitFor('boot', 20_000, async () => (await readFile(files.console_log, 'utf8')).includes('REMOTE'));
+  });
+
   test('each sound card', async (t) => {
     const { start, info } = await host(t);
+    const heard = async () => (await info('qtree')).match(/audiodev = ..audio0/g)?.length;
     for (const soundhw of Object.keys(sound_cards)) {
       await start({ soundhw });
-      assert.match(await info('qtree'), new RegExp(`dev: ${soundhw}`, 'i'));
+      assert.match(await info('qtree'), new RegExp(`dev: (isa-)?${soundhw}`, 'i'));
+      assert.equal(await heard(), 1, soundhw);
     }
+    await start({ soundhw: 'hda,ac97' });
+    assert.equal(await heard(), 2);
+    await start({ soundhw: 'all' });
+    assert.equal(await heard(), 8);
   });
 
   test('NICs have their queues, also one that comes later', async (t) => {
@@ -157,6 +189,25 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     socket.destroy();
   });
 
+  test('guests that start at once get a user of the pool each, which nobody else has', async (t) => {
+    const [{ driver }, other] = [await host(t), await host(t)];
+    const hvparams = { security_model: 'pool' };
+    const uid_pool = [
+      [64_100, 64_101],
+      [64_200, 64_200],
+    ] as const;
+    const start = (guest: string) =>
+      driver.start(guestSpec({ name: guest, hvparams, uid_pool, protected: false }), { paused: true });
+    const userOf = async ({ pid }: { pid: number }) =>
+      /Uid:\t(\d+)/.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
+    await other.start(hvparams, { uid_pool });
+    await Promise.all([start('a'), start('b')]);
+    assert.deepEqual((await Promise.all((await driver.list()).map(userOf))).sort(), ['64101', '64200']);
+    await assert.rejects(start('c'), /no user of the uid pool is free/);
+    await driver.stop('a', 0);
+    await start('c');
+  });
+
   const user = { security_model: 'user', security_domain: 'nobody' };
   const devices = { spice_bind: '127.0.0.1', soundhw: 'hda', use_guest_agent: true, kvm_pci_reservations: 0 };
   for (const use_chroot of [false, true])
@@ -164,7 +215,12 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
       const [source, target] = [await host(t), await host(t)];
       const disks = [{ path: source.image, mode: 'rw', uuid: 'disk' }] as const;
       await writeFile(source.image, 'mark', { flag: 'r+' });
-      await source.start({ ...user, ...devices, vga: 'none', use_chroot }, { disks, balloon: true });
+      const capabilities = use_chroot ? send_capabilities.filter((each) => each !== 'postcopy-ram') : [];
+      const migration_caps = capabilities.join(':');
+      await source.start(
+        { ...user, migration_caps, ...devices, vga: 'none', use_chroot },
+        { disks, balloon: true },
+      );
       assert.match(
         String(await source.driver.plugProblem(name, { disks: true, nics: false, more: 1 })),
         /no more files/,
@@ -172,8 +228,12 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
       const guest = await source.driver.describe(name);
       const copy = { ...guest, epoch: 2, disks: [{ ...guest.disks[0]!, path: target.image }] };
       await target.driver.receive(copy, true, '127.0.0.1', 0);
-      const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities: [] };
+      const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities };
       await source.driver.send(name, await target.driver.door(name), limits, () => undefined, t.signal);
+      assert.equal(
+        /return-path: on.*multifd: on/.test(await source.info('migrate_capabilities')),
+        use_chroot,
+      );
       await target.driver.arrive(name, 10_000, new Map());
       await target.driver.resume(name);
       const { pid } = (await target.driver.list())[0]!;

@@ -4,8 +4,10 @@
  * that is not reserved, NICs from the last one down: a NIC keeps its slot, and so the name that the guest gives it, when disks
  * come or go. Those that came from Ganeti stay where they were there. Pure.
  */
+
 import type { GuestSpec, PlugChange } from '../../types.ts';
 import { isConfined } from './confinement.ts';
+import { soundCards } from './sound-cards.ts';
 
 type Params = GuestSpec['hvparams'];
 type Devices = Pick<GuestSpec, 'disks' | 'nics'>;
@@ -30,7 +32,7 @@ function ownSlots(params: Params): number {
     [params['disk_type'], cdrom].some((type) => String(type).startsWith('scsi')),
     params['usb_mouse'] || params['usb_devices'],
     params['use_guest_agent'] || params['spice_bind'],
-    params['soundhw'],
+    ...soundCards(String(params['soundhw'] ?? '')),
     ...(cdrom === 'paravirtual' ? [params['cdrom_image_path'], params['cdrom2_image_path']] : []),
   ];
   return chipset_and_balloon + others.filter(Boolean).length;

@@ -1,19 +1,10 @@
 /** QEMU's arguments for a guest's floppy, USB devices, sound card, and the channels to agents in it. Pure. */
+
 import type { GuestSpec } from '../../types.ts';
 import { bootIndex, escaped, flag, str } from './guest-devices.ts';
+import { sound_cards, soundCards } from './sound-cards.ts';
 
 type Params = GuestSpec['hvparams'];
-
-/** QEMU's devices by `soundhw`; the last of each makes the sound. */
-export const sound_cards: Readonly<Record<string, readonly string[]>> = {
-  ac97: ['AC97'],
-  es1370: ['ES1370'],
-  hda: ['intel-hda', 'hda-duplex'],
-  sb16: ['sb16'],
-  adlib: ['adlib'],
-  gus: ['gus'],
-  cs4231a: ['cs4231a'],
-};
 
 const emulated_usb = new Map([
   ['mouse', 'usb-mouse'],
@@ -52,11 +43,15 @@ function floppy(params: Params): readonly string[] {
 }
 
 function sound(params: Params): readonly string[] {
-  const card = sound_cards[str(params, 'soundhw')];
-  if (card === undefined) return [];
+  const cards = soundCards(str(params, 'soundhw')).map((name) => sound_cards[name]!);
+  if (cards.length === 0) return [];
   return [
     ...['-audiodev', `${params['spice_bind'] ? 'spice' : 'none'},id=audio0`],
-    ...devices([...card.slice(0, -1), `${card.at(-1)},audiodev=audio0`]),
+    ...cards.flatMap((card) =>
+      card.length === 0
+        ? ['-machine', 'pcspk-audiodev=audio0']
+        : devices([...card.slice(0, -1), `${card.at(-1)},audiodev=audio0`]),
+    ),
   ];
 }
 
