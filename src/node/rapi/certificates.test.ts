@@ -8,8 +8,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyCertificates } from '../../ops/opcodes/verify-certificates.ts';
 import type { NodeVerifyReport } from '../../ops/types.ts';
+import type { Member } from '../member.ts';
 import { type AuthorityDeps, createAuthority } from './authority.ts';
-import { certificateReport } from './certificates.ts';
+import { certificateReport, createCertificates } from './certificates.ts';
 import {
   endOf,
   makeAuthority,
@@ -163,4 +164,30 @@ test("an operator's certificate is taken with its own key, and while it is valid
   ] as const)
     assert.match(pemProblem(pem, endOf(cert) - 1), expected);
   for (const wall_s of [0, endOf(cert)]) assert.match(pemProblem(cert + key, wall_s), /is valid from/);
+});
+
+test("a node's certificate is kept until 60 days before its end, then made anew by the same authority", async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const signer = await makeAuthority(dir, 'c');
+  await writeFile(join(dir, 'authority.json'), JSON.stringify(signer));
+  let wall_s = 0;
+  const member = {
+    state: { get: (table: string) => (table === 'cluster' ? { rapi_authority: signer.cert } : undefined) },
+    mesh: { handle: () => undefined },
+    replica: { status: () => ({ role: 'follower' }) },
+    env: { wall_s: () => wall_s, now_ms: () => 0, log: () => undefined },
+    file: { node_name: 'n1' },
+  } as unknown as Member;
+  const shown = createCertificates(member, dir, join(dir, 'rapi.pem'));
+  const first = await shown();
+  wall_s = endOf(first.cert) - 60 * 86_400 - 1;
+  assert.equal((await shown()).cert, first.cert);
+  wall_s++;
+  const { cert } = await shown();
+  assert.notEqual(cert, first.cert);
+  assert.ok(new X509Certificate(cert).verify(new X509Certificate(signer.cert).publicKey));
+  // openssl dates it by the real clock.
+  wall_s = 0;
+  assert.equal((await shown()).cert, cert, 'the new one is kept');
 });
