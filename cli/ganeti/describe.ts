@@ -241,7 +241,7 @@ function describeOs(row: Row): Dict {
       blacklisted: row.blacklisted,
       'API versions': row.api_versions,
       variants: row.variants,
-      parameters: row.parameters,
+      parameters: Object.fromEntries(list(row.parameters).map(list)),
       trusted: row.trusted,
     },
   };

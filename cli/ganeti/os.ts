@@ -7,17 +7,27 @@ import type { Session } from '../session.ts';
 
 /** Which nodes have each definition; the exit status says whether all are valid. */
 async function diagnose(session: Session): Promise<ExitStatus> {
-  const definitions = await session.query('os', [], false, ['name', 'valid', 'variants', 'nodes']);
-  const nodes = await session.query('node', [], false, ['name', 'vm_capable', 'offline']);
+  const definitions = await session.query('os', [], false, [
+    'name',
+    'valid',
+    'variants',
+    'nodes',
+    'node_status',
+  ]);
+  const nodes = await session.query('node', [], false, ['name', 'uuid', 'vm_capable', 'offline']);
   if (session.globals.json) session.printJson(definitions);
   const asked = nodes.filter((node) => node.vm_capable === true && node.offline !== true);
-  for (const { name, valid, variants, nodes: having } of session.globals.json ? [] : definitions) {
+  for (const { name, valid, variants, nodes: having, node_status } of session.globals.json
+    ? []
+    : definitions) {
     session.print(`OS: ${name} [global status: ${valid ? 'valid' : 'invalid'}]`);
     if ((variants as readonly string[]).length > 0)
       session.print(`  Variants: [${(variants as readonly string[]).join(', ')}]`);
     for (const node of asked) {
       const found = (having as readonly unknown[]).includes(node.name);
-      session.print(`  Node: ${node.name}, status: ${found ? 'VALID' : 'INVALID (it is not there)'}`);
+      const told = (node_status as Record<string, unknown[][]> | null)?.[String(node.uuid)];
+      const why = told?.[0]?.[2] ?? 'it is not there';
+      session.print(`  Node: ${node.name}, status: ${found ? 'VALID' : `INVALID (${why})`}`);
     }
   }
   return definitions.every(({ valid }) => valid) ? exit_status.ok : exit_status.failure;

@@ -1,7 +1,7 @@
 /**
  * What this host is and has: read when a lease is renewed, so it must be cheap.
  */
-import type { BackupDriver, HypervisorDriver, OsDriver } from '../drivers/types.ts';
+import type { BackupDriver, HypervisorDriver, OsDefinition, OsDriver } from '../drivers/types.ts';
 import type { LiveNode } from '../ops/types.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import type { Measures } from './host.ts';
@@ -12,6 +12,15 @@ const backups_max_age_ms = 2_000;
 
 export interface Facts {
   collect(storage_dir: string): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
+}
+
+/** Of the valid ones: `debian`, or `debian+small` for each of its variants. */
+export function usableNames(definitions: readonly OsDefinition[]): readonly string[] {
+  return definitions
+    .filter(({ valid }) => valid)
+    .flatMap(({ name, variants }) =>
+      variants.length > 0 ? variants.map((variant) => `${name}+${variant}`) : [name],
+    );
 }
 
 export function createFacts(
@@ -35,14 +44,7 @@ export function createFacts(
       }
       if (now_ms() - names_at_ms > os_max_age_ms) {
         names_at_ms = now_ms();
-        const definitions = await os.list();
-        names = definitions
-          .filter((definition) => definition.valid)
-          .flatMap((definition) =>
-            definition.variants.length > 0
-              ? definition.variants.map((variant) => `${definition.name}+${variant}`)
-              : [definition.name],
-          );
+        names = usableNames(await os.list());
       }
       const ended = lookForEnded();
       const guests = [];

@@ -660,6 +660,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     steps.serve(params as StepCall, (progress: Progress) => ctx.note(progress)),
   );
   mesh.handle('node.verify', () => verifyReport(world));
+  mesh.handle('os.list', () => drivers.os.list());
   mesh.handle('member.removed', async (from) => {
     // Only the leader says so, and only after the change was committed.
     if (from !== replica.status().leader && replica.status().leader !== 0)

@@ -59,6 +59,14 @@ test('private and secret OS parameters: given to the scripts, and shown to nobod
   const web = await rowOf(lab, 'n1', 'instance', 'web');
   assert.deepEqual([web.osparams, web.osparams_private], [{ open: 'yes' }, { root_pw: '<redacted>' }]);
 
+  await waitUntil(async () => {
+    const { node_status, parameters } = await rowOf(lab, 'n1', 'os', 'telling');
+    return (
+      Object.keys(node_status ?? {}).length === 3 &&
+      String(parameters) === 'open,shown,root_pw,kept,pin,used once'
+    );
+  }, 'every node to tell of the definition');
+
   // Under another leader: the private one is there still, the secret one is not.
   const leader = await leaderOf(lab);
   await killAgent(lab, leader);

@@ -9,6 +9,7 @@ import { clusterInfo } from '../rapi/cluster-info.ts';
 import { readState } from '../read-state.ts';
 import { version } from '../version.ts';
 import { parseFilter } from './filter-text.ts';
+import { surveyOs } from './os-survey.ts';
 import { fieldsOf, plainRows, prepareQuery } from './query.ts';
 import { resources } from './resources.ts';
 import {
@@ -102,7 +103,8 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         ganeti,
         jobs,
       };
-      return { ...query.run(world), stale_ms, index: state.index };
+      const more = what === 'os' && !stale ? { definitions: await surveyOs(member, world) } : {};
+      return { ...query.run({ ...world, ...more }), stale_ms, index: state.index };
     } catch (error) {
       throw failure(error, what);
     }

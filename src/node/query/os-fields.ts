@@ -1,5 +1,7 @@
 /** Fields of OS definitions, which are what the nodes say that they have. */
 import { redactedParams } from '../../config/secrets.ts';
+import type { OsDefinition } from '../../drivers/types.ts';
+import { usableNames } from '../facts.ts';
 import type { QueryContext } from './context.ts';
 import { type Field, field, naturalOrder } from './field.ts';
 
@@ -20,7 +22,10 @@ export function osRows(context: QueryContext): readonly OsRow[] {
   for (const [uuid, { os }] of context.live) {
     const node = context.state.get('nodes', uuid);
     if (node === undefined) continue;
-    for (const full_name of os) {
+    const told = context.definitions?.get(uuid);
+    // Also those that are valid nowhere.
+    for (const { name } of told ?? []) if (!found.has(name)) found.set(name, new Map());
+    for (const full_name of told ? usableNames(told) : os) {
       const [name = '', variant = ''] = full_name.split('+');
       const variants = found.get(name) ?? new Map<string, Set<string>>();
       found.set(name, variants.set(variant, (variants.get(variant) ?? new Set()).add(node.name)));
@@ -43,6 +48,38 @@ export function osRows(context: QueryContext): readonly OsRow[] {
   });
 }
 
+/** What all nodes say alike that have a valid one; undefined: none that has it has answered. */
+function common<T>(
+  { context, name }: OsRow,
+  of: (found: OsDefinition) => readonly T[],
+): readonly T[] | undefined {
+  const all = [...(context.definitions?.values() ?? [])].flat().filter((each) => each.name === name);
+  if (all.length === 0) return undefined;
+  const [first = [], ...others] = all.filter(({ valid }) => valid).map(of);
+  const sets = others.map((items) => new Set(items.map(String)));
+  return first.filter((item) => sets.every((set) => set.has(String(item))));
+}
+
+const parametersOf = ({ parameters }: OsDefinition) =>
+  parameters.map(({ name, description }) => [name, description]);
+
+/** In Ganeti's form: for each node's uuid a list, empty where it is missing. The last of an entry says that it is trusted. */
+function nodeStatus({ context: { definitions }, name }: OsRow): unknown {
+  if (definitions === undefined) return undefined;
+  const entry = (os: OsDefinition) => [
+    os.path,
+    os.valid,
+    os.reason,
+    os.variants,
+    parametersOf(os),
+    os.api_versions,
+    true,
+  ];
+  return Object.fromEntries(
+    [...definitions].map(([uuid, all]) => [uuid, all.filter((os) => os.name === name).map(entry)]),
+  );
+}
+
 const live = { live: true } as const;
 
 export const os_fields: readonly Field<OsRow>[] = [
@@ -63,10 +100,23 @@ export const os_fields: readonly Field<OsRow>[] = [
     ({ context, name }) => context.cluster.blacklisted_os?.includes(name) ?? false,
   ),
   field('variants', 'Variants', 'other', 'Operating system variants', ({ variants }) => variants, live),
-  // Nodes report names only; OP_OS_DIAGNOSE looks closer.
-  field('api_versions', 'ApiVersions', 'other', 'Operating system API versions', () => undefined),
-  field('parameters', 'Parameters', 'other', 'Operating system parameters', () => undefined),
-  field('node_status', 'NodeStatus', 'other', 'Status from node', () => undefined),
+  field(
+    'api_versions',
+    'ApiVersions',
+    'other',
+    'Operating system API versions',
+    (row) => common(row, (os) => os.api_versions),
+    live,
+  ),
+  field(
+    'parameters',
+    'Parameters',
+    'other',
+    'Operating system parameters',
+    (row) => common(row, parametersOf),
+    live,
+  ),
+  field('node_status', 'NodeStatus', 'other', 'Status from node', nodeStatus, live),
   field(
     'os_hvp',
     'OsHypervisorParams',

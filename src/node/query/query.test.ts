@@ -246,3 +246,29 @@ test('a client of Ganeti’s reads drbd back where it said drbd, and filters by 
   assert.deepEqual([found('drbd', true), found('drbd', false)], [[[[0, 'drbd']]], []]);
   assert.deepEqual(found('mirror', false), [[[0, 'mirror']]]);
 });
+
+test('OS definitions: what the nodes have in common, and what each says', () => {
+  const world = worldOf(two_nodes, { 'node-1': reportOf([]), 'node-2': reportOf([]) });
+  const parameters = ['size', 'pin'].map((name) => ({ name, description: 'of it' }));
+  const noop = {
+    name: 'noop',
+    path: '/os',
+    api_versions: [20, 15],
+    variants: [],
+    parameters,
+    valid: true,
+    reason: '',
+  };
+  const definitions = new Map([
+    ['node-1', [noop, { ...noop, name: 'broken', parameters: [], valid: false, reason: 'no script' }]],
+    ['node-2', [{ ...noop, api_versions: [20], parameters: parameters.slice(1) }]],
+  ]);
+  const values = (name: string, ...fields: string[]) =>
+    cells({ ...world, definitions }, 'os', name, fields)?.map(([, value]) => value);
+  assert.deepEqual(values('noop', 'valid', 'api_versions', 'parameters'), [true, [20], [['pin', 'of it']]]);
+  assert.deepEqual(values('broken', 'valid', 'node_status'), [
+    false,
+    { 'node-1': [['/os', false, 'no script', [], [], [20, 15], true]], 'node-2': [] },
+  ]);
+  assert.deepEqual(cells(world, 'os', 'noop', ['parameters']), [[2, null]], 'nobody was asked');
+});

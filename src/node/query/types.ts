@@ -3,6 +3,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Job } from '../../config/model.ts';
+import type { OsDefinition } from '../../drivers/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
 
 export const query_kinds = [
@@ -75,6 +76,8 @@ export interface QueryWorld {
   readonly stale?: boolean;
   /** In the place of the state's, where archived ones are asked for. */
   readonly jobs?: readonly Job[] | null;
+  /** By node uuid, of those that have just answered; absent: nobody was asked. */
+  readonly definitions?: ReadonlyMap<string, readonly OsDefinition[]>;
   /** For a client of Ganeti's: mirrored disks are `drbd` in what it is told, and in its filters. */
   readonly ganeti?: boolean;
 }

@@ -1,0 +1,28 @@
+/** All that nodes know of their OS definitions. Asked for when a query wants it: it is too much for every renewal of a lease. */
+import type { OsDefinition } from '../../drivers/types.ts';
+import type { Member } from '../member.ts';
+import { createContext } from './context.ts';
+import type { QueryWorld } from './types.ts';
+
+const ask_timeout_ms = 2_000;
+
+/** By node uuid, of those that were heard lately and answer in time. */
+export async function surveyOs(
+  { mesh, env }: Member,
+  world: QueryWorld,
+): Promise<ReadonlyMap<string, readonly OsDefinition[]>> {
+  const { heard } = createContext(world);
+  const asked = world.state.list('nodes').filter((node) => node.vm_capable && !node.offline && heard(node));
+  const answers = await Promise.all(
+    asked.map(async ({ uuid, name, member }) => {
+      try {
+        const found = await mesh.call(member, 'os.list', {}, { timeout_ms: ask_timeout_ms });
+        return [[uuid, found as readonly OsDefinition[]] as const];
+      } catch (error) {
+        env.log('info', 'a node did not tell its OS definitions', { name, error: (error as Error).message });
+        return [];
+      }
+    }),
+  );
+  return new Map(answers.flat());
+}
