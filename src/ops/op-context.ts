@@ -57,6 +57,7 @@ export interface RunContext extends OpContext {
   commitNow(name: string, make: () => readonly Command[] | null): Promise<readonly unknown[] | null>;
   /** Tells hooks, before the first act, what the opcode has decided that its parameters do not say. */
   foretell(told: Foretold): void;
+  readonly promised: Session['promised'];
   /** Not recorded: waits, or throws when cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
   /**
@@ -371,6 +372,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       return true;
     },
     foretell: () => undefined,
+    promised: session.promised,
     wall: () => ports.wall_s(),
     draw: { uuid: () => ports.uuid(), random: () => ports.random() },
     checkCanceled,

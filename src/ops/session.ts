@@ -29,6 +29,8 @@ export interface Applied {
 
 export interface Session {
   readonly ports: OpsPorts;
+  /** Addresses that hooks were told of, and the job that each is for (hooks/early-addresses.ts). */
+  readonly promised: Map<string, number>;
   readonly live: boolean;
   /** Aborted when the session ends. */
   readonly signal: AbortSignal;
@@ -83,6 +85,7 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
 
   const session: Session = {
     ports,
+    promised: new Map(),
     get live() {
       return live;
     },

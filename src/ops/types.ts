@@ -290,6 +290,8 @@ export interface ExportTarget {
 /** An instance as a backup has it. */
 export interface InstanceBackup {
   readonly version: 1;
+  /** Not stored: where it is on the node that describes it. */
+  readonly files?: { readonly dir: string; readonly images: readonly string[] };
   readonly name: string;
   /** Seconds since 1970. */
   readonly time: number;

@@ -33,14 +33,18 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
     'instance-add-pre.d',
     `${tell}; [ "$GANETI_INSTANCE_NAME" != bad1 ] || { echo not that one; exit 1; }`,
   );
-  script('instance-add-post.d', tell);
+  script(
+    'instance-add-post.d',
+    `${tell}; echo "$GANETI_SRC_NODE $GANETI_SRC_PATH $GANETI_SRC_IMAGES" >${hooks}/source`,
+  );
   script('instance-failover-pre.d', 'exec sleep 600');
   script('instance-failover-post.d', tell);
   script('node-add-pre.d', '[ "$GANETI_NODE_NAME" != bad2 ]');
+  script('node-remove-post.d', `echo "$GANETI_DATA_DIR" >>${hooks}/removed`);
   const leader = await leaderOf(lab);
   const [target = '', other = ''] = othersThan(lab, leader);
   const areKnown = async () =>
-    (await rows(lab, leader, 'node')).every((row) => (row.hooks as string[]).length === 6);
+    (await rows(lab, leader, 'node')).every((row) => (row.hooks as string[]).length === 7);
   await waitUntil(areKnown, 'the log to know the hooks of all nodes');
 
   const founded = join(hooks, 'founded');
@@ -51,6 +55,10 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
 
   await cliOk(lab, leader, ['node', 'remove', '-f', other]);
   await waitUntil(async () => (await statusOf(lab, other))?.in_cluster === false, 'the node to be out');
+  assert.ok(
+    readFileSync(join(hooks, 'removed'), 'utf8').includes(lab.node(other).run_dir),
+    'it is told itself',
+  );
   const { token } = await lab
     .node(leader)
     .call('token.create', { expires_s: 600, master_capable: true, vm_capable: true });
@@ -69,6 +77,13 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
     'instance-add-pre bad1 \ninstance-add-pre good1 \ninstance-add-post good1 down\n',
   );
   assert.equal(told(other), '');
+
+  await cliOk(lab, leader, `instance add -t sharedfile -s 4 --no-install -n ${leader} a`.split(' '));
+  await cliOk(lab, leader, ['backup', 'export', '--force', '-n', other, 'a']);
+  await cliOk(lab, leader, ['backup', 'import', '--src-node', other, '--src-dir', 'a', '-n', leader, 'b']);
+  const source = readFileSync(join(hooks, 'source'), 'utf8');
+  const [, from, , image = ''] = /^(\S+) (\S+) \['(\2\/.+)'\]\n$/.exec(source) ?? [];
+  assert.ok(from === other && existsSync(image), source);
 
   await cliOk(lab, leader, ['instance', 'startup', 'good1']);
   await labPowerOff(lab, target);

@@ -79,7 +79,8 @@ export const describeBackup: Actions['backup.describe'] = async ({ drivers }, { 
   if (text === null) return null;
   const found = JSON.parse(text) as InstanceBackup;
   if (found.version !== 1) throw new Error(`backup ${name} has version ${found.version}: expected 1`);
-  return found;
+  const pathOf = (image: string): string => String(drivers.backup.imageOf(name, image, true)[1]);
+  return { ...found, files: { dir: pathOf(''), images: found.disks.map(({ uuid }) => pathOf(uuid)) } };
 };
 
 export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx) => {

@@ -1,7 +1,8 @@
 /** What an operation with hooks is about, found from its parameters: as it is now, or is planned. */
 import type { StateView } from '../../config/api.ts';
-import type { OpInput } from '../../config/model.ts';
+import type { Nic, OpInput, Params } from '../../config/model.ts';
 import { findGroup, findInstance, findNetwork, findNode } from '../opcodes/lookup.ts';
+import type { InstanceBackup } from '../types.ts';
 import {
   disksOf,
   type Environment,
@@ -20,6 +21,10 @@ export interface Foretold {
   /** An instance that it is about to make. */
   readonly instance?: KnownInstance;
   readonly disks?: readonly KnownDisk[];
+  /** The backup that it is made of: uuid of its node, and paths there. */
+  readonly source?: { readonly node: string; readonly files?: InstanceBackup['files'] } | null;
+  /** What an instance that is modified is to have. */
+  readonly changed?: { readonly beparams: Params | undefined; readonly nics: readonly Nic[] | undefined };
 }
 
 export interface Scene {
@@ -61,6 +66,18 @@ export function instance({ state, input, object, foretold }: Scene): Subject | n
   const target = foretold.target === undefined ? [] : [foretold.target];
   const nodes = [found.primary_node, ...secondariesOf(found, disks), ...target];
   return { uuid: found.uuid, name: found.name, env: instanceEnvironment(state, found, disks), nodes };
+}
+
+/** As Ganeti tells of it: memory, processors and NICs as they are to be, all else (`INSTANCE_BE_*`, too) as it is. */
+export function modifiedInstance(scene: Scene): Subject | null {
+  const { state, object, foretold } = scene;
+  const subject = instance(scene);
+  const now = state.get('instances', subject?.uuid ?? '');
+  if (subject === null || now === undefined || object !== null) return subject;
+  const { beparams = now.beparams, nics = now.nics } = foretold.changed ?? {};
+  const planned = instanceEnvironment(state, { ...now, beparams, nics }, disksOf(state, now));
+  const kept = Object.entries(subject.env).filter(([name]) => name.startsWith('INSTANCE_BE_'));
+  return { ...subject, env: { ...planned, ...Object.fromEntries(kept) } };
 }
 
 export function node({ state, input, object }: Scene): Subject | null {

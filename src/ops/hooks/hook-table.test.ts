@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, node_uuid } from '../fake-world.ts';
-import { lead, runOp } from '../test-harness.ts';
+import { ended, lead, settle } from '../test-harness.ts';
 
 const web = { instance_name: 'web' };
+const own = { instance_name: 'own' };
 const lan = { network_name: 'lan' };
 const link = { ...lan, group_name: 'default' };
 const made = {
@@ -67,7 +68,7 @@ const day = [
     'INSTANCE_SET_PARAMS',
     { ...web, beparams: { vcpus: 2 } },
     '12/12',
-    'POST_INSTANCE_VCPUS=2',
+    'INSTANCE_VCPUS=2,INSTANCE_BE_vcpus=1,POST_INSTANCE_BE_vcpus=2',
   ],
   ['disk-grow', 'INSTANCE_GROW_DISK', { ...web, disk: 0, amount: 8 }, '12/12', 'DISK=0,AMOUNT=8'],
   ['instance-reinstall', 'INSTANCE_REINSTALL', web, '12/12', 'INSTANCE_OS_TYPE=noop'],
@@ -75,12 +76,59 @@ const day = [
   ['instance-rename', 'INSTANCE_RENAME', { ...web, new_name: 'db' }, '12/12', 'INSTANCE_NEW_NAME=db'],
   ['instance-start', 'INSTANCE_STARTUP', { instance_name: 'db' }, '12/12', 'FORCE=False'],
   ['instance-remove', 'INSTANCE_REMOVE', { instance_name: 'db' }, '1/12', 'SHUTDOWN_TIMEOUT=120'],
+  [
+    'instance-add',
+    'INSTANCE_CREATE',
+    { ...own, ...made, disk_template: 'file', nics: [], start: false },
+    '12/12',
+    'ADD_MODE=create',
+  ],
+  ['instance-move', 'INSTANCE_MOVE', { ...own, target_node: 'n3' }, '123/123', 'TARGET_NODE=n3'],
+  ['instance-recreate-disks', 'INSTANCE_RECREATE_DISKS', own, '13/13', 'INSTANCE_DISK0_SIZE=128'],
+  ['instance-remove', 'INSTANCE_REMOVE', own, '1/13', 'INSTANCE_PRIMARY=n3'],
+  [
+    'instance-add',
+    'INSTANCE_CREATE',
+    { ...own, ...made, disk_template: 'mirror', snode: 'n1', nics: [], start: false },
+    '12/12',
+    'INSTANCE_SECONDARIES=n1',
+  ],
+  [
+    'mirrors-replace',
+    'INSTANCE_REPLACE_DISKS',
+    { ...own, mode: 'replace_new_secondary', remote_node: 'n3' },
+    '123/123',
+    'OLD_SECONDARY=n1,NEW_SECONDARY=n3',
+  ],
+  ['instance-remove', 'INSTANCE_REMOVE', own, '1/123', 'INSTANCE_SECONDARIES=n3'],
   ['network-disconnect', 'NETWORK_DISCONNECT', link, '123/123', 'NETWORK_NAME=lan,GROUP_NETWORK_LINK=br7'],
   ['network-rename', 'NETWORK_RENAME', { ...lan, new_name: 'wan' }, '1/1', 'OLD_NAME=lan,NEW_NAME=wan'],
   ['network-remove', 'NETWORK_REMOVE', { network_name: 'wan' }, '1/1', 'NETWORK_NAME=wan'],
+  [
+    'instance-add',
+    'INSTANCE_CREATE',
+    { ...own, ...made, disk_template: 'diskless', disks: [], nics: [] },
+    '12/12',
+    'INSTANCE_DISK_COUNT=0',
+  ],
+  ['group-add', 'GROUP_ADD', { group_name: 'c' }, '1/1', 'GROUP_NAME=c'],
+  ['none', 'GROUP_ASSIGN_NODES', { group_name: 'c', nodes: ['n3'] }, '/', ''],
+  [
+    'instance-change-group',
+    'INSTANCE_CHANGE_GROUP',
+    { ...own, target_groups: ['c'] },
+    '1/1',
+    'TARGET_GROUPS=c',
+  ],
+  ['instance-remove', 'INSTANCE_REMOVE', own, '1/13', 'INSTANCE_PRIMARY=n3'],
+  ['group-evacuate', 'GROUP_EVACUATE', { group_name: 'c' }, '13/13', 'GROUP_NAME=c,TARGET_GROUPS='],
   ['node-migrate', 'NODE_MIGRATE', { node_name: 'n3' }, '1/1', 'NODE_NAME=n3'],
   ['node-modify', 'NODE_SET_PARAMS', { node_name: 'n3', drained: true }, '13/13', 'DRAINED=True'],
-  ['node-remove', 'NODE_REMOVE', { node_name: 'n3' }, '12/12', 'NODE_NAME=n3'],
+  ['node-remove', 'NODE_REMOVE', { node_name: 'n3' }, '12/123', 'NODE_NAME=n3'],
+  ['node-remove', 'NODE_REMOVE', { node_name: 'n2', dry_run: true }, '1/', 'NODE_NAME=n2'],
+  ['node-remove', 'NODE_REMOVE', { node_name: 'n2' }, '1/12', 'NODE_NAME=n2'],
+  ['cluster-destroy', 'CLUSTER_DESTROY', { dry_run: true }, '/', ''],
+  ['cluster-destroy', 'CLUSTER_DESTROY', {}, '/1', 'OP_TARGET=geese'],
 ] as const;
 
 test('each operation has its nodes and its variables', async (t) => {
@@ -90,16 +138,21 @@ test('each operation has its nodes and its variables', async (t) => {
   t.after(() => engine.stop());
   for (const [hook, id, params, where, variables] of day)
     await t.test(hook, async () => {
-      for (const uuid of numbers.map(node_uuid))
+      for (const { uuid } of world.state.list('nodes'))
         world.apply({ type: 'node-hooks', time: 1, uuid, hooks: [`${hook}-post`, `${hook}-pre`] });
-      const result = await runOp(world, { OP_ID: `OP_${id}`, ...params });
-      const runs = world.calls.filter(({ args }) => args.hook === hook);
+      const earlier = world.calls.length;
+      if (hook === 'instance-recreate-disks') world.nodes.get(node_uuid(3))!.disks.clear();
+      const [job] = world.submit([{ OP_ID: `OP_${id}`, ...params }]);
+      await settle(world, () => ended(world, job!));
+      // A cluster that is destroyed takes the job with it.
+      const result = world.job(job!)?.ops[0]?.result;
+      const runs = world.calls.slice(earlier).filter(({ args }) => args.hook === hook);
       const on = (phase: string) =>
         numbers
           .filter((at) => runs.some(({ node, args }) => node === node_uuid(at) && args.phase === phase))
           .join('');
       assert.equal(`${on('pre')}/${on('post')}`, where, String(result));
-      const told = runs.at(-1)!.args.env as Record<string, string>;
+      const told = runs.at(-1)?.args.env as Record<string, string>;
       assert.equal(
         variables.replace(/(\w+)=[^,]*/g, (_, name) => `${name}=${told[name]}`),
         variables,

@@ -9,6 +9,7 @@ import {
   connection,
   group,
   instance,
+  modifiedInstance,
   network,
   node,
   nodeName,
@@ -33,6 +34,8 @@ export interface HookSpec {
   readonly post: Places;
   /** The object takes the job with it: post hooks run before. */
   readonly ends_cluster?: true;
+  /** The node cannot be asked afterwards: its own post hooks run before. */
+  readonly ends_node?: true;
   /** What becomes of its result when post hooks fail. Absent: it stays. */
   readonly failed?: (result: unknown, failures: readonly string[]) => unknown;
 }
@@ -56,6 +59,15 @@ function move({ state, foretold, input }: Scene, { env }: Subject): Environment 
     NEW_PRIMARY: target,
     NEW_SECONDARY: second === '' ? '' : from,
   };
+}
+
+/** Of an instance that is made of a backup. */
+function imported({ state, input, foretold: { source } }: Scene): Environment {
+  if (!source) return {};
+  const { dir = input['src_path'], images = [] } = source.files ?? {};
+  // Ganeti's scripts get this one as a list of Python's.
+  const list = `[${images.map((path) => `'${path}'`).join(', ')}]`;
+  return named('SRC_', { NODE: nodeName(state, source.node), PATH: dir, IMAGES: list });
 }
 
 const timeout = { shutdown_timeout: 120 };
@@ -93,6 +105,7 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
   },
   OP_NODE_REMOVE: {
     ...{ hook: 'node-remove', type: 'NODE', subject: removedNode, pre: 'nodes', post: 'nodes' },
+    ends_node: true,
   },
   OP_NODE_SET_PARAMS: {
     ...{
@@ -148,9 +161,7 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
     ...{ ...of_instance, hook: 'instance-add' },
     env: (scene) => ({
       ...given({ ADD_MODE: 'mode' })(scene),
-      ...(scene.input['mode'] === 'import'
-        ? given({ SRC_NODE: 'src_node', SRC_PATH: 'src_path' })(scene)
-        : {}),
+      ...imported(scene),
     }),
   },
   OP_INSTANCE_REINSTALL: { ...of_instance, hook: 'instance-reinstall' },
@@ -189,7 +200,7 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
     ),
   },
   OP_INSTANCE_SET_PARAMS: {
-    ...{ ...of_instance, hook: 'instance-modify' },
+    ...{ ...of_instance, hook: 'instance-modify', subject: modifiedInstance },
     env: ({ input }) => {
       const template = text(input['disk_template']);
       const memory_mib = input['runtime_mem'];

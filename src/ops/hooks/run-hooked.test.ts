@@ -140,3 +140,44 @@ test('a repair waits for no hook: it has no pre hooks, and its post hooks are a 
   const { INSTANCE_PRIMARY, POST_INSTANCE_PRIMARY, NEW_PRIMARY } = runs(world)[0]!.env;
   assert.deepEqual([INSTANCE_PRIMARY, POST_INSTANCE_PRIMARY, NEW_PRIMARY], ['n1', 'n2', 'n2']);
 });
+
+test('pre hooks are told the address that a NIC gets from a pool, while others draw, and across leaders', async () => {
+  const world = withHooks(['instance-add-pre', 'instance-modify-pre'], [node_uuid(2)]);
+  const held = Promise.withResolvers<void>();
+  const told = new Map<string, string>();
+  const slow: Parameters<typeof lead>[2] = {
+    call({ verb, args }) {
+      if (verb !== 'node.hooks') return undefined;
+      const { env } = args as { env: Record<string, string> };
+      told.set(env['INSTANCE_NAME']!, env['INSTANCE_NIC0_IP']!);
+      return held.promise;
+    },
+  };
+  const nic = { network: 'lan', ip: 'pool' };
+  const add = (instance_name: string) => ({ ...create, instance_name, nics: [nic] });
+  world.addInstance('old', { node: node_uuid(2), up: false });
+  const first = lead(world, 1, slow);
+  await runOp(world, { OP_ID: 'OP_NETWORK_ADD', network_name: 'lan', network: '10.7.0.0/24' });
+  await runOp(world, {
+    OP_ID: 'OP_NETWORK_CONNECT',
+    network_name: 'lan',
+    group_name: 'default',
+    network_mode: 'bridged',
+    network_link: 'br7',
+  });
+  const modify = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'old', nics: [['add', 0, nic]] };
+  const jobs = [add('a'), add('b'), modify].flatMap((op) => world.submit([op]));
+  await settle(world, () => told.size === 3);
+  first.stop();
+  const second = lead(world, 2, slow);
+  jobs.push(...world.submit([add('c')]));
+  await settle(world, () => told.size === 4);
+  held.resolve();
+  await settle(world, () => jobs.every((id) => ended(world, id)));
+  assert.deepEqual(new Map(world.state.list('instances').map(({ name, nics }) => [name, nics[0]?.ip])), told);
+  for (const name of ['d', 'e']) {
+    await runOp(world, { ...add(name), dry_run: true });
+    assert.equal(told.get(name), '10.7.0.5', 'what a job did not take is free again');
+  }
+  second.stop();
+});

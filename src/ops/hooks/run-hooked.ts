@@ -11,6 +11,7 @@ import { isWish } from '../../config/pool.ts';
 import { submitChildren } from '../child-jobs.ts';
 import type { OpRun, RunContext } from '../op-context.ts';
 import { OpError } from '../types.ts';
+import { keepAddresses } from './early-addresses.ts';
 import { gatedContext } from './gated-context.ts';
 import { type Environment, named } from './hook-environment.ts';
 import type { Foretold, Scene, Subject } from './hook-subjects.ts';
@@ -24,6 +25,8 @@ interface Plan {
   readonly nodes: readonly string[];
   readonly env: Environment;
   readonly pre: readonly string[];
+  /** Nodes whose post hooks run before the first act. */
+  readonly leaving?: readonly string[];
   /** No guest may wait for a script. */
   readonly urgent: boolean;
 }
@@ -69,6 +72,12 @@ async function withHooks(
     return (async () => {
       plan = await ctx.learn(recorded_as, () => makePlan(spec, scene(null)));
       if (!plan.urgent) await runPre(ctx, spec.hook, plan.env, plan.pre);
+      if (input['dry_run'] === true) return;
+      if (plan.leaving?.length) {
+        ctx.checkCanceled();
+        ctx.pointOfNoReturn();
+        await runPost(ctx, spec.hook, plan.env, plan.leaving);
+      }
       if (spec.ends_cluster)
         await runPost(ctx, spec.hook, plan.env, nodesWith(ctx.state, spec, 'post', plan.nodes));
     })();
@@ -76,6 +85,7 @@ async function withHooks(
 
   const foretell = (told: Foretold): void => {
     foretold = told;
+    keepAddresses(ctx, (told.instance ?? told.changed)?.nics ?? []);
   };
   const gate = gatedContext({ ...context, foretell }, before);
   const result = await opcode(gate.context);
@@ -89,7 +99,7 @@ async function withHooks(
     const now = scene(begun.object);
     const subject = spec.subject(now);
     const nodes = [...begun.nodes, ...(subject === null ? [] : placesOf(spec, 'post', now, subject))];
-    // Addresses from a pool were only wished for in the plan, and scripts for DNS read them without `POST_`.
+    // Without pre hooks the plan only wishes for addresses from a pool, and scripts for DNS read them without `POST_`.
     const drawn = Object.entries(subject?.env ?? {}).filter(
       ([name]) => /_NIC\d+_IPS?$/.test(name) && begun.env[name]?.split(' ').some(isWish),
     );
@@ -153,6 +163,7 @@ function makePlan(spec: HookSpec, scene: Scene): Plan {
     nodes: placesOf(spec, 'post', scene, subject),
     env: { ...general, ...subject.env, ...spec.env?.(scene, subject) },
     pre: nodesWith(state, spec, 'pre', placesOf(spec, 'pre', scene, subject)),
+    ...(spec.ends_node && { leaving: nodesWith(state, spec, 'post', [subject.uuid]) }),
     urgent: input['skein_repair'] === true || (spec.type === 'INSTANCE' && goesDown(state, subject)),
   };
 }

@@ -9,6 +9,7 @@ import type { Disk, Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { checkHostName, checkTag } from '../../config/validate.ts';
 import type { NicLink } from '../../drivers/types.ts';
+import { withEarlyAddresses } from '../hooks/early-addresses.ts';
 import type { RunContext } from '../op-context.ts';
 import {
   flag,
@@ -269,11 +270,13 @@ export const instanceCreate: Opcode<CreateParams> = {
   async run(ctx: RunContext, asked) {
     const found = asked.source === null ? null : await findBackup(ctx, asked.source);
     const given = found === null ? asked : await ctx.learn('as-it-was', () => asItWas(ctx, asked, found));
-    const plan = await ctx.learn('plan', () =>
-      given.commit ? planCommit(ctx, given) : makePlan(ctx, given),
-    );
+    const plan = await ctx.learn('plan', async (): Promise<Plan> => {
+      const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given));
+      const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
+      return { ...made, instance: { ...made.instance, nics } };
+    });
     const { instance, disks } = plan;
-    ctx.foretell({ instance, disks });
+    ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
     const node = instance.primary_node;
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');

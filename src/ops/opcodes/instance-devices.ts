@@ -11,6 +11,7 @@ import type { Disk, Instance, Nic, Params } from '../../config/model.ts';
 import { fillNicParams } from '../../config/params.ts';
 import { addressesOf } from '../../config/pool.ts';
 import type { NicLink } from '../../drivers/types.ts';
+import { withEarlyAddresses } from '../hooks/early-addresses.ts';
 import type { RunContext } from '../op-context.ts';
 import { shorten, wrongInput } from '../params.ts';
 import { OpError, type PlacedDisk } from '../types.ts';
@@ -104,7 +105,7 @@ export function planDevices(
   const plan: DevicePlan = {
     facts,
     disks: disks?.after ?? null,
-    nics: nics?.after ?? null,
+    nics: nics && withEarlyAddresses(ctx, instance.uuid, nics.after),
     made,
     removed: removed.map(({ template, spec }) => ({ template, spec })),
     second,

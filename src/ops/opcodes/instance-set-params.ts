@@ -230,6 +230,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       };
     });
     const { devices, start } = plan;
+    ctx.foretell({ changed: { beparams: plan.changes.beparams, nics: devices?.nics ?? undefined } });
     const asks = Object.keys(start.hvparams).length + start.nics.length > 0 || start.os !== '';
     if (asks) await checkStart(ctx, start);
     if (devices !== null) await prepareDevices(ctx, devices);
