@@ -225,12 +225,12 @@ async function verify(session: Session, options: VerifyOptions): Promise<ExitSta
   return status === exit_status.ok ? found : status;
 }
 
-async function destroy(session: Session, sure: boolean): Promise<ExitStatus> {
+async function destroy(session: Session, sure: boolean, options: SubmitOptions): Promise<ExitStatus> {
   const [row] = await session.query('cluster', [], false);
   const name = String(row?.cluster_name ?? row?.name ?? 'this cluster');
   await confirm(session.terminal, `This will destroy cluster ${name} and its whole configuration.`, sure);
   try {
-    return await submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_DESTROY' }]], {});
+    return await submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_DESTROY' }]], options);
   } catch (error) {
     // The job goes with its cluster, and the agent begins anew: that may be all that is heard of its end.
     if (!(error instanceof ApiCallError) || error.code !== 'no-cluster') throw error;
@@ -344,8 +344,12 @@ export const register: Register = (program, wrap) => {
       wrap(
         (
           session,
-          options: { readonly yesDoIt?: boolean; readonly yaRly?: boolean; readonly force?: boolean },
-        ) => destroy(session, (options.yesDoIt ?? options.yaRly ?? options.force) === true),
+          options: SubmitOptions & {
+            readonly yesDoIt?: boolean;
+            readonly yaRly?: boolean;
+            readonly force?: boolean;
+          },
+        ) => destroy(session, (options.yesDoIt ?? options.yaRly ?? options.force) === true, options),
       ),
     );
   registerRemoteCommands(cluster, wrap);

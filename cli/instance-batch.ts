@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { Job, OpInput } from '../src/config/model.ts';
 import { exit_status, usageError } from './exit-status.ts';
+import { ownTemplates } from './own-templates.ts';
 import type { Wrap } from './register.ts';
 import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from './submit.ts';
 
@@ -14,7 +15,7 @@ const names: Readonly<Record<string, string>> = { name: 'instance_name', os: 'os
 export function batchCreateOp(text: string, file: string): OpInput {
   let given: unknown;
   try {
-    given = JSON.parse(text);
+    given = JSON.parse(text, ownTemplates);
   } catch (error) {
     throw usageError(`${file} is no JSON: ${(error as Error).message}`, example);
   }

@@ -10,9 +10,9 @@ import { type PowerOptions, powerCommand } from '../node-power.ts';
 import type { Wrap } from '../register.ts';
 import type { Session } from '../session.ts';
 import { parseDuration } from '../sizes.ts';
-import { submitJobs } from '../submit.ts';
+import { type SubmitOptions, submitJobs } from '../submit.ts';
 
-interface EpoOptions {
+interface EpoOptions extends SubmitOptions {
   readonly on?: boolean;
   readonly groups?: boolean;
   readonly all?: boolean;
@@ -58,6 +58,7 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
   const nodes = await chosen(session, names, options);
   const { oobTimeout, powerDelay, shutdownTimeout } = options;
   const power: PowerOptions = {
+    ...(options.reason === undefined ? {} : { reason: options.reason }),
     ...{ headers: true, force: true, ignoreStatus: true },
     ...(oobTimeout === undefined ? {} : { oobTimeout }),
     ...(powerDelay === undefined ? {} : { powerDelay }),
@@ -92,7 +93,7 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
       ? {}
       : { shutdown_timeout: parseDuration(shutdownTimeout, '--shutdown-timeout') };
   const down = off.map((node_name) => [{ OP_ID: 'OP_NODE_GO_DOWN', node_name, time_limit: 0, ...timeout }]);
-  const status = await submitJobs(session, down, {});
+  const status = await submitJobs(session, down, options);
   return status === exit_status.ok ? powerCommand(session, 'off', off, power) : status;
 }
 

@@ -1,12 +1,13 @@
 /** Files that are a JSON list of objects. */
 import { readFileSync } from 'node:fs';
 import { CliError, usageError } from '../exit-status.ts';
+import { ownTemplates } from '../own-templates.ts';
 
 /** @throws CliError that names the file and shows an example */
 export function readJsonList(path: string, example: string): readonly Readonly<Record<string, unknown>>[] {
   let list: unknown;
   try {
-    list = JSON.parse(readFileSync(path, 'utf8'));
+    list = JSON.parse(readFileSync(path, 'utf8'), ownTemplates);
   } catch (error) {
     throw new CliError(`${path}: ${(error as Error).message}`, `a file with ${example}`);
   }

@@ -224,7 +224,7 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
     reinstall: {
       '--select-os': refused('it asks nothing but whether', 'gnt-os list, and -o OS'),
     },
-    rename: { '--no-name-check': 'nothing', '--no-ip-check': 'nothing' },
+    rename: { '-f, --force': 'nothing', '--no-name-check': 'nothing', '--no-ip-check': 'nothing' },
     'replace-disks': {
       '-a, --auto': { param: 'mode', read: () => 'replace_auto' },
       '-p, --on-primary': { param: 'mode', read: () => 'replace_on_primary' },

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { after, before, beforeEach, test } from 'node:test';
 import { createProgram, groups } from '../command-line.ts';
 import { type FakeAgent, FakeError, runCli, startFakeAgent } from '../fake-agent.ts';
@@ -91,6 +91,15 @@ test('the same commands, options, output and exit statuses as Ganeti’s', async
       ['OP_INSTANCE_STARTUP', 'web1'],
     ],
   );
+});
+
+test('drbd in a file of opcodes is mirror', async () => {
+  const file = `${agent.socket}.json`;
+  writeFileSync(file, '[{"OP_ID": "OP_INSTANCE_CREATE", "disk_template": "drbd", "os_type": "drbd"}]');
+  await run(`gnt-debug submit-job --submit ${file}`);
+  await run(`gnt-instance batch-create --submit ${file}`);
+  const op = { OP_ID: 'OP_INSTANCE_CREATE', disk_template: 'mirror', os_type: 'drbd' };
+  assert.deepEqual(submitted(), [op, { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances: [op] }]);
 });
 
 test('no node is the wrong one: exit status 11 is never used', async () => {

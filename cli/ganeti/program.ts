@@ -2,7 +2,7 @@
  * `gnt-instance`, `gnt-node` and so on: Ganeti's programs, by links of these names to `bin/skein`. Each is the commands of
  * `skein instance`, `skein node`, … under its own name, and beside them what Ganeti has and Skein calls otherwise.
  */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { ganeti_version } from '../../src/node/api-types.ts';
 import { expectCommand } from '../asked-command.ts';
 import type { Group } from '../command-line.ts';
@@ -32,6 +32,15 @@ interface Called {
   readonly wrap: Wrap;
   /** The command that was typed; null: all are wanted. */
   readonly asked: string | null;
+}
+
+/** Scripts give these to any command, also to those that make no job here, where they change nothing. */
+function addCommonOptions(command: Command): void {
+  for (const flags of ['-d, --debug', '--reason <text>', '--priority <priority>']) {
+    const option = new Option(flags).hideHelp();
+    if (!command.options.some(({ long }) => long === option.long)) command.addOption(option);
+  }
+  for (const below of command.commands) addCommonOptions(below);
 }
 
 /** @param name `gnt-instance`. @throws CliError for a name that is none of Ganeti's */
@@ -64,5 +73,6 @@ export async function ganetiProgram(name: string, called: Called): Promise<Comma
     const { addGanetiCommands } = await import('./commands.ts');
     addGanetiCommands(own, noun, wrap);
   }
+  for (const command of own.commands) addCommonOptions(command);
   return own;
 }
