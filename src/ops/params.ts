@@ -143,7 +143,7 @@ export function idle(why: string, ...values: readonly unknown[]): Param<null> {
 const base: Table = {
   /** Whoever runs the op sees to it (dry-run.ts). */
   dry_run: { ...nullable(flag), unused: true },
-  debug_level: { ...optional(integer(0, 100), 0), unused: true },
+  debug_level: { ...nullable(integer(0, 100)), unused: true },
   priority: { ...optional(integer(-20, 19), 0), unused: true },
   depends: {
     ...nullable(required('a list', (value) => (Array.isArray(value) ? value : undefined))),

@@ -22,11 +22,7 @@ export function needDetached(state: StateView, ref: string): Disk {
     throw wrongInput(
       `${found.length} detached disks are called ${shorten(ref)}: expected the UUID of one; see skein disk list`,
     );
-  throw new OpError(
-    'OpPrereqError',
-    `there is no detached disk ${shorten(ref)}; see skein disk list`,
-    'unknown_entity',
-  );
+  throw wrongInput(`there is no detached disk ${shorten(ref)}; see skein disk list`);
 }
 
 /** The disk that the fields of an `attach` name. `skein_from`: only if it is still that instance which had it last. */

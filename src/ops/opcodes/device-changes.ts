@@ -92,7 +92,7 @@ export function changeDevices<T extends Device>(
         );
       const { device, shown } = make.add(fields, index, verb);
       after.splice(index, 0, device);
-      report.push([`${kind}/${index}`, `${verb}:${textOf(shown)}`]);
+      report.push([`${kind}${kind === 'nic' ? '.' : '/'}${index}`, `${verb}:${textOf(shown)}`]);
       continue;
     }
     const index = indexOf(kind, after, which);
@@ -118,7 +118,7 @@ export function changeDevices<T extends Device>(
 
 function textOf(shown: Params): string {
   return Object.entries(shown)
-    .map(([key, value]) => `${key}=${value}`)
+    .map(([key, value]) => `${key}=${value ?? 'None'}`)
     .join(',');
 }
 

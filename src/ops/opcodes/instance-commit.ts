@@ -16,9 +16,9 @@ import type { CreateParams, Plan } from './instance-create.ts';
 import { disksOf } from './instance-import.ts';
 import {
   clusterOf,
+  findInstance,
   groupOfNode,
   needGroup,
-  needInstance,
   needNetwork,
   needNode,
   refuseBlacklisted,
@@ -33,7 +33,9 @@ import { diskHomeOf } from './sub-directory.ts';
 export async function planCommit(ctx: RunContext, given: CreateParams): Promise<Plan> {
   const { state } = ctx;
   const cluster = clusterOf(state);
-  const found = needInstance(state, given.name);
+  const found = findInstance(state, given.name);
+  if (!found)
+    throw wrongInput(`there is no instance ${shorten(given.name)}: expected a forthcoming one with commit`);
   if (!found.forthcoming)
     throw new OpError(
       'OpPrereqError',

@@ -200,8 +200,9 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
   return changeDevices<Nic>('nic', instance.nics, max_nics, changes, {
     add(fields, index) {
       const device = plan({ ...fields }, index);
-      const { mac, ip, network, nicparams } = device;
-      return { device, shown: { mac, ip, network, ...nicparams } };
+      const { mac, ip, network } = device;
+      const { mode, link } = fillNicParams(clusterOf(state), device, groupOfNode(state, instance.owner.node));
+      return { device, shown: { mac, ip, mode, link, network } };
     },
     modify(nic, fields, index) {
       const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);

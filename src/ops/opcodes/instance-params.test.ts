@@ -104,9 +104,12 @@ test('the memory of a guest that runs is set between minmem and maxmem, and is n
   for (const beyond of [199, 301]) assert.match(await set(beyond), /from minmem, 200, to maxmem, 300/);
   await run('INSTANCE_SET_PARAMS', 'web', { runtime_mem: 250, dry_run: true });
   assert.equal(await set(200), 'runtime_memory,200');
+  const force = (runtime_mem: number) => run('INSTANCE_SET_PARAMS', 'web', { runtime_mem, force: true });
+  assert.match(await force(301), /to maxmem, 300/);
+  await force(199);
   assert.deepEqual(
     asked('instance.balloon').map(({ memory_mib }) => memory_mib),
-    [200],
+    [200, 199],
   );
   assert.deepEqual(instance('web').beparams, beparams);
 });

@@ -211,7 +211,14 @@ export const instanceSetParams: Opcode<SetParams> = {
         devices,
         ...(given.runtime_mem === null
           ? {}
-          : { memory: planMemory(clusterOf(ctx.state), { ...instance, ...changes }, given.runtime_mem) }),
+          : {
+              memory: planMemory(
+                clusterOf(ctx.state),
+                { ...instance, ...changes },
+                given.runtime_mem,
+                given.force,
+              ),
+            }),
         ignored: checkPolicy(ctx.state, instance, changes, devices, given.ignore_ipolicy),
         hvparams,
         start: {

@@ -6,7 +6,7 @@
 import type { RunContext } from '../op-context.ts';
 import { OpError } from '../types.ts';
 import { instanceFailover } from './instance-failover.ts';
-import { instanceFacts } from './lookup.ts';
+import { instanceFacts, needNode } from './lookup.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 
 /** @throws OpError if it is to run or runs, or `target` does not have its data */
@@ -20,8 +20,12 @@ export async function changePrimary(
     await moveReservation(ctx, { instance: ref, target, ignore_ipolicy }, 'primary');
     return;
   }
-  const facts = await ctx.learn('facts', () => instanceFacts(ctx.state, ref));
+  const facts = await ctx.learn('facts', () => {
+    needNode(ctx.state, target);
+    return instanceFacts(ctx.state, ref);
+  });
   const { uuid: instance, name, hypervisor, owner, node_name } = facts;
+  if (target === node_name || target === owner.node) return;
   const refusal = (why: string, command: string) =>
     new OpError(
       'OpPrereqError',

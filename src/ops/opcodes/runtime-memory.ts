@@ -7,11 +7,12 @@ import { type NodeVerbs, OpError } from '../types.ts';
 
 type Asked = NodeVerbs['instance.balloon']['args'];
 
-/** @param instance with the other changes of the job. @throws OpError */
+/** @param instance with the other changes of the job. @param force also below minmem. @throws OpError */
 export function planMemory(
   cluster: Cluster,
   instance: Pick<Instance, 'uuid' | 'name' | 'admin_state' | 'beparams' | 'owner'>,
   memory_mib: number,
+  force: boolean,
 ): Asked {
   const { name, admin_state } = instance;
   if (admin_state !== 'up')
@@ -21,9 +22,9 @@ export function planMemory(
       'wrong_state',
     );
   const { minmem, maxmem } = fillBeParams(cluster, instance);
-  if (memory_mib < minmem || memory_mib > maxmem)
+  if ((memory_mib < minmem && !force) || memory_mib > maxmem)
     throw wrongInput(
-      `runtime_mem is ${memory_mib}: expected from minmem, ${minmem}, to maxmem, ${maxmem}; for others: skein instance modify -B`,
+      `runtime_mem is ${memory_mib}: expected from minmem, ${minmem}, to maxmem, ${maxmem}; for less: --force; for others: skein instance modify -B`,
     );
   return { instance: instance.uuid, epoch: instance.owner.epoch, memory_mib };
 }
