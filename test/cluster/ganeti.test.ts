@@ -13,6 +13,8 @@ import { contrast } from '../conformance/ganeti/contrast.ts';
 import { differences } from '../conformance/ganeti/differences.ts';
 import { ganetiPeer, type Peer, skeinPeer } from '../conformance/ganeti/peer.ts';
 import { NoGanetiError, startGaneti } from '../conformance/ganeti/real-ganeti.ts';
+import { table_differences } from '../conformance/ganeti/table-differences.ts';
+import { findAll, tablesOf } from '../conformance/ganeti/tables.ts';
 import { withLab } from './support.ts';
 
 const questions = [
@@ -29,25 +31,37 @@ const answers = async (peer: Peer): Promise<readonly unknown[]> => [
   ...(await runAll(peer, acts)),
 ];
 
+/** Each of the lines has a reason, and each reason a line. */
+function assertMeant(lines: readonly string[], meant: typeof differences): void {
+  const unexplained = lines.filter((line) => !meant.some(([pattern]) => pattern.test(line)));
+  assert.deepEqual(unexplained, []);
+  const gone = meant.filter(([pattern]) => !lines.some((line) => pattern.test(line)));
+  assert.deepEqual(gone, [], 'listed as different, and alike');
+}
+
 test('Skein answers as a real Ganeti does', { timeout: 590_000 }, async (t) => {
   const real = await startGaneti().catch((error: Error) => error);
   if (real instanceof NoGanetiError && !process.env.CI) return t.skip(real.message);
   if (real instanceof Error) throw real;
   t.after(() => real.close());
+  await t.test('all that its tables name is known', async (t) => {
+    const found = await findAll(await tablesOf(real));
+    const kinds = [...Map.groupBy(found, ([kind]) => kind)];
+    t.diagnostic(kinds.map(([kind, { length }]) => `${length} ${kind}s`).join(', '));
+    assert.equal(kinds.length, 7, 'none of its tables is empty');
+    assertMeant(
+      found.flatMap(([kind, name, unlike]) => unlike.map((text) => `${kind} ${name} | ${text}`)),
+      table_differences,
+    );
+  });
   const daemon = [join(packageRoot(), 'bin', 'skeind'), '--rapi-require-authentication'];
   const lab = await withLab(t, { nodes: 1, namespaces: false, daemon });
   const [theirs, ours] = await Promise.all([answers(ganetiPeer(real)), skeinPeer(lab).then(answers)]);
-  const seen = new Set<string>();
-  const unexplained = questions.flatMap((question, at) =>
-    contrast(theirs[at], ours[at]).flatMap((difference) => {
-      const line = `${question} | ${difference}`;
-      const known = differences.filter(([pattern]) => pattern.test(line));
-      for (const [pattern] of known) seen.add(pattern.source);
-      return known.length > 0 ? [] : [line];
-    }),
-  );
   t.diagnostic(`${questions.length} questions`);
-  assert.deepEqual(unexplained, []);
-  const gone = differences.filter(([pattern]) => !seen.has(pattern.source));
-  assert.deepEqual(gone, [], 'listed as different, and alike');
+  assertMeant(
+    questions.flatMap((question, at) =>
+      contrast(theirs[at], ours[at]).map((difference) => `${question} | ${difference}`),
+    ),
+    differences,
+  );
 });

@@ -178,6 +178,40 @@ const failing: readonly ApiCall[] = [
   call('PUT /2/modify', { enabled_hypervisors: ['kvm'] }),
 ];
 
+const modify = (name: string, body: object): ApiCall => call(`PUT /2/instances/${name}/modify`, body);
+const one_disk = { disk_template: 'file', disks: [{ size: 16 }] };
+/** Ganeti fails at an assertion when a commit names the node. */
+const commit = (name: string): ApiCall => create(name, { ...one_disk, commit: true, pnode: null });
+
+/** Reservations, disks that change hands, the memory of a guest, its node, its address by its name. */
+const changes: readonly (readonly ApiCall[])[] = [
+  [
+    create('soon', { ...one_disk, forthcoming: true }),
+    create('old', { disk_template: 'file', disks: [{ size: 16 }, { size: 8, name: 'loose' }], start: false }),
+    // The one name that has the same address everywhere.
+    create('localhost', { name_check: true, nics: [{ ip: 'auto' }] }),
+    create('new', { nics: [{ ip: 'auto' }] }),
+    commit('nosuch'),
+    modify('web1', { runtime_mem: 64, force: true }),
+    modify('web2', { pnode: 'nosuch' }),
+    modify('web3', { pnode: 'n1' }),
+  ],
+  [
+    ...['soon', 'localhost'].map((name) => call(`GET /2/instances/${name}`)),
+    call('PUT /2/instances/soon/startup'),
+    modify('old', { disks: [['detach', 'loose', {}]] }),
+    ...[0, 512].map((runtime_mem) => modify('web1', { runtime_mem })),
+    modify('web3', { runtime_mem: 128 }),
+    commit('web2'),
+  ],
+  [
+    commit('soon'),
+    modify('old', { disks: [['attach', -1, { name: 'nosuch' }]] }),
+    modify('web3', { nics: [['add', -1, { mac: '02:00:00:00:00:09', ip: '10.99.0.9' }]] }),
+  ],
+  [call('GET /2/instances/soon'), modify('old', { disks: [['attach', 0, { name: 'loose' }]] })],
+];
+
 export const rounds: readonly (readonly ApiCall[])[] = [
   [
     call('POST /2/networks', {
@@ -205,4 +239,5 @@ export const rounds: readonly (readonly ApiCall[])[] = [
   looks,
   refused,
   failing,
+  ...changes,
 ];

@@ -60,6 +60,7 @@ export async function askAll(
 }
 
 function partOf({ output }: Command, stdout: string): unknown {
+  if (output === 'json') return JSON.parse(stdout || 'null');
   const lines = stdout.trimEnd().split('\n');
   if (output === 'all') return lines.map((line) => line.trim());
   if (output === 'words') return lines[0]!.trim().split(/\s+/);

@@ -2,8 +2,8 @@
 
 export interface Command {
   readonly line: string;
-  /** `all`: every line. `words`: of the first line, a table's head. `labels`: what stands before colons. Absent: nothing. */
-  readonly output?: 'all' | 'words' | 'labels';
+  /** `all`: every line. `words`: of the first line, a table's head. `labels`: what stands before colons. `json`: its value. Absent: nothing. */
+  readonly output?: 'all' | 'words' | 'labels' | 'json';
 }
 
 const lists = ['instance', 'node', 'group', 'network', 'job', 'os', 'backup', 'filter'];
@@ -67,6 +67,15 @@ export const looks: readonly Command[] = [
   { line: 'gnt-node repair-storage n1 lvm-vg xenvg' },
   { line: 'gnt-node powercycle --yes n1' },
   { line: 'gnt-debug test-osparams --os-parameters-secret=pin=4711' },
+  // Beyond the policy: whether less would fit depends on this machine.
+  ...['allocate new', 'multi-allocate new', 'node-evacuate web1'].map(
+    (rest): Command => ({
+      line: `gnt-debug allocator --dir out -I hail -t diskless -o noop --disks 16 -p 64 -m ${rest}`,
+      output: 'json',
+    }),
+  ),
+  { line: 'gnt-debug allocator -t file -o noop -m allocate web1' },
+  { line: 'gnt-cluster queue --reason=audit -d info' },
   { line: 'gnt-instance --version' },
   { line: 'gnt-instance' },
   { line: 'gnt-instance --help' },
@@ -77,6 +86,9 @@ export const acts: readonly Command[] = [
   {
     line: 'gnt-instance add -t diskless -o noop --no-name-check --no-ip-check -n n1 --no-nics -B memory=64 app1',
   },
+  ...['--forthcoming -n n1', '--commit'].map((how) => ({
+    line: `gnt-instance add -t diskless -o noop --no-name-check --no-ip-check --no-nics ${how} app3`,
+  })),
   { line: 'gnt-instance add -t diskless -o noop --no-name-check --no-ip-check -n n1 app1' },
   { line: 'gnt-instance add -t nosuch -o noop app2' },
   { line: 'gnt-instance add -o noop' },
@@ -84,6 +96,10 @@ export const acts: readonly Command[] = [
   { line: 'gnt-instance shutdown app1' },
   { line: 'gnt-instance modify -B memory=96 app1' },
   { line: 'gnt-instance modify app1' },
+  { line: 'gnt-instance modify -m 192 web1' },
+  bare('instance', 'name,oper_ram,forthcoming --reason=audit app3 web1'),
+  { line: 'gnt-instance modify --disk loose:detach old' },
+  { line: 'gnt-instance modify --disk loose:detach old' },
   { line: 'gnt-instance modify --os-parameters-private=root_pw=hunter2 app1' },
   { line: 'gnt-os modify --os-parameters-private=root_pw=hunter2 noop' },
   { line: 'gnt-instance startup nosuch' },

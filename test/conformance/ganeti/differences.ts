@@ -41,8 +41,14 @@ export const differences: readonly (readonly [pattern: RegExp, why: string])[] =
   ],
   [/^PUT \/2\/instances\/web1\/modify \{\} \| /, 'nothing to change: the same'],
   [/"gateway":"10\.90\.0\.1".* \| /, 'a gateway outside of its network: the same'],
+  [
+    /"name":"new",.*"ip":"auto".* \| (status: "200", ours "400"|job: missing)/,
+    'ip=auto without name_check: the same',
+  ],
 
   // What jobs say otherwise.
+  [/\/soon\/startup \| job\.opresult\[\]\.code: null/, 'every refusal has a code'],
+  [/\/modify \{"pnode":"n1"\} \| job\.opresult\[\]: 0 items/, 'the node is told as any other change'],
   [/"hvparams":\{"nosuch":1\}.* \| job\.opresult/, 'all that is wrong has one class of error'],
   [/"enabled_hypervisors":\["kvm"\].* \| job\.opresult/, 'found before anything is changed'],
   [/"hypervisor":"kvm".* \| job\.opresult\[\]\.code/, 'as a disk template that is not enabled'],

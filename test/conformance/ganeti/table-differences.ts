@@ -1,0 +1,36 @@
+/** Where Skein's tables are otherwise than those of Ganeti 3.0 on purpose; as differences.ts, for what tables.ts finds. */
+export const table_differences: readonly (readonly [pattern: RegExp, why: string])[] = [
+  // What there is not.
+  [/^command gnt-(debug (wconfd|metad)|node list-drbd) \| refused/, 'no such daemons, no minors of DRBD'],
+  [/^opcode OP_NODE_ADD \| refused/, 'a host joins by a token'],
+  [/^opcode \w+ \| makes no job/, 'no-jobs.ts says why, to the client too'],
+  [/ hypervisor \| refuses "(chroot|lxc|xen-\w+)"/, 'there are no such hypervisors'],
+  [/ (disk_template|storage_type) \| refuses "(blockdev|ext|gluster|plain|rbd|rados)"/, 'disks are files'],
+  [
+    / OP_INSTANCE_REPLACE_DISKS mode \| refuses "replace_on_primary"/,
+    'the own copy is what the other is made from',
+  ],
+  [
+    /^field cluster (\w+_version|architecture|volume_group_name|drain_flag|watcher_pause) \| missing/,
+    'no command or resource lists fields of the cluster: /2/info, queue info and watcher info tell these',
+  ],
+
+  // What Ganeti's tables let through, and is of no use.
+  [/( storage_type|SET_PARAMS disk_template) \| refuses "diskless"/, 'no storage, and nothing to convert to'],
+  [/ network_mode \| refuses "pool"/, 'a word for addresses, no mode'],
+  [
+    /^command gnt-group assign-nodes \| needs more|MULTI_ALLOC instances \| required/,
+    'nothing to do without',
+  ],
+
+  // The same in another form.
+  [/ disk_template \| refuses "drbd"/, 'commands and the remote API hand it in as mirror'],
+  [/^command gnt-cluster queue \| takes fewer/, 'drain, undrain and info are commands below it'],
+  [/ compress \| default "none", ours false| osparams \| default \{\}, ours null/, 'as it is once read'],
+
+  // Other defaults.
+  [/ (name_check|ip_check|hotplug|kvm disk_discard|kvm vhost_net) \| default/, 'as from 3.1 on'],
+  [/ wait_for_sync \| default true/, 'second copies are made while the guest runs'],
+  [/^setting kvm kernel_path \| default/, 'guests boot from disk'],
+  [/^setting nic link \| default "xen-br0"/, 'there is no Xen'],
+];
