@@ -33,6 +33,7 @@ import { networkCommands } from './communication.ts';
 import { idle_cluster_params } from './idle-params.ts';
 import { changedClusterIPolicy, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_params, cluster_shared, clusterOf } from './lookup.ts';
+import { checkNicDefaults } from './nic-check.ts';
 import {
   checkBeParams,
   checkDiskParamSets,
@@ -186,6 +187,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       const defaults = { ...clusterOf(ctx.state), ...wanted };
       if (given.hvparams || given.os_hvp || wanted.uid_pool)
         for (const instance of ctx.state.list('instances')) checkHvConflicts(defaults, instance);
+      if (given.nicparams) checkNicDefaults(ctx.state, defaults);
       return wanted;
     });
     if (Object.keys(changes).length === 0) return null;

@@ -45,6 +45,18 @@ test('settings without a use here are taken as they are anyway, and refused othe
   engine.stop();
 });
 
+test('Ganeti’s spellings take effect: drbd, no_KEY for a text, True', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
+  await set({ diskparams: { drbd: { 'resync-rate': 100 } } });
+  await set({ hvparams: { kvm: { kernel_path: false, acpi: 'False', vhost_net: 'True' } } });
+  const { diskparams, hvparams } = world.state.list('cluster')[0]!;
+  engine.stop();
+  assert.deepEqual(diskparams, { mirror: { 'resync-rate': 100 } });
+  assert.deepEqual(hvparams['kvm'], { kernel_path: '', acpi: false, vhost_net: true });
+});
+
 test('the directory of disks stays while instances have disks in it', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);

@@ -167,6 +167,17 @@ test('a VLAN that is none, and a routed NIC without an address, are refused', as
   assert.match(failed(outcome)[2]!, /mode routed has no ip/);
 });
 
+test('the cluster’s NICs do not become routed while one that inherits it has no address', async () => {
+  const world = createFakeWorld();
+  const routed = { OP_ID: 'OP_CLUSTER_SET_PARAMS', nicparams: { mode: 'routed' } };
+  const nics = [{ ip: '192.0.2.7' }, { mode: 'bridged' }, { network: 'net1' }, {}];
+  world.addInstance('web1', { hypervisor: 'lxc', up: false });
+  const change = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web1' };
+  await run(world, add, connect, ...nics.map((nic) => ({ ...change, nics: [['add', -1, nic]] })));
+  const [outcome] = await run(world, routed);
+  assert.match(failed(outcome)[2]!, /NIC 3 of instance web1 would be routed/);
+});
+
 test('instances made at a time, under two leaders, never share an address; what is removed is free again', async () => {
   const world = createFakeWorld();
   await run(world, { ...add, conflicts_check: false }, connect);

@@ -2,7 +2,7 @@
 
 import { parseRange } from '../../config/addresses.ts';
 import type { StateView } from '../../config/api.ts';
-import type { Nic, NodeGroup } from '../../config/model.ts';
+import type { Cluster, Nic, NodeGroup } from '../../config/model.ts';
 import { fillNicParams } from '../../config/params.ts';
 import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../config/pool.ts';
 import { wrongInput } from '../params.ts';
@@ -26,11 +26,32 @@ export function checkNics(
       const text = `network ${name} is not connected to node group ${group?.name ?? '?'}`;
       throw new OpError('OpPrereqError', `${text}; connect it: skein network connect ${name}`, 'wrong_input');
     }
-    const routed = hypervisor !== 'fake' && fillNicParams(clusterOf(state), nic, group).mode === 'routed';
-    if (routed && addressesOf(nic).length === 0)
+    if (lacksRoute(clusterOf(state), group, hypervisor, nic))
       throw wrongInput('a NIC of mode routed has no ip: expected an address that is routed to it');
     for (const ip of conflicts_check ? addressesOf(nic) : [])
       if (!isWish(ip)) checkAddress(state, group, nic, ip);
+  }
+}
+
+function lacksRoute(
+  cluster: Pick<Cluster, 'nicparams'>,
+  group: NodeGroup | null,
+  hypervisor: string,
+  nic: Nic,
+): boolean {
+  const routed = hypervisor !== 'fake' && fillNicParams(cluster, nic, group).mode === 'routed';
+  return routed && addressesOf(nic).length === 0;
+}
+
+/** New defaults of the cluster must leave every instance able to start. @throws OpError `wrong_input` */
+export function checkNicDefaults(state: StateView, defaults: Pick<Cluster, 'nicparams'>): void {
+  for (const { name, hypervisor, nics } of state.list('instances')) {
+    // Without a group: a NIC in a network inherits no mode from the cluster.
+    const at = nics.findIndex((nic) => lacksRoute(defaults, null, hypervisor, nic));
+    if (at >= 0)
+      throw wrongInput(
+        `NIC ${at} of instance ${name} would be routed: expected it to have an ip, or a mode of its own`,
+      );
   }
 }
 

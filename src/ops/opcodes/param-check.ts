@@ -37,13 +37,15 @@ function readLike(model: Scalar, value: Scalar): Scalar | undefined {
   switch (typeof model) {
     case 'boolean':
       if (typeof value === 'boolean') return value;
-      if (value === 'yes' || value === 'true') return true;
-      return value === 'no' || value === 'false' ? false : undefined;
+      if (/^(yes|true)$/i.test(String(value))) return true;
+      return /^(no|false)$/i.test(String(value)) ? false : undefined;
     case 'number': {
       const number = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
       return typeof number === 'number' && Number.isFinite(number) && number >= 0 ? number : undefined;
     }
     default:
+      // `no_kernel_path` is how Ganeti's users empty a text.
+      if (value === false) return '';
       if (typeof value === 'number') return String(value);
       return typeof value === 'string' ? value : undefined;
   }
@@ -196,9 +198,11 @@ export function checkDiskParams(template: string, given: Params): Params {
   return checked;
 }
 
-/** By disk template. */
+/** By disk template; Ganeti's clients say `drbd` for `mirror`. */
 export function checkDiskParamSets(given: ParamSets): ParamSets {
-  return mapValues(given, (set, template) => checkDiskParams(template, set));
+  const { drbd, ...own } = given;
+  const sets = drbd ? { ...own, mirror: { ...drbd, ...own['mirror'] } } : own;
+  return mapValues(sets, (set, template) => checkDiskParams(template, set));
 }
 
 /** The set after a change; `default` (and null) removes a key, so that it is inherited again. */
