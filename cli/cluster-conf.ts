@@ -1,6 +1,6 @@
 /** `skein cluster`: its name, its master IP, and what of Ganeti's is done by itself here. */
 import type { Command } from 'commander';
-import { confirm } from './confirm.ts';
+import { confirm, confirmAsGaneti } from './confirm.ts';
 import { parseWhole } from './key-values.ts';
 import type { Wrap } from './register.ts';
 import type { Session } from './session.ts';
@@ -20,11 +20,6 @@ async function rename(session: Session, name: string, options: RenameOptions): P
 
 const simple = [
   ['activate-master-ip', 'OP_CLUSTER_ACTIVATE_MASTER_IP', 'have the leader hold the master IP again'],
-  [
-    'deactivate-master-ip',
-    'OP_CLUSTER_DEACTIVATE_MASTER_IP',
-    'take the master IP down until it is activated',
-  ],
   ['redist-conf', 'OP_CLUSTER_REDIST_CONF', 'does nothing: every node has the configuration'],
 ] as const;
 
@@ -72,6 +67,16 @@ export function registerConf(cluster: Command, wrap: Wrap): void {
           session.print(
             `The drain flag is ${info.drained ? 'set' : 'unset'}; ${info.running} jobs run, ${info.waiting} wait`,
           );
+      }),
+    );
+  addSubmitOptions(cluster.command('deactivate-master-ip'))
+    .description('take the master IP down until it is activated')
+    .option('--yes', 'gnt-cluster does not ask')
+    .action(
+      wrap(async (session, options: SubmitOptions & { readonly yes?: boolean }) => {
+        const loss = 'This will cut off whoever reaches the cluster by its master IP.';
+        await confirmAsGaneti(session, loss, options.yes, '--yes');
+        return submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_DEACTIVATE_MASTER_IP' }]], options);
       }),
     );
   for (const [command, OP_ID, what] of simple) {

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { OpInput } from '../src/config/model.ts';
+import { confirmAsGaneti } from './confirm.ts';
 import { usageError } from './exit-status.ts';
 import type { Wrap } from './register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
@@ -69,5 +70,16 @@ export function registerSecret(cluster: Command, wrap: Wrap): void {
       'that of the other cluster: Ganeti has it in cluster-domain-secret',
     )
     .option('--new-cluster-domain-secret', 'one that nobody knows: nothing moves any more')
-    .action(wrap((session, options: SecretOptions) => submitJobs(session, [opsOf(options)], options)));
+    .option('-f, --force', 'gnt-cluster does not ask')
+    .action(
+      wrap(async (session, options: SecretOptions & { readonly force?: boolean }) => {
+        const ops = opsOf(options);
+        await confirmAsGaneti(
+          session,
+          'This will lock out whoever relies on the certificate or secret that is replaced.',
+          options.force,
+        );
+        return submitJobs(session, [ops], options);
+      }),
+    );
 }

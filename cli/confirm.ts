@@ -2,6 +2,7 @@
  * Asks before something is lost. Without a terminal and without --force it refuses: silence is no consent.
  */
 import { CliError, exit_status } from './exit-status.ts';
+import type { Session } from './session.ts';
 import type { Terminal } from './terminal.ts';
 
 /**
@@ -44,4 +45,9 @@ export async function confirm(
       exit_status.declined,
     );
   }
+}
+
+/** {@link confirm} in Ganeti's programs alone, whose users count on the question. */
+export function confirmAsGaneti(session: Session, loss: string, force = false, flag?: string): Promise<void> {
+  return confirm(session.terminal, loss, force || !session.globals.ganeti, flag);
 }

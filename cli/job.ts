@@ -1,5 +1,6 @@
 /** `skein job`: what was asked for, how far it is, and what became of it. */
 import type { Job } from '../src/config/model.ts';
+import { confirmAsGaneti } from './confirm.ts';
 import { dumpLines } from './dump.ts';
 import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Row } from './fields.ts';
@@ -20,6 +21,7 @@ interface JobListOptions extends ListOptions {
 }
 
 interface SelectOptions {
+  readonly force?: boolean;
   readonly pending?: boolean;
   readonly queued?: boolean;
   readonly waiting?: boolean;
@@ -45,6 +47,7 @@ async function selectJobs(
   session: Session,
   args: readonly string[],
   options: SelectOptions,
+  verb: string,
 ): Promise<readonly number[]> {
   const by_state = options.pending || options.queued || options.waiting;
   if (by_state && args.length > 0) throw usageError(`job ${args[0]} was named beside a state`, 'one of both');
@@ -56,7 +59,14 @@ async function selectJobs(
   const match = (row: Row): boolean =>
     (row.status === 'queued' && (options.pending || options.queued) === true) ||
     (row.status === 'waiting' && (options.pending || options.waiting) === true);
-  return rows.filter(match).map((row) => Number(row.id));
+  const found = rows.filter(match);
+  const named = found.map(({ id, summary }) => `${id} ${summary}`).join('; ');
+  await confirmAsGaneti(
+    session,
+    `This will ${verb} these jobs: ${named}.`,
+    options.force || found.length === 0,
+  );
+  return found.map((row) => Number(row.id));
 }
 
 async function cancel(session: Session, ids: readonly number[]): Promise<ExitStatus> {
@@ -122,13 +132,13 @@ export const register: Register = (program, wrap) => {
     .command('cancel')
     .description('cancel jobs: a waiting one at once, a running one is undone')
     .argument('[jobs...]')
-    .option('-f, --force', 'accepted for Ganeti’s sake')
+    .option('-f, --force', 'gnt-job does not ask about jobs chosen by their state')
     .option('--pending', 'all that have not begun')
     .option('--queued', 'all that are queued')
     .option('--waiting', 'all that wait for locks')
     .action(
       wrap(async (session, ids: string[], options: SelectOptions) =>
-        cancel(session, await selectJobs(session, ids, options)),
+        cancel(session, await selectJobs(session, ids, options, 'cancel')),
       ),
     );
   job
@@ -136,14 +146,14 @@ export const register: Register = (program, wrap) => {
     .description('low, normal or high')
     .argument('[jobs...]')
     .requiredOption('--priority <priority>', 'low, normal or high')
-    .option('-f, --force', 'accepted for Ganeti’s sake')
+    .option('-f, --force', 'gnt-job does not ask about jobs chosen by their state')
     .option('--pending', 'all that have not begun')
     .option('--queued', 'all that are queued')
     .option('--waiting', 'all that wait for locks')
     .action(
       wrap(async (session, ids: string[], options: SelectOptions & { readonly priority: string }) => {
         const priority = parsePriority(options.priority);
-        for (const id of await selectJobs(session, ids, options))
+        for (const id of await selectJobs(session, ids, options, 'change the priority of'))
           await session.call('job.priority', { job: id, priority });
       }),
     );

@@ -105,8 +105,8 @@ export function parseIndexed(texts: readonly string[], option: string): readonly
 
 /** `yes`/`no`. */
 export function parseYesNo(text: string, option: string): boolean {
-  if (text === 'yes' || text === 'true') return true;
-  if (text === 'no' || text === 'false') return false;
+  if (/^(yes|true)$/i.test(text)) return true;
+  if (/^(no|false)$/i.test(text)) return false;
   throw usageError(`${option}: "${text}" is neither yes nor no`, `${option} yes`);
 }
 

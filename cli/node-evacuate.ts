@@ -27,7 +27,7 @@ export function describeEvacuate(command: Command): Command {
     .argument('<node>')
     .option('-p, --primary-only', 'only instances that run there, or would')
     .option('-s, --secondary-only', 'only second copies of mirrored disks')
-    .option('-n, --new-secondary <node>', 'Ganeti’s name of --to')
+    .option('-n, --new-secondary <node>', 'only second copies, all to this node: -s --to NODE')
     .option('--to <node>', 'all to this node; without it each goes where placement finds it best')
     .option(
       '--allow-restart',
@@ -45,11 +45,15 @@ interface Asked {
 }
 
 function askedBy(options: EvacuateOptions): Asked {
-  const { primaryOnly, secondaryOnly, newSecondary, to } = options;
+  const { primaryOnly, newSecondary, to } = options;
+  const secondaryOnly = options.secondaryOnly || newSecondary !== undefined;
   if (primaryOnly && secondaryOnly)
-    throw usageError('--primary-only and --secondary-only exclude each other', 'neither of them, for both');
+    throw usageError(
+      '--primary-only and --secondary-only or --new-secondary exclude each other',
+      'neither, for both; --to NODE names a node for either',
+    );
   if (newSecondary !== undefined && to !== undefined && newSecondary !== to)
-    throw usageError('--new-secondary and --to are the same, and name two nodes', 'one of them');
+    throw usageError('--new-secondary and --to name two nodes', 'one of them');
   return {
     mode: primaryOnly ? 'primary-only' : secondaryOnly ? 'secondary-only' : 'all',
     to: to ?? newSecondary,

@@ -86,7 +86,18 @@ export async function powerCommand(
     if (word !== 'status') return ['invoked'];
     return [(payload as { readonly powered: boolean }).powered ? 'powered' : 'unpowered'];
   };
-  return submitTable(session, op, options, cellOf);
+  const marks = session.globals.ganeti && word === 'off' && !options.ignoreStatus;
+  return submitTable(session, [...(marks ? await markOffline(session, nodes) : []), op], options, cellOf);
+}
+
+/** What Ganeti's command does first. Never forced: `-f` spares a question here, and gives up no instance. */
+async function markOffline(session: Session, names: readonly string[]): Promise<readonly OpInput[]> {
+  const rows = await session.query('node', names, false, ['name', 'master', 'offline']);
+  // The job will refuse the leader, and nothing is to have changed by then.
+  if (rows.some(({ master }) => master === true)) return [];
+  return rows
+    .filter(({ offline }) => offline !== true)
+    .map(({ name }) => ({ OP_ID: 'OP_NODE_SET_PARAMS', node_name: name, offline: true }));
 }
 
 export interface PowercycleOptions extends SubmitOptions {
@@ -118,7 +129,7 @@ export function healthCommand(
   nodes: readonly string[],
   options: HealthOptions,
 ): Promise<ExitStatus> {
-  return submitTable(session, oobOp('health', nodes, options), options, (payload) =>
+  return submitTable(session, [oobOp('health', nodes, options)], options, (payload) =>
     (payload as readonly (readonly [string, string])[]).map(([item, state]) => `${item}=${state}`),
   );
 }
@@ -156,22 +167,24 @@ const no_result: Readonly<Record<number, string>> = { 2: '(nodata)', 3: '(unavai
 
 async function submitTable(
   session: Session,
-  op: OpInput,
+  ops: readonly OpInput[],
   choice: SubmitOptions & TableChoice,
   cellsOf: (payload: unknown) => readonly string[],
 ): Promise<ExitStatus> {
   let found: ExitStatus = exit_status.ok;
   const print = (job: Job): void => {
-    const rows = (job.ops[0]!.result as readonly NodeResult[]).flatMap(([[, name], [status, payload]]) => {
-      if (status !== 0) found = exit_status.failure;
-      const cells = status === 0 ? cellsOf(payload) : [no_result[status] ?? '(unknown)'];
-      return (cells.length === 0 ? [''] : cells).map((cell, at) => [at === 0 ? name : '', cell]);
-    });
+    const rows = (job.ops.at(-1)!.result as readonly NodeResult[]).flatMap(
+      ([[, name], [status, payload]]) => {
+        if (status !== 0) found = exit_status.failure;
+        const cells = status === 0 ? cellsOf(payload) : [no_result[status] ?? '(unknown)'];
+        return (cells.length === 0 ? [''] : cells).map((cell, at) => [at === 0 ? name : '', cell]);
+      },
+    );
     const columns = ['Node', 'Status'].map((title) => ({ title, align: 'left' }) as const);
     session.printLines(
       formatTable(columns, rows, { headers: choice.headers, separator: choice.separator ?? null }),
     );
   };
-  const status = await submitJobs(session, [[op]], choice, { onSuccess: print });
+  const status = await submitJobs(session, [ops], choice, { onSuccess: print });
   return status === exit_status.ok ? found : status;
 }

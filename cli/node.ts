@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { OpInput } from '../src/config/model.ts';
 import { confirm } from './confirm.ts';
-import { usageError } from './exit-status.ts';
+import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import { formatTime } from './fields.ts';
 import { printInfo } from './info.ts';
 import { parseKeyValues, parseYesNo } from './key-values.ts';
@@ -36,6 +36,7 @@ import { registerNodeStorage } from './node-storage.ts';
 import { describeVouch, type VouchOptions, vouchCommand } from './node-vouch.ts';
 import type { Register } from './register.ts';
 import { registerRestricted } from './remote-commands.ts';
+import type { Session } from './session.ts';
 import { parseDuration } from './sizes.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
 
@@ -44,6 +45,7 @@ interface AddOptions extends Pick<ModifyOptions, 'secondaryIp' | 'nodeParameters
   readonly masterCapable: string;
   readonly vmCapable: string;
   readonly expires: string;
+  readonly readd?: boolean;
 }
 
 interface ModifyOptions extends SubmitOptions {
@@ -85,6 +87,19 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
   return op;
 }
 
+/** A host that is back catches up by itself: of Ganeti's `--readd` only the flags are left to do. */
+async function readd(session: Session, name: string | undefined, options: AddOptions): Promise<ExitStatus> {
+  if (name === undefined) throw usageError('--readd: no node was named', '--readd NODE');
+  const { health } = await session.queryOne('node', name);
+  if (health === 'lost' || health === 'fenced')
+    throw new CliError(
+      `node ${name} is ${health}: expected it to be back`,
+      `start skeind there; if the host was installed anew: skein node remove ${name}, then skein node add ${name}`,
+    );
+  const { masterCapable: _, vmCapable: __, ...given } = options;
+  return submitJobs(session, [[nodeModifyOp(name, { ...given, offline: 'no', drained: 'no' })]], given);
+}
+
 export const register: Register = (program, wrap) => {
   const node = program.command('node').description('hosts of the cluster');
   node
@@ -97,8 +112,10 @@ export const register: Register = (program, wrap) => {
     .option('-s, --secondary-ip <address>', 'address for replication')
     .option('--node-parameters <params>', 'key=value,…')
     .option('--expires <time>', 'how long the token is good', '1h')
+    .option('--readd', 'no token: a node that is back is neither offline nor drained any more')
     .action(
       wrap(async (session, name: string | undefined, options: AddOptions) => {
+        if (options.readd) return readd(session, name, options);
         const { secondaryIp, nodeParameters } = options;
         const settings = {
           ...options.params,
@@ -117,13 +134,14 @@ export const register: Register = (program, wrap) => {
         const command = `skein join ${name === undefined ? '' : `--name ${name} `}${made.token}`;
         if (session.globals.json) {
           session.printJson({ ...made, command });
-          return;
+          return exit_status.ok;
         }
         session.terminal.err(
           `Type this on the new host, before ${formatTime(made.expires)} UTC; it works once:\n\n`,
         );
         session.print(command);
         session.terminal.err(`\nTo take it back: skein node revoke-token ${made.id}\n`);
+        return exit_status.ok;
       }),
     );
   node
@@ -164,7 +182,7 @@ export const register: Register = (program, wrap) => {
     .option('-s, --secondary-ip <address>', 'address for replication')
     .option('--node-parameters <params>', 'key=value,…')
     .option('--node-powered <yes|no>', 'correct the record of its power; switches nothing')
-    .option('--auto-promote', 'make others candidates instead')
+    .option('--auto-promote', 'accepted for Ganeti’s sake: its vote goes to another node anyway')
     .action(
       wrap((session, name: string, options: ModifyOptions) =>
         submitJobs(session, [[nodeModifyOp(name, options)]], options),

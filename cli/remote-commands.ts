@@ -39,6 +39,7 @@ async function chosenNodes(session: Session, { node = [], nodeGroup }: Choice): 
 /** Some at a time, the last when all others have ended; `show` gets what came of each in their order. */
 async function forEach<T>(
   names: readonly string[],
+  width: number,
   act: (name: string) => Promise<T>,
   show: (name: string, outcome: T | Error) => void,
 ): Promise<void> {
@@ -52,7 +53,7 @@ async function forEach<T>(
   const worker = async (): Promise<void> => {
     for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) await run(name);
   };
-  await Promise.all(Array.from({ length: at_once }, worker));
+  await Promise.all(Array.from({ length: width }, worker));
   await run(names.at(-1)!);
 }
 
@@ -66,7 +67,9 @@ async function command(
   let status: ExitStatus = exit_status.ok;
   const ask = (node: string) =>
     session.call('node.command', { node, command: line, timeout_s }, { timeout_ms: null });
-  await forEach(await chosenNodes(session, options), ask, (name, outcome) => {
+  // Who restarts a service with Ganeti's command counts on one host being without it at a time.
+  const width = session.globals.ganeti ? 1 : at_once;
+  await forEach(await chosenNodes(session, options), width, ask, (name, outcome) => {
     const failed = outcome instanceof Error;
     if (failed) status = exit_status.failure;
     // As Ganeti tells of a node that it cannot reach.
@@ -92,7 +95,7 @@ async function copyFile(session: Session, file: string, choice: Choice): Promise
   if (names.length === 0) return exit_status.ok;
   let status: ExitStatus = exit_status.ok;
   const copy = (node: string) => session.call('node.copy-file', { node, path }, { timeout_ms: null });
-  await forEach(names, copy, (name, outcome) => {
+  await forEach(names, at_once, copy, (name, outcome) => {
     if (!(outcome instanceof Error)) return;
     status = exit_status.failure;
     session.terminal.err(`Copy of file ${path} to node ${name} failed: ${outcome.message}\n`);

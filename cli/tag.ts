@@ -95,6 +95,10 @@ export async function searchTags(session: Session, pattern: string): Promise<Exi
     session.printJson(found);
     return status;
   }
+  if (session.globals.ganeti) {
+    session.printLines(found.map((pair) => pair.join(' ')).sort());
+    return status;
+  }
   const columns = [
     { title: 'Path', align: 'left' },
     { title: 'Tag', align: 'left' },

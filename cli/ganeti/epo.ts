@@ -22,7 +22,7 @@ interface EpoOptions extends SubmitOptions {
   readonly powerDelay?: string;
 }
 
-const fields = ['name', 'group', 'master', 'voter', 'ndparams'];
+const fields = ['name', 'group', 'master', 'voter', 'offline', 'ndparams'];
 
 /** Nodes named, or those of groups, or all. */
 async function chosen(
@@ -64,7 +64,12 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
     ...(powerDelay === undefined ? {} : { powerDelay }),
   };
   const namesOf = (rows: readonly Row[]) => rows.map(({ name }) => String(name));
-  if (options.on) return powerCommand(session, 'on', namesOf(nodes), power);
+  if (options.on) {
+    // What is marked offline was taken out by somebody, who may be working on it.
+    const on = namesOf(nodes.filter(({ offline }) => offline !== true));
+    if (on.length === 0) throw new CliError('no node is meant that is not offline', 'gnt-node power on NODE');
+    return powerCommand(session, 'on', on, power);
+  }
   const named = !options.all && !options.groups;
   const off = namesOf(nodes.filter(({ master }) => named || master !== true));
   if (off.length === 0)

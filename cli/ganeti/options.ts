@@ -123,7 +123,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
     },
   },
   cluster: {
-    'deactivate-master-ip': { '--yes': 'nothing' },
     'redist-conf': { '--yes-do-it': 'nothing' },
     'master-failover': { '--ignore-offline-nodes <nodes>': 'nothing' },
     'verify-disks': { '--no-strict': flag('is_strict', false) },
@@ -149,13 +148,9 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
         ].map((option) => [option, own_keys]),
       ),
       ...Object.fromEntries(
-        [
-          '-f, --force',
-          '--no-ssh-key-check',
-          '-v, --verbose',
-          '--ssh-key-bits <n>',
-          '--ssh-key-type <type>',
-        ].map((option) => [option, 'nothing' as const]),
+        ['--no-ssh-key-check', '-v, --verbose', '--ssh-key-bits <n>', '--ssh-key-type <type>'].map(
+          (option) => [option, 'nothing' as const],
+        ),
       ),
     },
     upgrade: { '--resume': 'nothing' },
@@ -245,7 +240,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
   },
   node: {
     add: {
-      '--readd': 'nothing',
       '--no-ssh-key-check': 'nothing',
       '--force-join': 'nothing',
       '--no-node-setup': 'nothing',

@@ -1,0 +1,109 @@
+/** What commands do to several nodes, and when they ask: the comparison with a Ganeti of one node sees neither. */
+import assert from 'node:assert/strict';
+import { after, before, beforeEach, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../fake-agent.ts';
+import { jobs, resetFakeCluster, serveRows } from '../fake-rows.ts';
+
+let agent: FakeAgent;
+before(async () => {
+  agent = await startFakeAgent();
+});
+after(() => agent.close());
+beforeEach(() => {
+  resetFakeCluster(agent);
+  const node = [
+    { name: 'n1', master: true, tags: ['b', 'a'] },
+    { name: 'n2' },
+    { name: 'n3' },
+    { name: 'away', offline: true, health: 'lost', tags: ['a'] },
+  ];
+  serveRows(agent, { node, job: jobs });
+});
+
+function run(line: string) {
+  agent.requests.length = 0;
+  return runCli(agent.socket, line.split(' '));
+}
+
+async function opsOf(line: string) {
+  await run(line);
+  return agent.requests
+    .filter(({ method }) => method === 'submit')
+    .flatMap(({ params }) => (params.jobs as { ops: Record<string, unknown>[] }[]).flatMap(({ ops }) => ops));
+}
+
+test('a command runs on one host at a time', async () => {
+  const seen: unknown[] = [];
+  agent.handle('status', () => ({ name: 'n1' }));
+  agent.handle('node.command', async ({ params }) => {
+    seen.push(params.node);
+    await setImmediate();
+    seen.push('ended');
+    return { code: 0, output: '' };
+  });
+  await run('gnt-cluster command true');
+  assert.equal(seen.join(' '), 'n2 ended n3 ended n1 ended');
+});
+
+test('a new secondary moves no guest', async () => {
+  const [op] = await opsOf('gnt-node evacuate -f -n n3 n2');
+  assert.deepEqual([op!.mode, op!.remote_node], ['secondary-only', 'n3']);
+  assert.equal((await run('gnt-node evacuate -f -p -n n3 n2')).status, 2);
+});
+
+test('what Ganeti asks about is not done unasked', async () => {
+  agent.handle('job.cancel', () => ({ canceled: true, message: '' }));
+  agent.handle('job.priority', () => null);
+  for (const [line, flag] of [
+    ['gnt-job cancel --pending', '-f'],
+    ['gnt-job change-priority --priority low --waiting', '-f'],
+    ['gnt-cluster deactivate-master-ip', '--yes'],
+    ['gnt-cluster renew-crypto --new-rapi-certificate', '-f'],
+  ] as const) {
+    const acted = () => agent.requests.some(({ method }) => method !== 'query');
+    assert.deepEqual([(await run(line)).status, acted()], [13, false], line);
+    assert.deepEqual([(await run(`${line} ${flag}`)).status, acted()], [0, true], line);
+  }
+});
+
+test('power off marks offline first, but not by force and not the leader', async () => {
+  const marks = async (words: string) =>
+    (await opsOf(`gnt-node power off -f --submit ${words}`)).slice(0, -1);
+  assert.deepEqual(await marks('n2 away'), [{ OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n2', offline: true }]);
+  assert.deepEqual(await marks('n2 n1'), []);
+  assert.deepEqual(await marks('--ignore-status n2'), []);
+  const results = [
+    [['offline', true]],
+    [
+      [
+        [0, 'n2'],
+        [0, null],
+      ],
+    ],
+  ];
+  const ops = results.flatMap((result) => fakeJob(40, 'success', { result }).ops);
+  agent.handle('job.watch', () => ({ ...fakeJob(40, 'success'), ops }));
+  assert.equal((await run('gnt-node power off -f --no-headers n2')).out, 'n2 invoked\n');
+});
+
+test('--readd clears the flags of a node that is back', async () => {
+  assert.deepEqual(await opsOf('gnt-node add --readd n2'), [
+    { OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n2', offline: false, drained: false },
+  ]);
+  assert.match((await run('gnt-node add --readd away')).err, /node away is lost/);
+});
+
+test('epo --on leaves offline nodes off', async () => {
+  agent.handle('job.watch', () => fakeJob(40, 'success', { result: [] }));
+  assert.deepEqual((await opsOf('gnt-cluster epo --on n2 away'))[0]!.node_names, ['n2']);
+  assert.deepEqual(await opsOf('gnt-cluster epo --on away'), []);
+});
+
+test('tags are found in order, one space after their paths', async () => {
+  assert.equal((await run('gnt-cluster search-tags .')).out, '/nodes/away a\n/nodes/n1 a\n/nodes/n1 b\n');
+});
+
+test('the True that info prints is taken as yes', async () => {
+  assert.equal((await opsOf('gnt-node modify -D True n2'))[0]?.drained, true);
+});
