@@ -15,8 +15,10 @@ import { loggedLease } from '../../config/fencing.ts';
 import { horizonMs } from '../../config/horizon.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Evidence, Node, Owner } from '../../config/model.ts';
+import { fillNicParams } from '../../config/params.ts';
 import { outlivesItsHost } from '../../config/protected.ts';
 import { openChoice } from '../../config/sound-copy.ts';
+import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
@@ -76,13 +78,15 @@ interface Plan {
   readonly ignored: string | null;
   /** It goes on from doubted copies. */
   readonly doubted?: true;
+  /** What the other node must have before a guest is stopped for it. Absent: it is not asked. */
+  readonly nics?: readonly NicLink[];
 }
 
 const evidence_poll_ms = 500;
 
 export const instanceFailover: Opcode<FailoverParams> = {
   id: 'OP_INSTANCE_FAILOVER',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, ...rest } = parse(input);
     return {
@@ -101,6 +105,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
     ctx.foretell({ target: target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    await checkLinks(ctx, plan);
     const owner = await changeOwner(ctx, plan, given);
     // The log says who owns it now; going back would be another failover.
     ctx.pointOfNoReturn();
@@ -158,6 +163,8 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
     : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
       ? 'ask'
       : 'lost';
+  const by_choice = source === 'ask' && facts.admin_state === 'up' && !given.skein_repair;
+  const group = groupOfNode(state, target.uuid);
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
@@ -165,7 +172,21 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
     warning,
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy || given.skein_repair),
     ...(chosen && { doubted: true }),
+    ...(by_choice && { nics: instance.nics.map((nic) => fillNicParams(clusterOf(state), nic, group)) }),
   };
+}
+
+async function checkLinks(ctx: RunContext, { facts, target, nics = [] }: Plan): Promise<void> {
+  if (nics.length === 0) return;
+  const { hypervisor, disk_template } = facts;
+  const needs = { hypervisor, disk_template, os: '', memory_mib: 0, hvparams: {}, nics };
+  const { problems } = await ctx.step('check', target.uuid, 'node.check', needs);
+  if (problems.length === 0) return;
+  throw new OpError(
+    'OpPrereqError',
+    `node ${target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
+    'environment_error',
+  );
 }
 
 /** After a recovery it takes two words: that the owner is off, and that the copy on node `holder` will do. */

@@ -96,7 +96,7 @@ interface Instead {
 
 export const instanceMigrate: Opcode<MigrateParams> = {
   id: 'OP_INSTANCE_MIGRATE',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, live, mode, ...rest } = parse(input);
     if (live !== null && mode !== null)
