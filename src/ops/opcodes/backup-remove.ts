@@ -3,7 +3,7 @@ import { checkHostName } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
 import { parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
-import { type Opcode, OpError } from '../types.ts';
+import type { Opcode } from '../types.ts';
 import { cluster_shared, findInstance, instance_ref, refOf } from './lookup.ts';
 
 const parse = parser({ ...instance_ref });
@@ -34,7 +34,8 @@ export const backupRemove: Opcode<string> = {
         ctx.step(`remove-${at}`, node, 'backup.remove', { name }, { tolerate_lost: true }),
       ),
     );
-    if (removed.some((each: { readonly was_there: boolean } | null) => each?.was_there === true)) return null;
-    throw new OpError('OpPrereqError', `there is no backup ${name}: see skein backup list`, 'unknown_entity');
+    if (!removed.some((each: { readonly was_there: boolean } | null) => each?.was_there === true))
+      await ctx.log(`there is no backup ${name}: see skein backup list`, 'warning');
+    return null;
   },
 };

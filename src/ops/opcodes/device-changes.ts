@@ -97,10 +97,10 @@ export function changeDevices<T extends Device>(
     }
     const index = indexOf(kind, after, which);
     if (takes(change)) {
-      // Or `detach:name=data` would take the last one.
-      if (verb === 'detach' && Object.keys(fields).length > 0)
+      // Or `remove:name=data` would take the last one.
+      if (Object.keys(fields).length > 0)
         throw wrongInput(
-          `${kind} ${which}: detach is given with fields: expected none, as in --disk NAME:detach`,
+          `${kind} ${which}: ${verb} is given with fields: expected none, as in --${kind === 'nic' ? 'net' : kind} NAME:${verb}`,
         );
       make.take?.(after[index]!, verb);
       after.splice(index, 1);

@@ -205,6 +205,9 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
       return { device, shown: { mac, ip, mode, link, network } };
     },
     modify(nic, fields, index) {
+      // Who repeats what a NIC was made with does not mean its guest to get another one.
+      if (fields.mac === 'auto')
+        throw wrongInput(`nic ${index}: mac is auto: expected an address, or generate for a new one`);
       const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
       const place = nic.slot === undefined ? {} : { slot: nic.slot };
       const device: Nic = { ...planned, uuid: nic.uuid, ...place };

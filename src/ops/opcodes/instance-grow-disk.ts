@@ -53,13 +53,16 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
   summary: (given) => summary('OP_INSTANCE_GROW_DISK', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { facts, disk, size, nodes, ignored, shared } = await ctx.learn('plan', () => makePlan(ctx, given));
+    const { facts, disk, size, nodes, ignored, shared, as_it_is } = await ctx.learn('plan', () =>
+      makePlan(ctx, given),
+    );
     if (ignored) await ctx.log(ignored, 'warning');
     const { uuid, owner } = facts;
     if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
-    await ctx.commit('grow', [
-      { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
-    ]);
+    if (!as_it_is)
+      await ctx.commit('grow', [
+        { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
+      ]);
     ctx.pointOfNoReturn();
     for (const [at, node] of nodes.entries())
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
@@ -88,10 +91,10 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     );
   const before = found.spec.size;
   const size = given.absolute ? given.amount : before + given.amount;
-  if (size <= before)
+  if (size < before)
     throw new OpError(
       'OpPrereqError',
-      `disk ${given.disk} of instance ${name} has ${before} MiB already: expected more than that, not ${size}`,
+      `disk ${given.disk} of instance ${name} has ${before} MiB already: expected at least that, not ${size}`,
       'wrong_state',
     );
   const second = state
@@ -112,6 +115,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     facts,
     disk: found.spec.uuid,
     size,
+    as_it_is: size === before,
     nodes,
     shared:
       disk_template === 'sharedfile' && !facts.forthcoming

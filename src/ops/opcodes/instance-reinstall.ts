@@ -1,6 +1,6 @@
 /**
  * Runs the create script of an OS definition on the disks that a stopped instance has: what was on them is lost. The
- * parameters given are for this installation only, as in Ganeti; those of the instance stay as they are.
+ * parameters given are for this installation only; those of the instance stay as they are.
  */
 import type { RunContext } from '../op-context.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../params.ts';
@@ -52,6 +52,12 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
     const { os, changes_os, ...facts } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
       refuseUnlessDown(found);
+      if (found.admin_state === 'offline')
+        throw new OpError(
+          'OpPrereqError',
+          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
+          'wrong_state',
+        );
       const had = needInstance(ctx.state, found.uuid).os;
       const wanted = given.os_type ?? had;
       if (found.disks.length === 0)

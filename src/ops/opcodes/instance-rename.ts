@@ -40,7 +40,8 @@ export const instanceRename: Opcode<RenameParams> = {
     const { has_os, ...facts } = await ctx.learn('facts', () => {
       const found = factsOfAny(ctx.state, instance);
       refuseUnlessDown(found);
-      if (findInstance(ctx.state, new_name) !== undefined)
+      // To the name that it has: only its OS definition is told again.
+      if (new_name !== found.name && findInstance(ctx.state, new_name) !== undefined)
         throw new OpError('OpPrereqError', `there is an instance ${new_name} already`, 'already_exists');
       const { os } = ctx.state.get('instances', found.uuid)!;
       return { ...found, has_os: os !== '' && found.disks.length > 0 };
@@ -48,9 +49,10 @@ export const instanceRename: Opcode<RenameParams> = {
     await checkName(ctx, facts.owner.node, new_name, checks);
     if (!facts.forthcoming) await awaitDown(ctx, facts);
     const { uuid, name: old_name, hypervisor, owner } = facts;
-    await ctx.commit('rename', [
-      { type: 'instance-rename', time: ctx.wall(), uuid, if_epoch: owner.epoch, name: new_name },
-    ]);
+    if (new_name !== old_name)
+      await ctx.commit('rename', [
+        { type: 'instance-rename', time: ctx.wall(), uuid, if_epoch: owner.epoch, name: new_name },
+      ]);
     ctx.pointOfNoReturn();
     if (facts.forthcoming) return new_name;
     const former = { instance: uuid, name: old_name, hypervisor };

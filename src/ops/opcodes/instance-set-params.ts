@@ -367,7 +367,7 @@ function changesOf(instance: Instance, given: SetParams, hvparams: Params): Chan
       'wrong_state',
     );
   }
-  if (given.offline === false && state !== 'offline') {
+  if (given.offline === false && state === 'up') {
     throw new OpError('OpPrereqError', `instance ${instance.name} is ${state}, not offline`, 'wrong_state');
   }
   const any = (set: Params): boolean => Object.keys(set).length > 0;
