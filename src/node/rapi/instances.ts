@@ -42,7 +42,9 @@ function createOpcode(body: Dict, dry_run: boolean) {
     typeof usb === 'string'
       ? { ...body, hvparams: { ...(hvparams as Dict), usb_devices: usb.trim().replace(/\s+/g, ',') } }
       : body;
-  return fillOpcode('OP_INSTANCE_CREATE', fixed, { dry_run }, create_names);
+  // Its client is about to fill the disks.
+  const down = body['no_install'] === true ? { start: false } : {};
+  return fillOpcode('OP_INSTANCE_CREATE', { ...fixed, ...down }, { dry_run }, create_names);
 }
 
 const createBody = () => bodyOf('OP_INSTANCE_CREATE', ['dry_run'], create_names);

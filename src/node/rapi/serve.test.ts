@@ -229,6 +229,12 @@ test('opcodes from address, query and body, by their names of now', async (t) =>
       ],
     ],
     [
+      'POST',
+      '/2/instances',
+      { __version__: 1, name: 'a', no_install: true },
+      [{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'a', no_install: true, start: false, dry_run: false }],
+    ],
+    [
       'PUT',
       '/2/instances/a/modify',
       { custom_beparams: { vcpus: 2 } },
