@@ -93,7 +93,8 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
           first !== undefined &&
           names.length === 1 &&
           selectorOf(options) === 'instance' &&
-          !options.force
+          !options.force &&
+          !options.forceMultiple
         ) {
           const { name } = await session.queryOne('instance', first);
           const loss = `This will reinstall instance ${name}: what is on its disks is lost.`;

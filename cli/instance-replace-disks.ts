@@ -19,8 +19,12 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
     .option('-s, --on-secondary', 'where they are')
     .action(
       wrap(async (session, name: string, options: ReplaceOptions) => {
-        const { newSecondary, onSecondary, iallocator } = options;
-        if ([newSecondary, onSecondary, iallocator].filter((given) => given !== undefined).length > 1)
+        const { newSecondary, onSecondary, iallocator, params } = options;
+        const { ganeti } = session.globals;
+        const ways = [newSecondary, onSecondary, iallocator, params?.mode].filter((way) => way !== undefined);
+        if (ganeti && ways.length !== 1)
+          throw usageError(`${ways.length} of -s, -a, -n and -I are given`, 'exactly one of them');
+        if (ways.length > 1)
           throw usageError(
             '--new-secondary, --on-secondary and --iallocator exclude each other',
             'one of them',
@@ -31,8 +35,16 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
           mode: onSecondary ? 'replace_on_secondary' : 'replace_new_secondary',
           ...(newSecondary === undefined ? {} : { remote_node: newSecondary }),
           ...(iallocator === undefined ? {} : { iallocator }),
+          ...params,
         };
-        return submitJobs(session, [[op]], options);
+        // What follows in Ganeti's scripts counts on both copies. Of a guest that is down nothing is copied.
+        const waits =
+          ganeti &&
+          !options.dryRun &&
+          op.mode !== 'replace_auto' &&
+          (await session.queryOne('instance', name)).admin_state === 'up';
+        const wait = waits ? [{ OP_ID: 'OP_INSTANCE_AWAIT_SYNC', instance_name: name }] : [];
+        return submitJobs(session, [[op, ...wait]], { ...options, params: {} });
       }),
     );
   addSubmitOptions(parent.command('verify-disks'))

@@ -106,7 +106,8 @@ export async function runOnAll(
   const names = await selectInstances(session, verb, args, options);
   if (names.length === 0) {
     session.terminal.err('skein: no instance matches: nothing to do\n');
-    return exit_status.ok;
+    // Ganeti's scripts take success to mean that the guests are down, or up.
+    return session.globals.ganeti && !options.all ? exit_status.failure : exit_status.ok;
   }
   return submitJobs(
     session,

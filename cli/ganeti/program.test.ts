@@ -72,6 +72,39 @@ test('gnt-debug locks --interval lists until Ctrl-C', async (t) => {
   assert.match((await run('gnt-debug locks --interval soon')).err, /"soon": expected seconds/);
 });
 
+test('replace-disks gives up no copy unless told which', async () => {
+  for (const how of ['', '--disks=0 ', '-a -s '])
+    assert.equal((await run(`gnt-instance replace-disks --submit ${how}web1`)).status, 2);
+  assert.deepEqual(submitted(), []);
+});
+
+test('replace-disks ends when the new copy counts, where one is being made', async () => {
+  serveRows(agent, {
+    instance: [
+      { name: 'web1', admin_state: 'up' },
+      { name: 'db1', admin_state: 'down' },
+    ],
+  });
+  for (const rest of ['-n n3 --early-release web1', '-s db1', '-s --dry-run web1', '-a web1'])
+    await run(`gnt-instance replace-disks --submit ${rest}`);
+  const [first, wait, ...others] = submitted();
+  assert.equal(first?.early_release, true);
+  assert.deepEqual(wait, { OP_ID: 'OP_INSTANCE_AWAIT_SYNC', instance_name: 'web1' });
+  assert.deepEqual(
+    others.map(({ mode }) => mode),
+    ['replace_on_secondary', 'replace_on_secondary', 'replace_auto'],
+  );
+});
+
+for (const [line, status] of [
+  ['shutdown --force-multiple --tags nosuch', 1],
+  ['reinstall --force-multiple web1', 0],
+  ['rename -f --no-name-check web1 web9', 0],
+] as const)
+  test(`gnt-instance ${line} ends with ${status}`, async () => {
+    assert.equal((await run(`gnt-instance ${line} --submit`)).status, status);
+  });
+
 test('the same commands, options, output and exit statuses as Ganeti’s', async () => {
   const list = await run('gnt-instance list --no-headers --separator=| -o name,pnode,oper_ram');
   assert.deepEqual([list.status, list.out], [0, 'db1|n2|-\nweb1|n1|1536\nweb2|n3|?\n']);
