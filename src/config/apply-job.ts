@@ -54,8 +54,7 @@ export function applyJobSubmit(draft: Draft, command: Of<'job-submit'>): readonl
 function refuseFullQueue(draft: Draft, more: number): void {
   // Mostly there is room even if none of them had ended: then nobody need look at each.
   if (draft.count('jobs') + more <= limits.pending_jobs) return;
-  let pending = 0;
-  for (const job of draft.values('jobs')) if (!isFinal(job.status)) pending += 1;
+  const pending = draft.find('jobs', 'open').length;
   if (pending + more <= limits.pending_jobs) return;
   refuse(
     'full',
@@ -93,10 +92,7 @@ function dependency(draft: Draft, job: number, at: number, first: number): numbe
 function forgetOldestRequests(draft: Draft): void {
   const surplus = draft.count('requests') + 1 - limits.requests;
   if (surplus <= 0) return;
-  const oldest = [...draft.values('requests')].sort(
-    (a, b) => a.index - b.index || (a.request_id < b.request_id ? -1 : 1),
-  );
-  for (const request of oldest.slice(0, surplus)) draft.delete('requests', request.request_id);
+  for (const key of draft.oldest('requests', surplus)) draft.delete('requests', key);
 }
 
 /** Its locks are granted: it runs. Value: null. */
@@ -187,29 +183,21 @@ function endJob(
 /** Keeps the last finished jobs; one that a job still waiting depends on stays, so that its state can be asked. */
 function dropOldestFinished(draft: Draft, ended: Job): void {
   if (draft.count('jobs') <= limits.finished_jobs) return;
-  const finished: Job[] = [];
-  const needed = new Set<number>([ended.id]);
-  for (const job of draft.values('jobs')) {
-    if (isFinal(job.status)) finished.push(job);
-    else for (const one of job.depends) needed.add(one.job);
-  }
-  let surplus = finished.length - limits.finished_jobs;
+  const open = draft.find('jobs', 'open');
+  const surplus = draft.count('jobs') - open.length - limits.finished_jobs;
   if (surplus <= 0) return;
-  finished.sort((a, b) => (a.end_timestamp ?? 0) - (b.end_timestamp ?? 0) || a.id - b.id);
-  for (const job of finished) {
-    if (surplus === 0) return;
-    if (needed.has(job.id)) continue;
-    draft.delete('jobs', jobKey(job.id));
-    surplus -= 1;
-  }
+  const needed = new Set([jobKey(ended.id)]);
+  for (const { depends } of open) for (const { job } of depends) needed.add(jobKey(job));
+  const spare = draft.oldest('jobs', surplus + needed.size).filter((key) => !needed.has(key));
+  for (const key of spare.slice(0, surplus)) draft.delete('jobs', key);
 }
 
 /** Value: how many went. One that is not there (any more) is not counted; one that has not ended refuses them all. */
 export function applyJobArchive(draft: Draft, command: Of<'job-archive'>): number {
   draft.cluster();
   const needed = new Map<number, number>();
-  for (const job of draft.values('jobs')) {
-    if (!isFinal(job.status)) for (const one of job.depends) needed.set(one.job, job.id);
+  for (const job of draft.find('jobs', 'open')) {
+    for (const one of job.depends) needed.set(one.job, job.id);
   }
   let archived = 0;
   for (const id of new Set(command.jobs)) {

@@ -17,7 +17,6 @@ import { forgetUnseen, unseenNodes } from './apply-recover.ts';
 import type { Command, NodeJoined } from './commands.ts';
 import type { Draft } from './draft.ts';
 import { horizonMs } from './horizon.ts';
-import { isFinal } from './job-status.ts';
 import { meta_key } from './keys.ts';
 import type { JoinToken, Node } from './model.ts';
 import { refuse } from './refused.ts';
@@ -52,9 +51,8 @@ export function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
     forgetUnseen(draft, former.uuid);
     draft.delete('nodes', former.uuid);
     // It is the same host, under another uuid.
-    for (const disk of [...draft.values('disks')])
-      if (disk.detached?.node === former.uuid)
-        draft.put('disks', disk.uuid, { ...disk, detached: { ...disk.detached, node: command.uuid } });
+    for (const disk of draft.find('disks', `detached ${former.uuid}`))
+      draft.put('disks', disk.uuid, { ...disk, detached: { ...disk.detached!, node: command.uuid } });
   }
   const master_candidate = token.master_capable && poolIsShort(draft);
   if (former?.master_candidate === true && !master_candidate) refuseIfLastCandidate(draft, former);
@@ -141,11 +139,10 @@ const removing = (node: Node): string => `remove that node first: skein node rem
 /** The host that asks has this node's key. Whether it is this node's host, and alone with that key, is for the log to say. */
 function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
   const no = (why: string): never => refuse('in-use', `node ${node.name} ${why}`);
-  for (const { owner, name } of draft.values('instances')) {
-    if (owner.node === node.uuid)
-      no(
-        `owns instance ${name}, and its host cannot be let in anew before that is elsewhere or gone: skein instance failover ${name}, or skein instance remove ${name}`,
-      );
+  for (const { name } of draft.find('instances', `owner ${node.uuid}`)) {
+    no(
+      `owns instance ${name}, and its host cannot be let in anew before that is elsewhere or gone: skein instance failover ${name}, or skein instance remove ${name}`,
+    );
   }
   // A job waits for a node that was not seen since a recovery until it is, or is said to be off.
   const awaited = unseenNodes(draft.meta().recovery).get(node.uuid) === false;
@@ -153,9 +150,9 @@ function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
     awaited
       ? `it waits for that node, which was not seen since the cluster was recovered; if nothing of it runs any more: skein cluster recover --off ${node.name}`
       : `when that has ended, try again (skein job watch ${job})`;
-  for (const job of draft.values('jobs')) {
+  for (const job of draft.find('jobs', 'open')) {
     // A step that was done may be undone there yet, by a host that knows what it did.
-    const works = !isFinal(job.status) && job.locks.some((lock) => lock.name === `node/${node.uuid}`);
+    const works = job.locks.some((lock) => lock.name === `node/${node.uuid}`);
     if (works) no(`is being worked on by job ${job.id}: ${wait(job.id)}`);
   }
   for (const { node: acts, job } of draft.values('steps'))

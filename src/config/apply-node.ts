@@ -57,8 +57,8 @@ export function applyNodeSet(draft: Draft, command: Of<'node-set'>): null {
   if (!after.vm_capable) refuseIfItOwns(draft, before, 'cannot lose vm_capable');
   if (after.group !== before.group) {
     const group = draft.group(after.group);
-    for (const instance of draft.values('instances'))
-      if (instance.primary_node === before.uuid) refuseUnreached(draft, instance, group);
+    for (const instance of draft.find('instances', `owner ${before.uuid}`))
+      refuseUnreached(draft, instance, group);
   }
   if (after.primary_ip !== before.primary_ip) {
     for (const node of draft.values('nodes')) {
@@ -197,14 +197,10 @@ export function applyNodeWordDrop(draft: Draft, { uuid, boot, time }: Of<'node-w
 }
 
 function refuseIfItOwns(draft: Draft, node: Node, what: string): void {
-  for (const instance of draft.values('instances')) {
-    if (instance.owner.node === node.uuid) {
-      refuse('in-use', `node ${node.name} ${what}: it owns instance ${instance.name}`);
-    }
-  }
-  for (const kept of draft.values('disks'))
-    if (kept.detached?.node === node.uuid)
-      refuse('in-use', `node ${node.name} ${what}: it has ${detachedInTheWay(kept)}`);
+  const [instance] = draft.find('instances', `owner ${node.uuid}`);
+  if (instance) refuse('in-use', `node ${node.name} ${what}: it owns instance ${instance.name}`);
+  const [kept] = draft.find('disks', `detached ${node.uuid}`);
+  if (kept) refuse('in-use', `node ${node.name} ${what}: it has ${detachedInTheWay(kept)}`);
   const [disk] = copiesOn(draft, node.uuid);
   if (disk === undefined) return;
   const name = draft.get('instances', disk.instance)?.name ?? disk.instance;

@@ -18,6 +18,7 @@ import type {
   TableName,
   Tables,
 } from './model.ts';
+import { byRank } from './ranking.ts';
 import { refuse } from './refused.ts';
 import type { Table } from './table.ts';
 import { type Indexed, type Term, terms_of } from './terms.ts';
@@ -71,14 +72,38 @@ export class Draft {
     return writes === undefined ? this.#tables[table].list() : this.#withWrites(table, writes);
   }
 
-  /** Those of {@link Draft.values} that have a term. Goes through all only once the command has written to the table. */
+  /** Those of {@link Draft.values} that have a term, in that order. */
   find<T extends Indexed>(table: T, term: Term): readonly Tables[T][] {
-    if (!this.#writes.has(table)) return this.#tables[table].find(term);
-    return [...this.values(table)].filter((object) => terms_of[table](object).includes(term));
+    const before = this.#tables[table];
+    const writes = this.#writes.get(table);
+    if (writes === undefined) return before.find(term);
+    const changed = [...writes.keys()].filter((key) => before.get(key) !== undefined);
+    const keys = new Set([...[...before.keysOf(term), ...changed].sort(), ...writes.keys()]);
+    return [...keys]
+      .map((key) => this.get(table, key))
+      .filter(
+        (object): object is Tables[T] => object !== undefined && terms_of[table](object).includes(term),
+      );
+  }
+
+  /** Keys of so many requests by the index of their entry, or of ended jobs by their end; of equals, by key. */
+  oldest<T extends 'jobs' | 'requests'>(table: T, count: number): readonly string[] {
+    const before = this.#tables[table];
+    const written = new Set(this.#writes.get(table)?.keys());
+    const found = before.oldest(count + written.size).filter(([, key]) => !written.has(key));
+    for (const key of written) {
+      const object = this.get(table, key);
+      const rank = object === undefined ? null : before.rankOf(object);
+      if (rank !== null) found.push([rank, key]);
+    }
+    return found
+      .sort(byRank)
+      .slice(0, count)
+      .map(([, key]) => key);
   }
 
   /** Who has what only one object may have: a name, a MAC address, a place on a disk. */
-  holder<T extends Indexed>(table: T, term: Term): Tables[T] | undefined {
+  holder<T extends 'instances' | 'disks'>(table: T, term: Term): Tables[T] | undefined {
     const writes = this.#writes.get(table) as ReadonlyMap<string, Tables[T] | null> | undefined;
     for (const object of writes?.values() ?? [])
       if (object !== null && terms_of[table](object).includes(term)) return object;

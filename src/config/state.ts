@@ -13,6 +13,7 @@ import { isDecoded } from './codec.ts';
 import { checkCommand } from './command-schemas.ts';
 import type { ApplyResult, Command } from './commands.ts';
 import { Draft, later_tables, type TableSet, table_names } from './draft.ts';
+import { isFinal } from './job-status.ts';
 import type { TableName, Tables } from './model.ts';
 import { plainData } from './plain-data.ts';
 import { Refused } from './refused.ts';
@@ -31,11 +32,11 @@ function emptyTables(): TableSet {
     nodes: new Table('nodes'),
     instances: new Table('instances', terms_of.instances),
     disks: new Table('disks', terms_of.disks),
-    jobs: new Table('jobs'),
+    jobs: new Table('jobs', terms_of.jobs, (job) => (isFinal(job.status) ? (job.end_timestamp ?? 0) : null)),
     steps: new Table('steps'),
     tokens: new Table('tokens'),
     filters: new Table('filters'),
-    requests: new Table('requests'),
+    requests: new Table<Tables['requests']>('requests', undefined, ({ index }) => index),
     meta: new Table('meta'),
     networks: new Table('networks'),
     api_tokens: new Table('api_tokens'),

@@ -6,9 +6,11 @@
  * order of changes, and a change costs only the objects it touches (Bellare and Micciancio, "A New Paradigm for
  * Collision-Free Hashing: Incrementality at Reduced Cost", 1997, section 4: AdHASH).
  */
+
 import { hash } from 'node:crypto';
 import { canonical } from './canonical.ts';
 import { deepFreeze } from './plain-data.ts';
+import { type Ranked, Ranking } from './ranking.ts';
 
 const modulus = 1n << 256n;
 const digest_hex_digits = 64;
@@ -51,8 +53,16 @@ export class Table<T> {
   readonly #termsOf: (object: T) => readonly string[];
   /** The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects. */
   readonly #by_term = new Map<string, string[]>();
+  /** null: it has no place among {@link Table.oldest}. */
+  readonly rankOf: (object: T) => number | null;
+  readonly #ranking = new Ranking();
 
-  constructor(name: string, termsOf: (object: T) => readonly string[] = () => []) {
+  constructor(
+    name: string,
+    termsOf: (object: T) => readonly string[] = () => [],
+    rankOf: (object: T) => number | null = () => null,
+  ) {
+    this.rankOf = rankOf;
     this.#termsOf = termsOf;
     this.#name = name;
   }
@@ -83,7 +93,16 @@ export class Table<T> {
 
   /** Those that have a term, in key order. */
   find(term: string): readonly T[] {
-    return (this.#by_term.get(term) ?? []).map((key) => this.#objects.get(key)!);
+    return this.keysOf(term).map((key) => this.#objects.get(key)!);
+  }
+
+  keysOf(term: string): readonly string[] {
+    return this.#by_term.get(term) ?? [];
+  }
+
+  /** So many of the lowest ranks, in order. */
+  oldest(count: number): readonly Ranked[] {
+    return this.#ranking.first(count);
   }
 
   put(key: string, value: T): void {
@@ -94,14 +113,14 @@ export class Table<T> {
       this.#keys.splice(at, 0, key);
       this.#in_order.splice(at, 0, frozen);
     }
-    this.#index(key, this.#termsOf(frozen));
+    this.#index(key, this.#termsOf(frozen), this.rankOf(frozen));
     this.#objects.set(key, frozen);
     this.#unsummed.add(key);
     this.#values = null;
   }
 
   delete(key: string): void {
-    this.#index(key, []);
+    this.#index(key, [], null);
     if (!this.#objects.delete(key)) return;
     const at = position(this.#keys, key);
     this.#keys.splice(at, 1);
@@ -117,9 +136,10 @@ export class Table<T> {
     return this.#hash;
   }
 
-  /** Before the object at `key` changes: it is found by `terms` from now on. */
-  #index(key: string, terms: readonly string[]): void {
+  /** Before the object at `key` changes: it is found by `terms` and `rank` from now on. */
+  #index(key: string, terms: readonly string[], rank: number | null): void {
     const before = this.#objects.get(key);
+    this.#ranking.move(key, before === undefined ? null : this.rankOf(before), rank);
     const had = before === undefined ? [] : this.#termsOf(before);
     for (const term of [...had, ...terms]) {
       if (had.includes(term) && terms.includes(term)) continue;

@@ -1,33 +1,46 @@
 /** What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands for one. */
+import { isFinal } from './job-status.ts';
 import type { Disk, Instance, Tables } from './model.ts';
 import { addressesOf } from './pool.ts';
 
 /** The tables that have terms. */
-export type Indexed = 'instances' | 'disks';
+export type Indexed = 'instances' | 'disks' | 'jobs';
 
 /**
  * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON.
  * `owner`: the uuid of the node that owns an instance. `stale`: that of one with a copy of a disk that it is to remove.
  * `network`: the uuid of one that an instance has a NIC in. `path`: the second part of any disk's `logical_id`.
- * `copy`: the uuid of a node that has a copy of a mirrored disk.
+ * `copy`: the uuid of a node that has a copy of a mirrored disk. `detached`: that of one that has a detached disk.
+ * `home`: that of the one an instance is to return to. `unmanaged`: an instance with an address on a NIC that is in no network.
+ * `behind`: a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
  */
 export type Term =
-  `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy'} ${string}`;
+  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home'} ${string}`
+  | 'unmanaged'
+  | 'behind'
+  | 'open';
 
-function instanceTerms({ name, nics, owner }: Instance): readonly Term[] {
+function instanceTerms({ name, nics, owner, home }: Instance): readonly Term[] {
   const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
+  if (home !== undefined) terms.push(`home ${home}`);
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
   for (const nic of nics) {
     terms.push(`mac ${nic.mac}`);
-    if (nic.network === null) continue;
+    if (nic.network === null) {
+      if (addressesOf(nic).length > 0) terms.push('unmanaged');
+      continue;
+    }
     terms.push(`network ${nic.network}`);
     for (const address of addressesOf(nic)) terms.push(`address ${nic.network} ${address}`);
   }
   return terms;
 }
 
-function diskTerms({ dev_type, logical_id, mirror }: Disk): readonly Term[] {
+function diskTerms({ name, dev_type, logical_id, mirror, detached }: Disk): readonly Term[] {
   const terms: Term[] = [`path ${logical_id[1]}`];
+  if (name !== null) terms.push(`name ${name}`);
+  if (detached?.node != null) terms.push(`detached ${detached.node}`);
+  if (mirror !== undefined && mirror.in_sync.length < mirror.nodes.length) terms.push('behind');
   if (dev_type === 'sharedfile') terms.push(`place ${JSON.stringify(logical_id)}`);
   for (const node of mirror?.nodes ?? []) terms.push(`copy ${node}`);
   for (const node of mirror?.stale ?? []) terms.push(`stale ${node}`);
@@ -38,4 +51,5 @@ function diskTerms({ dev_type, logical_id, mirror }: Disk): readonly Term[] {
 export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonly Term[] } = {
   instances: instanceTerms,
   disks: diskTerms,
+  jobs: ({ status }) => (isFinal(status) ? [] : ['open']),
 };
