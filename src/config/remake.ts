@@ -3,7 +3,9 @@
  * Its data is given up with that, so three things have to say so: the policy, an operator's word on each host that has any of
  * it, and that these are marked offline.
  */
+
 import type { StateView } from './api.ts';
+import { byUuid } from './by-uuid.ts';
 import type { Cluster, Disk, Instance, Node, NodeGroup } from './model.ts';
 import { autorepairPolicy, isDataLost, isReachableEverywhere, permitsReinstall } from './protected.ts';
 
@@ -20,10 +22,10 @@ export function remakeProblem(
   instance: Pick<Instance, 'tags' | 'os' | 'disk_template' | 'disks' | 'owner'>,
   time: number,
 ): string | null {
-  const disks = all.filter(({ uuid }) => instance.disks.includes(uuid));
+  const disks = instance.disks.flatMap((uuid) => byUuid(all, uuid) ?? []);
   if (disks.length === 0 || isReachableEverywhere(instance, disks))
     return `has disk template ${instance.disk_template}: its data is not lost with a node`;
-  const nodeOf = (wanted: string) => nodes.find(({ uuid }) => uuid === wanted);
+  const nodeOf = (uuid: string) => byUuid(nodes, uuid);
   const node = nodeOf(instance.owner.node) ?? null;
   const group = groups.find(({ uuid }) => uuid === node?.group) ?? null;
   if (!permitsReinstall(autorepairPolicy(cluster, group, instance, time, node)))
@@ -48,21 +50,25 @@ export function remakeView(cluster: Cluster, state: Pick<StateView, 'list'>): Re
 /** Instances that should run, and whose data is given up once this node is vouched off and marked offline, and not before. */
 export function givenUpWith(
   cluster: Cluster,
-  state: Pick<StateView, 'list'>,
+  state: Pick<StateView, 'list' | 'get' | 'find'>,
   node_uuid: string,
   time: number,
 ): readonly Instance[] {
-  const view = remakeView(cluster, state);
+  const uuids = new Set([
+    ...state.find('instances', `owner ${node_uuid}`).map(({ uuid }) => uuid),
+    ...state.find('disks', `copy ${node_uuid}`).map(({ instance }) => instance),
+  ]);
+  const there = [...uuids].sort().flatMap((uuid) => state.get('instances', uuid) ?? []);
+  const disks = there.flatMap((instance) => instance.disks).flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const view = { ...remakeView(cluster, state), disks };
   const nodes = view.nodes.map((node) => {
     const word = { boot: node.boot, by: '', time, text: '' };
     return node.uuid === node_uuid ? { ...node, offline: true, word } : node;
   });
-  return state
-    .list('instances')
-    .filter(
-      (instance) =>
-        instance.admin_state === 'up' &&
-        remakeProblem(view, instance, time) !== null &&
-        remakeProblem({ ...view, nodes }, instance, time) === null,
-    );
+  return there.filter(
+    (instance) =>
+      instance.admin_state === 'up' &&
+      remakeProblem(view, instance, time) !== null &&
+      remakeProblem({ ...view, nodes }, instance, time) === null,
+  );
 }

@@ -7,6 +7,7 @@
  */
 
 import { ailingNodes } from '../../config/ailing.ts';
+import { byUuid } from '../../config/by-uuid.ts';
 import type { Ailing, Instance, Job, Node } from '../../config/model.ts';
 import { autorepairPolicy, permitsMigration } from '../../config/protected.ts';
 import { canMigrate } from '../../ops/can-migrate.ts';
@@ -122,7 +123,7 @@ function isAilingForLong({ ha, wall_s }: HaWorld, { ailing }: Node): boolean {
 
 /** Its guest runs, on a host that can still send it, nobody works on it, and repair may. */
 function mayLeave(world: HaWorld, instance: Instance): boolean {
-  const owner = world.nodes.find(({ uuid }) => uuid === instance.owner.node);
+  const owner = byUuid(world.nodes, instance.owner.node);
   const live = world.live.get(instance.owner.node);
   if (instance.admin_state !== 'up' || !canMigrate(world.cluster, instance) || world.busy.has(instance.uuid))
     return false;

@@ -23,7 +23,7 @@ interface Scene {
 function view(scene: Scene): AttemptsView {
   const state = createState();
   assert.ok(state.apply(1, init).ok);
-  assert.ok(state.apply(2, instanceAdd('web')).ok);
+  assert.ok(state.apply(2, instanceAdd('web', 'file')).ok);
   const instance = state.list('instances')[0];
   assert.ok(instance);
   const now_ms = scene.now_ms ?? start_ms;
@@ -129,7 +129,7 @@ test('what a person stopped or removed is forgotten; only failures make the deci
 
 test('a guest that runs on from a copy that has failed was not repaired by that: the next attempt waits', () => {
   assert.deepEqual(look(at('failed'), { runs: true }), at('started'));
-  const disks = [{ instance: web, mirror: { own_failed: true } } as Disk];
+  const disks = view({}).instances[0]!.disks.map((uuid) => ({ uuid, mirror: { own_failed: true } }) as Disk);
   const attempts = new Map([[web, at('failed')]]);
   assert.deepEqual(tendAttempts(attempts, { ...view({ runs: true }), disks }), attempts);
 });

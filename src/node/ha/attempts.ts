@@ -3,6 +3,7 @@
  * attempts. A repair has succeeded only when its guest has run for a minute: a job that ended well and a guest that
  * ended again right after it are a crash loop, and a crash loop must be slowed down like any other failure.
  */
+import { byUuid } from '../../config/by-uuid.ts';
 import type { Disk, Instance, Job } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { HaView } from '../ha-types.ts';
@@ -40,10 +41,9 @@ export interface AttemptsView extends Omit<HaView, 'failures'> {
 /** The attempts after this look. Those of instances that are gone or shall not run are forgotten. */
 export function tendAttempts(attempts: Attempts, view: AttemptsView): Attempts {
   if (attempts.size === 0) return attempts;
-  const instances = new Map(view.instances.map((instance) => [instance.uuid, instance]));
   const next = new Map<string, Attempt>();
   for (const [uuid, attempt] of attempts) {
-    const instance = instances.get(uuid);
+    const instance = byUuid(view.instances, uuid);
     if (instance === undefined || instance.admin_state !== 'up') continue;
     const after = nextAttempt(attempt, instance, view);
     if (after !== null) next.set(uuid, after);
@@ -70,8 +70,7 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
     }
     case 'failed':
       // That it runs is no success where it was to leave its disk.
-      if (view.disks?.some((disk) => disk.instance === instance.uuid && disk.mirror?.own_failed))
-        return attempt;
+      if (instance.disks.some((uuid) => byUuid(view.disks ?? [], uuid)?.mirror?.own_failed)) return attempt;
       // Somebody else started it.
       return !view.busy.has(instance.uuid) && isSeenRunning(instance, view) ? become('started') : attempt;
   }
@@ -79,7 +78,7 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
 
 /** When its owner's node, if that is well and of the right boot, said last what it runs; null: it cannot be asked. */
 function seenAtMs(instance: Instance, view: AttemptsView): number | null {
-  const owner = view.nodes.find((node) => node.uuid === instance.owner.node);
+  const owner = byUuid(view.nodes, instance.owner.node);
   const live = view.live.get(instance.owner.node);
   if (owner === undefined || live === undefined || !isWell(view, owner)) return null;
   return evidenceFor(view, owner.uuid, instance.owner.boot) === null ? view.now_ms - live.age_ms : null;

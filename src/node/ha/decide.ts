@@ -4,6 +4,7 @@
  * and the entry carries `if epoch`. It must never act on an instance without evidence against its owner's boot, nor
  * twice at a time on one.
  */
+import { byUuid } from '../../config/by-uuid.ts';
 import type { Evidence, Instance, Node } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';
 import { isProtected, nodesInSync } from '../../config/protected.ts';
@@ -235,7 +236,7 @@ function leaveFailed(world: HaWorld, instance: Instance, owner: Node, sound: Nod
 /** Whether repair may start it on another node at all. */
 export function isMovable(world: HaWorld, instance: Instance, owner: Node): boolean {
   if (waitsForHost(instance, owner)) return false;
-  const disks = world.disks.filter((disk) => instance.disks.includes(disk.uuid));
+  const disks = instance.disks.flatMap((uuid) => byUuid(world.disks, uuid) ?? []);
   const group = world.groups.find((candidate) => candidate.uuid === owner.group) ?? null;
   // A disk that the configuration does not know is no reason to believe that it is reachable.
   if (disks.length !== instance.disks.length) return false;

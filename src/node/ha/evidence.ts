@@ -2,6 +2,7 @@
  * When a node's loss may be acted upon, and how well a node is (docs/ha.md, "Evidence"). Pure. An operator's `offline`
  * flag, a closed connection or a failed call are no evidence, whatever they look like.
  */
+import { byUuid } from '../../config/by-uuid.ts';
 import { loggedLease } from '../../config/fencing.ts';
 import { type HeldLease, horizonMs } from '../../config/horizon.ts';
 import type { Evidence, HaParams, Instance, Node } from '../../config/model.ts';
@@ -13,18 +14,6 @@ export type EvidenceView = Pick<
   'now_ms' | 'leader_since_ms' | 'joined_ms' | 'leader' | 'ha' | 'nodes' | 'heard' | 'unseen' | 'no_power'
 >;
 
-/** Every decision asks for each instance, and lists of nodes seldom change. */
-const by_uuid = new WeakMap<readonly Node[], ReadonlyMap<string, Node>>();
-
-function nodeOf({ nodes }: Pick<EvidenceView, 'nodes'>, uuid: string): Node | undefined {
-  let index = by_uuid.get(nodes);
-  if (index === undefined) {
-    index = new Map(nodes.map((node) => [node.uuid, node]));
-    by_uuid.set(nodes, index);
-  }
-  return index.get(uuid);
-}
-
 /**
  * Evidence that what ran on `node` under `boot` (default: the boot in the log) runs no more, or null.
  * `boot`: it renewed with a higher boot number. `horizon`: T has passed since the last renewal that may have been
@@ -34,7 +23,7 @@ function nodeOf({ nodes }: Pick<EvidenceView, 'nodes'>, uuid: string): Node | un
  * asked while it was silent; that counts for any node, since all that a host ran is over without power.
  */
 export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number): Evidence | null {
-  const node = nodeOf(view, node_uuid);
+  const node = byUuid(view.nodes, node_uuid);
   if (node === undefined) return null;
   const heard = view.heard.get(node_uuid);
   const proof = view.no_power?.get(node_uuid);
@@ -120,7 +109,7 @@ function heardSinceMs(view: EvidenceView, node_uuid: string): number {
 /** T of this node by the leader's clock: longer by as much as that is known to run faster than the node's. */
 function waitFor({ ha, heard, nodes, leader }: EvidenceView, node: Node): number {
   const rateOf = ({ ailing }: Node) => 1 + (ailing?.clock_off ?? 0);
-  const own = leader === undefined ? undefined : nodeOf({ nodes }, leader);
+  const own = leader === undefined ? undefined : byUuid(nodes, leader);
   const faster = (own === undefined ? 1 : rateOf(own)) / rateOf(node);
   return Math.ceil(Math.max(1, faster) * horizonMs(ha, heldBy(ha, node, heard.get(node.uuid))));
 }

@@ -52,7 +52,7 @@ export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get' |
 
   function busy(): ReadonlySet<string> {
     if (cached?.index === state.index) return cached.busy;
-    const running = state.list('jobs').filter((job) => job.end_timestamp === null);
+    const running = state.find('jobs', 'open');
     const found = new Set(running.flatMap(uuidsOf));
     cached = { index: state.index, busy: found };
     return found;
@@ -64,7 +64,8 @@ export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get' |
     looked_index = state.index;
     const are_busy = busy();
     for (const uuid of were_busy) if (!are_busy.has(uuid)) ended_at_ms.set(uuid, now_ms);
-    const fresh = state.list('jobs').filter((job) => job.id > highest_job);
+    const all = state.list('jobs');
+    const fresh = all.slice(all.findLastIndex((job) => job.id <= highest_job) + 1);
     const ended = fresh.filter((job) => job.end_timestamp !== null);
     for (const job of ended) for (const uuid of uuidsOf(job)) ended_at_ms.set(uuid, now_ms);
     for (const job of fresh) highest_job = Math.max(highest_job, job.id);

@@ -5,6 +5,7 @@
  * Never: for a host that reboots (it has to be silent for long, and by evidence), in a storm, where the owner's host is
  * not well (its copies are the source), nor while as many copies as allowed are on their way from there.
  */
+import { byUuid } from '../../config/by-uuid.ts';
 import { default_ha } from '../../config/defaults.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../config/model.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../config/protected.ts';
@@ -127,7 +128,7 @@ function mayBegin(
   if (owner === undefined || live === undefined || !isWell(world, owner)) return false;
   if (owner.boot !== instance.owner.boot || world.busy.has(instance.uuid)) return false;
   if (runsNot(instance, live, world.now_ms, world.job_ended_at_ms)) return false;
-  const diskOf = (uuid: string) => world.disks.find((disk) => disk.uuid === uuid);
+  const diskOf = (uuid: string) => byUuid(world.disks, uuid);
   // The lost copy is the better one.
   if (soundNode(instance, diskOf, (uuid) => nodes.get(uuid)) !== null) return false;
   if (contestedCopy(instance, diskOf) !== null) return false;
