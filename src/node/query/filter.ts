@@ -140,3 +140,20 @@ export function compileFilter<Row>(
   const holds = compile(filter, 0);
   return { holds, live };
 }
+
+/**
+ * Rows among which are all that pass a filter, some perhaps twice; null: any may. The filter is one that compiles.
+ * @param equal the same of one comparison with `==`
+ */
+export function candidates<Row>(
+  filter: unknown,
+  equal: (field: unknown, value: unknown) => readonly Row[] | null,
+): readonly Row[] | null {
+  const [operator, ...operands] = filter as readonly unknown[];
+  if (operator === '==' || operator === '=') return equal(operands[0], operands[1]);
+  // The first alone: a part before the names sees all rows, and may refuse the query for one of them.
+  if (operator === '&' && operands.length > 0) return candidates(operands[0], equal);
+  if (operator !== '|') return null;
+  const parts = operands.map((one) => candidates(one, equal));
+  return parts.every((part) => part !== null) ? parts.flat() : null;
+}

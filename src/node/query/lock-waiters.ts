@@ -20,7 +20,7 @@ function wanted(state: StateView, job: Job): readonly LockRequest[] {
 
 /** Every lock that is held, with the jobs that cannot begin while it is. */
 export function locksWithWaiters(state: StateView): readonly LockRow[] {
-  const jobs = state.list('jobs');
+  const jobs = state.find('jobs', 'open');
   const wishes = Map.groupBy(
     jobs.flatMap((job) => wanted(state, job).map((lock) => ({ ...lock, id: job.id }))),
     ({ name }) => name,

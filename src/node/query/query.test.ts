@@ -272,3 +272,20 @@ test('OS definitions: what the nodes have in common, and what each says', () => 
   ]);
   assert.deepEqual(cells(world, 'os', 'noop', ['parameters']), [[2, null]], 'nobody was asked');
 });
+
+test('a filter that names objects finds what a pass through all finds', () => {
+  const world = worldOf([...['w.b', 'w', 'w.a', 'x.a'].map((name) => instanceAdd(name)), submit('r', 11)]);
+  const any = (field: string, ...values: unknown[]) => ['|', ...values.map((value) => ['==', field, value])];
+  for (const [what, filter, expected] of [
+    ['instance', any('name', 'x', 'w', 'w.a', 'none', ''), 'w,w.a,w.b,x.a'],
+    ['instance', ['|', any('uuid', 'instance-w', 'x.a'), ['=~', 'name', 'b$']], 'w,w.b'],
+    ['instance', ['&', any('uuid', 'instance-w', 'instance-x.a'), ['!=', 'name', 'w']], 'x.a'],
+    ['job', any('id', 10, 9, 10, -1, 1.5, 1e13), '9,10'],
+  ] as const) {
+    for (const asked of [filter, ['!', ['!', filter]]]) {
+      const { data } = prepareQuery(what, [what === 'job' ? 'id' : 'name'], asked, []).run(world);
+      assert.equal(data.map(([cell]) => cell![1]).join(), expected);
+    }
+  }
+  assert.throws(() => prepareQuery('job', ['id'], any('id', '77'), []).run(world), /cannot be compared/);
+});

@@ -4,7 +4,7 @@
  */
 import { createContext, type QueryContext } from './context.ts';
 import { cellOf, type Field, naturalOrder } from './field.ts';
-import { compileFilter } from './filter.ts';
+import { candidates, compileFilter } from './filter.ts';
 import { compilePattern, globPattern, isGlob } from './pattern.ts';
 import {
   type Cell,
@@ -24,6 +24,8 @@ interface ResourceTable<Row> {
   readonly names: (row: Row) => readonly string[];
   /** The row of that very name, without going through all. */
   readonly one?: (context: QueryContext, name: string) => Row | undefined;
+  /** The rows for which a filter's `==` holds, without going through all; null: that cannot be done. */
+  readonly equal?: (context: QueryContext, field: unknown, value: unknown) => readonly Row[] | null;
   /** Rows come in the order in which they are listed; otherwise that is by name. */
   readonly ordered?: true;
 }
@@ -83,6 +85,22 @@ function selector<Row>(
   };
 }
 
+/** The only rows that a query can be about, by name; null: all have to be looked at. */
+function namedRows<Row>(
+  table: ResourceTable<Row>,
+  context: QueryContext,
+  filter: QueryFilter | null,
+  names: readonly string[],
+): readonly Row[] | null {
+  const found =
+    names.length > 0
+      ? names.map((name) => table.one?.(context, name))
+      : filter && candidates(filter, (field, value) => table.equal?.(context, field, value) ?? null);
+  if (!found?.every((row) => row !== undefined)) return null;
+  const distinct = new Map(found.map((row) => [table.names(row).join(' '), row]));
+  return naturalOrder([...distinct.values()], (row) => table.names(row)[0]!);
+}
+
 export function createResource<Row>(table: ResourceTable<Row>): Resource {
   const fields = new Map(
     naturalOrder(table.fields, ({ name }) => name).map((field) => [field.name, field] as const),
@@ -102,8 +120,7 @@ export function createResource<Row>(table: ResourceTable<Row>): Resource {
         live: compiled?.live === true || columns.some((column) => column?.live === true),
         run(world) {
           const context = createContext(world);
-          const one = names.length === 1 ? table.one?.(context, names[0]!) : undefined;
-          const all = one === undefined ? table.rows(context) : [one];
+          const all = namedRows(table, context, filter, names) ?? table.rows(context);
           const selected = select === null ? all : select(all);
           const passed = compiled === null ? selected : selected.filter(compiled.holds);
           const rows = table.ordered ? passed : naturalOrder(passed, (row) => table.names(row)[0]!);

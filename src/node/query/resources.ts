@@ -1,4 +1,5 @@
 /** Every kind of object that can be queried. */
+import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import { findNamedInstance } from '../../ops/full-names.ts';
 import { cluster_fields } from './cluster-fields.ts';
@@ -21,6 +22,11 @@ import {
 } from './other-fields.ts';
 import { createResource, type Resource } from './resource.ts';
 import type { QueryKind } from './types.ts';
+
+const most_namesakes = 10;
+
+const jobOf = (state: StateView, id: string) =>
+  /^\d{1,12}$/.test(id) ? state.get('jobs', jobKey(Number(id))) : undefined;
 
 export const resources: Readonly<Record<QueryKind, Resource>> = {
   cluster: createResource({
@@ -50,6 +56,17 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
       const instance = findNamedInstance(context.state, name);
       return instance && new InstanceRow(context, instance);
     },
+    equal(context, field, value) {
+      if (typeof value !== 'string' || (field !== 'name' && field !== 'uuid')) return null;
+      const { state } = context;
+      const found =
+        field === 'uuid'
+          ? [state.get('instances', value)]
+          : [...state.find('instances', `name ${value}`), ...state.find('instances', `short ${value}`)];
+      // Repeated in each part of a filter, a short name of many would cost more than one pass.
+      if (found.length > most_namesakes) return null;
+      return found.flatMap((instance) => (instance ? new InstanceRow(context, instance) : []));
+    },
   }),
   disk: createResource({
     what: 'disk',
@@ -63,7 +80,12 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     fields: job_fields,
     rows: ({ state, jobs }) => jobs ?? state.list('jobs'),
     names: ({ id }) => [String(id)],
-    one: ({ state }, name) => (/^\d{1,15}$/.test(name) ? state.get('jobs', jobKey(Number(name))) : undefined),
+    one: ({ state }, name) => jobOf(state, name),
+    equal({ state, jobs }, field, value) {
+      if (jobs || field !== 'id' || typeof value !== 'number') return null;
+      const job = jobOf(state, String(value));
+      return job ? [job] : [];
+    },
     ordered: true,
   }),
   lock: createResource({
