@@ -59,7 +59,7 @@ export function queueMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   });
 
   on('queue.info', z.object({}), async () => {
-    const open = state.list('jobs').filter((job) => job.end_timestamp === null);
+    const open = state.find('jobs', 'open');
     return {
       drained: state.get('meta', meta_key)?.queue_drained === true,
       running: open.filter((job) => job.start_timestamp !== null).length,

@@ -1,20 +1,25 @@
-/** What is done to one instance, node or network reads no more instances and disks in a large cluster than in a small one. */
+/** What is done to one instance, node or network reads no more instances, disks and jobs in a large cluster than in a small one. */
+
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
+import { jobKey } from '../config/keys.ts';
+import { limits } from '../config/limits.ts';
 import type { OpInput } from '../config/model.ts';
 import { Table } from '../config/table.ts';
+import { accept, init, stateWith, submit } from '../config/test-fixtures.ts';
 import { createFakeWorld, node_uuid } from '../ops/fake-world.ts';
 import { ended, lead, settle } from '../ops/test-harness.ts';
 import { isKnownDisk } from './leftovers.ts';
 import { resources } from './query/resources.ts';
-import type { QueryKind } from './query/types.ts';
+import type { QueryFilter, QueryKind } from './query/types.ts';
 import { type Bearer, permitOp } from './rapi/token-ops.ts';
 
-/** How often a table hands out an instance or a disk meanwhile, to whomever: of a list, those that are looked at. */
+/** How often a table hands out an instance, a disk, a job or a request meanwhile, to whomever: of a list, those that are looked at. */
 async function rowsRead(work: () => unknown): Promise<number> {
   let count = 0;
   const counted = (row: unknown): unknown => {
-    if (row instanceof Object && ('owner_log' in row || 'logical_id' in row)) count += 1;
+    if (row instanceof Object && ('owner_log' in row || 'logical_id' in row || 'request_id' in row))
+      count += 1;
     return row;
   };
   const { get, find, list } = Table.prototype;
@@ -35,12 +40,14 @@ async function rowsRead(work: () => unknown): Promise<number> {
   }
 }
 
-/** By operation. @param others instances, with a disk each, on a node that nothing is done to */
+/** By operation. @param others instances, with a disk each, on a node that nothing is done to; and as many old jobs */
 async function costs(others: number): Promise<ReadonlyMap<string, number>> {
-  const world = createFakeWorld(3);
+  const world = createFakeWorld(4);
   const { state } = world;
   for (let at = 0; at < others; at++) world.addInstance(`other${at}`, { node: node_uuid(3), up: false });
-  const [first = '', second] = state.list('nodes').map(({ name }) => name);
+  for (let at = 0; at < others; at++)
+    accept(state, { type: 'job-cancel', time: 1, job: world.submit([{ OP_ID: 'OP_TEST_DELAY' }])[0]! });
+  const [first = '', second, , spare] = state.list('nodes').map(({ name }) => name);
   const engine = lead(world, 1);
   const found = new Map<string, number>();
   const note = async (what: string, work: () => unknown) => found.set(what, await rowsRead(work));
@@ -56,6 +63,12 @@ async function costs(others: number): Promise<ReadonlyMap<string, number>> {
     note(`query of ${kind}`, () =>
       resources[kind]
         .prepare(fields, null, [name])
+        .run({ state, live: new Map(), leader: 1, voters: [1], wall_s: 1 }),
+    );
+  const filtered = (kind: QueryKind, filter: QueryFilter | null, ...names: string[]) =>
+    note(`query of ${kind} ${filter ?? names}`, () =>
+      resources[kind]
+        .prepare(resources[kind].whole, filter, names)
         .run({ state, live: new Map(), leader: 1, voters: [1], wall_s: 1 }),
     );
   const lan = { network_name: 'lan', group_name: 'default' };
@@ -75,6 +88,12 @@ async function costs(others: number): Promise<ReadonlyMap<string, number>> {
   await query('instance', 'web', 'status', 'disk.sizes');
   await query('node', first, 'pinst_list', 'sinst_list');
   await query('network', 'lan', 'inst_list');
+  await filtered('instance', ['|', ['==', 'name', 'web'], ['==', 'uuid', 'web']]);
+  await filtered('instance', null, 'web', 'other1');
+  await filtered('node', ['==', 'name', first]);
+  await filtered('job', ['&', ['==', 'id', 1], ['?', 'status']]);
+  await filtered('job', null, '1');
+  await filtered('lock', null);
   await note('rights', () =>
     permitOp({ state, token } as unknown as Bearer, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web' }),
   );
@@ -82,6 +101,11 @@ async function costs(others: number): Promise<ReadonlyMap<string, number>> {
   await onWeb('MIGRATE', { target_node: second });
   await onWeb('FAILOVER', { target_node: first });
   await run({ OP_ID: 'OP_NODE_SET_PARAMS', node_name: second, drained: true });
+  await run({ OP_ID: 'OP_NODE_UNDRAIN', node_name: second });
+  await run({ OP_ID: 'OP_GROUP_ADD', group_name: 'aside' });
+  await run({ OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'aside', nodes: [spare] });
+  await run({ OP_ID: 'OP_GROUP_EVACUATE', group_name: 'aside' });
+  await run({ OP_ID: 'OP_NODE_REMOVE', node_name: spare });
   await onWeb('SHUTDOWN');
   await onWeb('GROW_DISK', { disk: 0, amount: 1 });
   await onWeb('RENAME', { new_name: 'old', name_check: false, ip_check: false });
@@ -95,11 +119,30 @@ test('only what judges a whole group reads instances that it is not about, and e
   const [small, large] = [await costs(10), await costs(110)];
   const per_instance = [...large].map(([what, rows]) => [what, (rows - small.get(what)!) / 100] as const);
   assert.deepEqual(Object.fromEntries(per_instance.filter(([, rows]) => rows !== 0)), {
-    // Whether any has an address of the network without being in it.
-    OP_NETWORK_CONNECT: 1,
     // N+1: the instance and its disk.
     OP_INSTANCE_CREATE: 2,
     OP_INSTANCE_MIGRATE: 2,
     OP_INSTANCE_FAILOVER: 2,
   });
+});
+
+test('room for a request and for an ended job is made without reading those that stay', async () => {
+  const state = stateWith(init, submit('a', limits.finished_jobs / 2), submit('b', limits.finished_jobs / 2));
+  for (const { id } of state.list('jobs')) accept(state, { type: 'job-cancel', time: 1, job: id });
+  const old = Array.from({ length: limits.requests - 2 }, (_, at) => ({
+    table: 'requests' as const,
+    key: `r${at}`,
+    value: { request_id: `r${at}`, jobs: [], index: at < 9 ? 2 : 1 },
+  }));
+  state.load(state.index, [...state.entries(), ...old]);
+  state.takeChanges();
+  const rows = await rowsRead(() => {
+    accept(state, submit('c'));
+    accept(state, { type: 'job-cancel', time: 0, job: limits.finished_jobs + 1 });
+  });
+  assert.ok(rows < 30, `${rows} rows`);
+  assert.deepEqual(
+    state.takeChanges().flatMap(({ key, value }) => (value === null ? key : [])),
+    ['r10', jobKey(1)],
+  );
 });

@@ -56,10 +56,7 @@ export function fullNames(state: StateView, ops: readonly OpInput[]): (op: OpInp
     if (full === word) return word;
     coming ??= comingNames([
       ...ops,
-      ...state
-        .list('jobs')
-        .filter((job) => job.end_timestamp === null)
-        .flatMap((job) => job.ops.map(({ input }) => input)),
+      ...state.find('jobs', 'open').flatMap((job) => job.ops.map(({ input }) => input)),
     ]);
     // Its own short name is a good one to rename an instance to.
     return coming.has(word) && word !== new_name ? word : full;

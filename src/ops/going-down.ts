@@ -17,7 +17,7 @@ export function goDownJob(
 }
 
 export function goesDown(state: StateView, node: Pick<Node, 'uuid' | 'name'>): boolean {
-  return goDownJob(state.list('jobs'), node) !== undefined;
+  return goDownJob(state.find('jobs', 'open'), node) !== undefined;
 }
 
 /** @param so_far what was done, for people */

@@ -35,12 +35,11 @@ const copies_patience_ms = 2 * 60 * 60 * 1000;
  */
 export function copyBehind(state: StateView, instance?: string): string | null {
   const behind = state
-    .list('disks')
+    .find('disks', 'behind')
     .find(
       (disk) =>
         disk.mirror !== undefined &&
         (instance === undefined || disk.instance === instance) &&
-        disk.mirror.in_sync.length < disk.mirror.nodes.length &&
         disk.mirror.nodes.every((node) => isThere(state.get('nodes', node))) &&
         state.get('instances', disk.instance)?.admin_state === 'up',
     );

@@ -10,7 +10,7 @@ import { OpError } from '../types.ts';
 /** All that a word may mean; a UUID is never taken for a name. */
 export function findDetached(state: StateView, ref: string): readonly Disk[] {
   const exact = state.get('disks', ref);
-  const found = exact ? [exact] : state.list('disks').filter(({ name }) => name === ref);
+  const found = exact ? [exact] : state.find('disks', `name ${ref}`);
   return found.filter(({ detached }) => detached !== undefined);
 }
 

@@ -49,8 +49,8 @@ export const groupAssignNodes: Opcode<AssignParams> = {
         .map((ref) => needNode(ctx.state, ref))
         .filter((node) => node.group !== group)
         .map(({ uuid }) => uuid);
-      const before = splitInstances(ctx.state, new Map());
-      const after = splitInstances(ctx.state, new Map(nodes.map((uuid) => [uuid, group])));
+      const before = splitInstances(ctx.state, nodes, new Map());
+      const after = splitInstances(ctx.state, nodes, new Map(nodes.map((uuid) => [uuid, group])));
       const split = after.filter((each) => !before.includes(each));
       if (split.length > 0 && !given.force)
         throw new OpError(
@@ -79,10 +79,14 @@ export const groupAssignNodes: Opcode<AssignParams> = {
   },
 };
 
-/** Names of instances with copies in more than one group. @param moved groups of nodes that are to change theirs */
-function splitInstances(state: StateView, moved: ReadonlyMap<string, string>): readonly string[] {
+/** Names of instances with a copy on one of `nodes`, and copies in more than one group. @param moved groups of nodes that are to change theirs */
+function splitInstances(
+  state: StateView,
+  nodes: readonly string[],
+  moved: ReadonlyMap<string, string>,
+): readonly string[] {
   const split = new Set<string>();
-  for (const { instance, mirror } of state.list('disks')) {
+  for (const { instance, mirror } of nodes.flatMap((uuid) => state.find('disks', `copy ${uuid}`))) {
     const groups = new Set(
       (mirror?.nodes ?? []).map((uuid) => moved.get(uuid) ?? state.get('nodes', uuid)?.group),
     );

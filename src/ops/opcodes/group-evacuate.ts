@@ -38,8 +38,11 @@ export const groupEvacuate: Opcode<EvacuateParams> = {
       const found = needGroup(ctx.state, given.group_name);
       targetGroups(ctx, found, given.target_groups);
       const there = ctx.state
-        .list('instances')
-        .filter(({ uuid, forthcoming }) => !forthcoming && isIn(ctx.state, uuid, found.uuid));
+        .list('nodes')
+        .filter((node) => node.group === found.uuid)
+        .flatMap(({ uuid }) => ctx.state.find('instances', `owner ${uuid}`))
+        .filter(({ forthcoming }) => !forthcoming)
+        .sort((a, b) => (a.uuid < b.uuid ? -1 : 1));
       return { group: found.uuid, instances: there.map((each) => [each.uuid, each.name] as const) };
     });
     await ctx.log(`${instances.length} instances are to leave group ${given.group_name}`);

@@ -121,7 +121,7 @@ async function planGroup(
 /** Two of them would drain what the other one needs. */
 function refuseSecond(ctx: RunContext): void {
   const other = ctx.state
-    .list('jobs')
+    .find('jobs', 'open')
     .find(
       (job) =>
         job.id !== ctx.job &&

@@ -3,7 +3,7 @@
 import { parseRange } from '../../config/addresses.ts';
 import type { StateView } from '../../config/api.ts';
 import type { LockRequest, Network, NodeGroup } from '../../config/model.ts';
-import { addressesOf, isInNetwork } from '../../config/pool.ts';
+import { addressesOf, isInNetwork, prefixesOf } from '../../config/pool.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, name, oneOf, optional, parser, text } from '../params.ts';
 import { summary } from '../summary.ts';
@@ -78,10 +78,21 @@ export const networkDisconnect: Opcode<Both> = {
   },
 };
 
+function overlap(one: Network, other: Network): boolean {
+  return prefixesOf(one).some((a) => prefixesOf(other).some((b) => a.first <= b.last && b.first <= a.last));
+}
+
 /** Instances of the group that have an address of the network without being in it: the pool would give it to another. */
 function refuseStrangers(state: StateView, network: Network, group: NodeGroup): void {
-  const found = state
-    .list('instances')
+  // A NIC in a network has addresses of that one only.
+  const overlapping = state
+    .list('networks')
+    .filter((other) => other.uuid !== network.uuid && overlap(network, other));
+  const suspects = new Set([
+    ...state.find('instances', 'unmanaged'),
+    ...overlapping.flatMap(({ uuid }) => state.find('instances', `network ${uuid}`)),
+  ]);
+  const found = [...suspects]
     .filter(({ primary_node }) => state.get('nodes', primary_node)?.group === group.uuid)
     .flatMap(({ name: instance, nics }) =>
       nics

@@ -202,3 +202,16 @@ test('instances made at a time, under two leaders, never share an address; what 
   );
   assert.deepEqual(ips(world)['z'], [freed]);
 });
+
+test('connecting is refused for addresses of the pool in no network, and in one that overlaps', async () => {
+  const outcomes = await run(
+    createFakeWorld(),
+    { ...add, conflicts_check: false },
+    connect,
+    instance('inner', { network: 'net1', ip: 'pool' }),
+    instance('loose', { ip: '10.0.9.9' }),
+    { OP_ID: 'OP_NETWORK_ADD', network_name: 'wide', network: '10.0.0.0/16', conflicts_check: false },
+    { ...connect, network_name: 'wide' },
+  );
+  assert.match(failed(outcomes.at(-1))[2]!, /instance loose.*instance inner/);
+});

@@ -65,14 +65,13 @@ function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number 
         .join(', ')}); move or remove them first`,
     );
   const kept = ctx.state
-    .list('disks')
-    .filter(({ mirror }) => mirror?.nodes.includes(node.uuid) === true)
+    .find('disks', `copy ${node.uuid}`)
     .map((disk) => ctx.state.get('instances', disk.instance)?.name ?? disk.instance);
   if (kept.length > 0)
     refuse(
       `has second copies of instances (${[...new Set(kept)].slice(0, 5).join(', ')}); replace them first: skein node evacuate --secondary-only ${node.name}`,
     );
-  const detached = ctx.state.list('disks').find((disk) => disk.detached?.node === node.uuid);
+  const [detached] = ctx.state.find('disks', `detached ${node.uuid}`);
   if (detached !== undefined) refuse(`has ${detachedInTheWay(detached)}`);
   const others = ctx.state.list('nodes').filter((each) => each.uuid !== node.uuid);
   if (others.length === 0) refuse('is the only node; to end the cluster: skein cluster destroy');

@@ -52,7 +52,7 @@ export const nodeUndrain: Opcode<UndrainParams> = {
     ctx.pointOfNoReturn();
     const { node, away } = await ctx.learn('plan', () => {
       const { name, uuid } = needNode(ctx.state, given.node);
-      const belong = ctx.state.list('instances').filter(({ home }) => home === uuid);
+      const belong = ctx.state.find('instances', `home ${uuid}`);
       return {
         node: { name, uuid },
         away: belong.toSorted(byName).map(({ name: own, uuid: id }) => ({ name: own, uuid: id })),
