@@ -286,7 +286,8 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         await turns.take(name, () =>
           monitor(guest, command_timeout_ms, () => world.mirrors.goOn(kernel, guest, mirrors)),
         );
-      world.marks.hit('guest arrived');
+      if (!guest.arrived) world.marks.hit('guest arrived');
+      guest.arrived = true;
     },
     async list() {
       const found = await keeper.list();

@@ -26,6 +26,8 @@ export interface SimGuest {
   running: boolean;
   /** A copy that has not all of its state yet: it cannot run. */
   awaits: boolean;
+  /** It came by migration, and was told so: the next agent may tell it again. */
+  arrived?: true;
   /** It may run, and part of its memory is still where it came from. */
   lacks: boolean;
   /** Where a copy's state is taken in; null: nowhere. */
