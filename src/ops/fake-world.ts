@@ -102,6 +102,8 @@ export interface Hooks {
   readonly proposal?: (command: Command, count: number) => ProposalFate;
   /** Before a verb acts; may throw a {@link NodeCallError}, or wait. */
   readonly call?: (call: CallSeen, count: number) => Promise<void> | void;
+  /** What the leader has heard of a node, in place of what is so now. */
+  readonly live?: OpsPorts['live'];
   /** In place of one that answers on the spot. */
   readonly placement?: PlacementEngine;
 }
@@ -536,7 +538,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
             ? desk.report(ask)
             : (pretendedReport(state, ask) as never),
       },
-      live,
+      live: hooks.live ?? live,
       evidence: (uuid) => evidence.get(uuid) ?? null,
       barLease(uuid) {
         bars.set(uuid, (bars.get(uuid) ?? 0) + 1);

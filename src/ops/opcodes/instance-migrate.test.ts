@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';
 import { createFakeWorld, type FakeWorld, type Hooks, leftovers, node_uuid } from '../fake-world.ts';
-import { ended, lead, settle } from '../test-harness.ts';
+import { ended, lead, runOp, settle } from '../test-harness.ts';
 import { NodeCallError } from '../types.ts';
 
 const migrate = (extra: Partial<OpInput> = {}): OpInput => ({
@@ -91,6 +91,19 @@ test('what does not run is refused, or fails over where that is allowed', async 
   assert.equal(allowed.status, 'success', allowed.text);
   assert.deepEqual(runsOn(allowed.world), [n3]);
   assert.equal(web(allowed.world).owner_log.at(-1)?.evidence.kind, 'stopped');
+});
+
+test('a guest that has just arrived, and is in no report yet, is neither refused nor restarted', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web');
+  const reports = new Map([n1, n2, n3].map((node) => [node, world.ports({}).live(node)]));
+  const engine = lead(world, 1, { live: (node) => reports.get(node) });
+  for (const move of [{}, { target_node: 'n2', allow_failover: true }, { target_node: 'n1' }]) {
+    assert.equal(await runOp(world, migrate(move)), null);
+    assert.equal(web(world).owner_log.at(-1)?.evidence.kind, 'migrated');
+  }
+  engine.stop();
+  assert.deepEqual(runsOn(world), [n1]);
 });
 
 test('what a dead job has left behind is cleaned up on demand, and does not keep others from migrating', async () => {

@@ -61,6 +61,8 @@ const parse = parser({
 /** Where little differs this takes a moment. */
 const second_timeout_ms = 30_000;
 const second_poll_ms = 100;
+/** By then a node's report has a guest that runs there. */
+const reported_ms = 5_000;
 const copied_timeout_ms = 10 * 60 * 1000;
 
 interface MigrateParams {
@@ -94,6 +96,11 @@ interface Instead {
   readonly failover: string;
 }
 
+/** Instead of a plan: its node's last report lacks the guest. */
+interface Unreported {
+  readonly unreported: InstanceFacts;
+}
+
 export const instanceMigrate: Opcode<MigrateParams> = {
   id: 'OP_INSTANCE_MIGRATE',
   version: 2,
@@ -113,7 +120,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
     if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
-    const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+    const plan = await learnPlan(ctx, given);
     if ('failover' in plan) {
       await ctx.log(`${plan.failover}: it fails over`);
       const { instance, target, ignore_ipolicy } = given;
@@ -130,13 +137,32 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   },
 };
 
-async function makePlan(ctx: RunContext, given: MigrateParams): Promise<Plan | Instead> {
+/** A report may be older than the job that has just brought the guest there: only the node can say that it does not run. */
+async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | Instead> {
+  const first = await ctx.learn('plan', async (): Promise<Plan | Instead | Unreported> => {
+    await untilCopied(ctx, given.instance, 0);
+    const facts = instanceFacts(ctx.state, given.instance);
+    if (cannotMigrate(ctx, facts) === null && isUnreported(ctx, facts)) return { unreported: facts };
+    return makePlan(ctx, given, true);
+  });
+  if (!('unreported' in first)) return first;
+  const { uuid, hypervisor, owner } = first.unreported;
+  const asked = { instance: uuid, hypervisor };
+  const said = await ctx.step('runs', owner.node, 'instance.state', asked, { tolerate_lost: true });
+  const runs = said?.runs === true;
+  return ctx.learn('plan-again', async () => {
+    if (runs) await untilCopied(ctx, uuid, reported_ms);
+    return makePlan(ctx, given, runs);
+  });
+}
+
+async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): Promise<Plan | Instead> {
   const { state } = ctx;
-  const { uuid, disk_template } = instanceFacts(state, given.instance);
-  const mirrored = disk_template === mirror_template;
-  if (mirrored) await untilCopied(ctx, uuid);
   const facts = instanceFacts(state, given.instance);
-  const against = cannotMigrate(ctx, facts);
+  const mirrored = facts.disk_template === mirror_template;
+  const against =
+    cannotMigrate(ctx, facts) ??
+    (runs ? null : `instance ${facts.name} does not run on node ${facts.node_name}`);
   if (against !== null) {
     if (given.allow_failover || alwaysFailsOver(ctx, facts)) return { failover: against };
     throw new OpError('OpPrereqError', `${against}; use \`instance failover\``, 'wrong_state');
@@ -172,11 +198,14 @@ async function makePlan(ctx: RunContext, given: MigrateParams): Promise<Plan | I
 /**
  * After a reboot of the other host what was written meanwhile is on its way there. Only while the guest runs: and the repair
  * of one that has ended waits for this op's lock.
+ * @param trusted_ms for so long it is taken to run, whatever is reported
  */
-async function untilCopied(ctx: RunContext, uuid: string): Promise<void> {
+async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number): Promise<void> {
   for (let waited_ms = 0; waited_ms < copied_timeout_ms; waited_ms += second_poll_ms) {
-    const text = copyBehind(ctx.state, uuid);
-    if (text === null || cannotMigrate(ctx, instanceFacts(ctx.state, uuid)) !== null) return;
+    const facts = instanceFacts(ctx.state, instance);
+    const text = facts.disk_template === mirror_template ? copyBehind(ctx.state, facts.uuid) : null;
+    if (text === null || cannotMigrate(ctx, facts) !== null) return;
+    if (waited_ms >= trusted_ms && isUnreported(ctx, facts)) return;
     ctx.progress({ text: `waits: ${text}`, done: 0, total: null, unit: '', eta_s: null });
     await ctx.pause(second_poll_ms);
   }
@@ -186,7 +215,7 @@ function alwaysFailsOver({ state }: RunContext, { uuid }: InstanceFacts): boolea
   return fillBeParams(clusterOf(state), needInstance(state, uuid)).always_failover;
 }
 
-/** Why the guest cannot be sent, though it could be started elsewhere; null: it can. */
+/** Why the guest cannot be sent, though it could be started elsewhere; null: it can, if it runs. */
 function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
   const { name, owner, admin_state, hypervisor } = facts;
   if (admin_state !== 'up') return `instance ${name} is ${admin_state}`;
@@ -195,10 +224,13 @@ function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
     return `instance ${name} cannot be migrated under hypervisor ${hypervisor}`;
   if (owner.boot !== facts.node_boot || ctx.ports.evidence(owner.node) !== null)
     return `node ${facts.node_name} does not run instance ${name} any more`;
+  return null;
+}
+
+function isUnreported(ctx: RunContext, { uuid, owner }: InstanceFacts): boolean {
   const live = ctx.ports.live(owner.node);
   // A leader that has just begun knows nothing yet: the node itself has the last word.
-  const runs = live === undefined || live.guests.some((guest) => guest.uuid === facts.uuid);
-  return runs ? null : `instance ${name} does not run on node ${facts.node_name}`;
+  return live !== undefined && !live.guests.some((guest) => guest.uuid === uuid);
 }
 
 function limitsOf(hvparams: Params, mode: MigrateParams['mode']): MigrationLimits {
