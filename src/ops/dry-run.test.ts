@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../config/model.ts';
-import { createFakeWorld, leftovers } from './fake-world.ts';
+import { createFakeWorld, leftovers, node_uuid } from './fake-world.ts';
 import { gatherJob } from './submission.ts';
 import { lead, runOp } from './test-harness.ts';
 
@@ -36,7 +36,12 @@ test('a dry run refuses what the real one would, and changes nothing otherwise',
     { OP_ID: 'OP_GROUP_ADD', group_name: 'g2' },
     { OP_ID: 'OP_TEST_DELAY', duration: 1e4 },
   ];
-  for (const op of ops) assert.equal(await runOp(world, { ...op, dry_run: true }), null, op.OP_ID);
+  for (const op of ops)
+    assert.deepEqual(
+      await runOp(world, { ...op, dry_run: true }),
+      op === create ? [node_uuid(2)] : null,
+      op.OP_ID,
+    );
   assert.deepEqual(configuration(), before);
   assert.deepEqual(
     world.calls.filter(({ verb }) => verb !== 'node.check' && verb !== 'instance.describe'),
@@ -61,6 +66,15 @@ test('a dry run refuses what the real one would, and changes nothing otherwise',
   world.apply({ type: 'instance-set', time: 1, uuid, if_epoch: null, changes: { admin_state: 'down' } });
   const rename = { OP_ID: 'OP_INSTANCE_RENAME', instance_name: 'web', new_name: 'shop', dry_run: true };
   assert.match(String(await runOp(world, rename)), /not known to be down: it runs on node n1/);
+  engine.stop();
+});
+
+test('a dry run of a mirrored instance answers both nodes, the primary first', async () => {
+  const world = createFakeWorld();
+  world.apply({ type: 'cluster-set', time: 1, changes: { enabled_disk_templates: ['mirror'] } });
+  const engine = lead(world, 1);
+  const op = { ...create, disk_template: 'mirror', snode: 'n1', dry_run: true };
+  assert.deepEqual(await runOp(world, op), [2, 1].map(node_uuid));
   engine.stop();
 });
 

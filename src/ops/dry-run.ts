@@ -9,9 +9,12 @@ import type { OpContext } from './types.ts';
 
 /** Not an error: the op would have begun. */
 export class DryRunEnds extends Error {
-  constructor() {
+  /** Of the op. */
+  readonly result: unknown;
+  constructor(result: unknown) {
     super('this was a dry run');
     this.name = 'DryRunEnds';
+    this.result = result;
   }
 }
 
@@ -31,13 +34,16 @@ const looks: ReadonlySet<string> = new Set([
   'transfer.check',
 ]);
 
-function end(): never {
-  throw new DryRunEnds();
-}
-
 /** The same context, with nothing in it that acts. */
 export function dryContext(context: RunContext): RunContext {
+  let result: unknown = null;
+  function end(): never {
+    throw new DryRunEnds(result);
+  }
   const dry = {
+    answerIfDry(answer: unknown) {
+      result = answer;
+    },
     step: (...args: Parameters<OpContext['step']>) => (isLook(args[2]) ? context.step(...args) : end()),
     async commit(_name: string, commands: readonly Command[]) {
       const foreseen = context.state.foresee({ type: 'batch', time: context.wall(), commands });

@@ -90,7 +90,7 @@ export function runJob(
       } catch (error) {
         if (error instanceof DryRunEnds && session.live) {
           await session.wait(run.settle());
-          return { status: 'success', result: null };
+          return { status: 'success', result: error.result };
         }
         if (error instanceof EngineStopped || !session.live) throw new EngineStopped();
         if (!(error instanceof OpError || error instanceof OpCanceled)) {

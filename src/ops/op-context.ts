@@ -58,6 +58,8 @@ export interface RunContext extends OpContext {
   /** Tells hooks, before the first act, what the opcode has decided that its parameters do not say. */
   foretell(told: Foretold): void;
   readonly promised: Session['promised'];
+  /** What a dry run answers in place of null; plain data. */
+  answerIfDry(result: unknown): void;
   /** Not recorded: waits, or throws when cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
   /**
@@ -373,6 +375,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     },
     foretell: () => undefined,
     promised: session.promised,
+    answerIfDry: () => undefined,
     wall: () => ports.wall_s(),
     draw: { uuid: () => ports.uuid(), random: () => ports.random() },
     checkCanceled,

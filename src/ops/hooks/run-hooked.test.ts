@@ -86,7 +86,7 @@ test('without scripts for it an operation asks nobody and records nothing more',
 test('a dry run asks the pre hooks, and ends', async () => {
   const world = withHooks(['instance-add-post', 'instance-add-pre'], [node_uuid(1)]);
   const engine = lead(world, 1);
-  assert.equal(await runOp(world, { ...create, dry_run: true }), null);
+  assert.deepEqual(await runOp(world, { ...create, dry_run: true }), [node_uuid(2)]);
   engine.stop();
   assert.deepEqual([places(world), world.state.count('instances')], [['pre n1'], 0]);
 });

@@ -278,6 +278,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     const { instance, disks } = plan;
     ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
     const node = instance.primary_node;
+    // As Ganeti: uuids here, names when it is done.
+    ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await checkName(ctx, node, instance.name, given);
