@@ -1,6 +1,7 @@
 /** The job queue as a whole, by the API of an agent: drained, with rules, and emptied of what is old. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { QueryAnswer } from '../../src/node/query/types.ts';
 import { Trace } from '../kit/trace.ts';
 import { SimCluster } from './cluster.ts';
 
@@ -15,7 +16,8 @@ const habits = {
   start_fails: 0,
 };
 
-test('a drained queue takes no jobs; rules are kept, shown in order, and hold jobs until they are deleted', async () => {
+/** Founds a cluster; to a way to call its agent. */
+async function found() {
   const cluster = new SimCluster({
     seed: 1,
     nodes: 1,
@@ -28,12 +30,16 @@ test('a drained queue takes no jobs; rules are kept, shown in order, and hold jo
     habits,
   });
   await cluster.found();
-  const call = async (method: string, params: object): Promise<unknown> => {
+  return async (method: string, params: object): Promise<unknown> => {
     const answer = cluster.hosts[0]!.agent!.call(method, params as Record<string, unknown>).catch(
       (error: Error & { code: string }) => `${error.code}: ${error.message}`,
     );
     return cluster.done('an answer', 30_000, answer);
   };
+}
+
+test('a drained queue takes no jobs; rules are kept, shown in order, and hold jobs until they are deleted', async () => {
+  const call = await found();
   const submit = (request_id: string) =>
     call('submit', { request_id, jobs: [{ ops: [{ OP_ID: 'OP_TEST_DELAY', duration: 0 }] }] });
 
@@ -67,4 +73,56 @@ test('a drained queue takes no jobs; rules are kept, shown in order, and hold jo
   await call('job.watch', { job: 2 });
   assert.deepEqual(await call('job.autoarchive', { age_s: 3600 }), { archived: 0 });
   assert.deepEqual(await call('job.autoarchive', { age_s: 0 }), { archived: 2 });
+});
+
+test('queries as jobs answer as those without the queue, within a bound', async () => {
+  const call = await found();
+  let job = 0;
+  async function run(id: string, params: object = {}): Promise<unknown> {
+    job += 1;
+    const jobs = [{ ops: [{ OP_ID: `OP_${id}`, ...params }] }];
+    assert.deepEqual(await call('submit', { request_id: `request-${job}`, jobs }), { jobs: [job] });
+    await call('job.watch', { job });
+    const answer = await call('query', { resource: 'job', names: [String(job)], fields: ['opresult'] });
+    return (answer as { rows: { opresult: unknown[] }[] }).rows[0]!.opresult[0];
+  }
+  const config = (...output_fields: string[]) => run('CLUSTER_CONFIG_QUERY', { output_fields });
+
+  assert.deepEqual(await run('CLUSTER_QUERY'), await call('cluster.info', {}));
+  assert.deepEqual(await run('QUERY_FIELDS', { what: 'os' }), await call('query.fields', { what: 'os' }));
+  const asked = { what: 'os', fields: ['name', 'valid', 'colour'] };
+  const { fields, data } = (await call('query2', asked)) as QueryAnswer;
+  assert.deepEqual(await run('QUERY', asked), { fields, data });
+  assert.match(
+    String(await run('QUERY', { ...asked, qfilter: ['?', 'colour'] })),
+    /^OpPrereqError.*colour.*wrong_input$/,
+  );
+
+  assert.deepEqual(await config('master_node', 'drain_flag', 'watcher_pause', 'os_api_version'), [
+    'n1',
+    false,
+    null,
+    20,
+  ]);
+  await run('TAGS_SET', { kind: 'cluster', tags: ['ganeti:watcher:autorepair:suspend:9000000000'] });
+  assert.deepEqual(await config('watcher_pause'), [9e9]);
+  assert.match(String(await config('rapi_pem')), /unknown output field "rapi_pem": expected one of/);
+
+  const os = String(data[0]![0]![1]);
+  const diagnose = (...output_fields: string[]) => run('OS_DIAGNOSE', { output_fields, names: [os] });
+  assert.deepEqual(await diagnose('name'), [[os]]);
+  assert.deepEqual(await run('OS_DIAGNOSE', { output_fields: ['name'], names: ['other'] }), []);
+  const all = await run('OS_DIAGNOSE', { output_fields: ['hidden', 'blacklisted', 'valid'] });
+  assert.deepEqual(
+    all,
+    data.map(() => [false, false, true]),
+  );
+  await run('CLUSTER_SET_PARAMS', {
+    hidden_os: [['add', os]],
+    osparams: { [os]: { long: 'x'.repeat(1_000) } },
+  });
+  assert.deepEqual(await diagnose('name'), []);
+  assert.deepEqual(await diagnose('hidden'), [[true]]);
+  assert.match(String(await config(...Array(100).fill('osparams'))), /expected at most 65536 in a job/);
+  assert.match(String(await run('TEST_DUMMY', { fail: true, result: 7 })), /^OpExecError.*fail: 7/);
 });

@@ -57,6 +57,8 @@ export const limits = {
   requests: 10_000,
   log_lines_per_op: 1_000,
   log_text_chars: 64 * 1024,
+  /** Of a query that is a job, as JSON. */
+  query_result_chars: 64 * 1024,
   steps_per_op: 100_000,
   /** To join; and as many of the remote API. */
   tokens: 1_000,

@@ -16,6 +16,7 @@ import {
   type VerbName,
 } from '../ops/types.ts';
 import type { Mesh } from './mesh-types.ts';
+import { answerJob } from './query/for-jobs.ts';
 import type { Env } from './real-env.ts';
 
 /** A command that the state machine refused. `code` is the refusal's. */
@@ -149,6 +150,16 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     propose: (command) => proposeCommand(replica, command),
     call,
     placement: createPlacementDesk({ state, engine: deps.placement, live: deps.live }),
+    query(question) {
+      const { leader, configuration } = replica.status();
+      const live = new Map<string, LiveNode>();
+      for (const { uuid } of state.list('nodes')) {
+        const report = deps.live(uuid);
+        if (report) live.set(uuid, report);
+      }
+      const world = { state, live, leader, voters: configuration.voters, wall_s: env.wall_s(), ganeti: true };
+      return answerJob(world, question);
+    },
     live: deps.live,
     evidence: deps.evidence,
     barLease: deps.barLease,

@@ -538,6 +538,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
             ? desk.report(ask)
             : (pretendedReport(state, ask) as never),
       },
+      // Queries are the agent's: one row, which tells what was asked.
+      query: ({ form }) => [[form]],
       live: hooks.live ?? live,
       evidence: (uuid) => evidence.get(uuid) ?? null,
       barLease(uuid) {

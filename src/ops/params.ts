@@ -62,6 +62,9 @@ export const flag = required<boolean>(
   { type: 'boolean' },
 );
 
+/** Whoever uses it checks it. */
+export const anything = required<unknown>('any value', (value) => value);
+
 export function integer(least: number, most: number): Param<number> {
   return required(
     `an integer from ${least} to ${most}`,

@@ -66,6 +66,23 @@ export const config_scenarios: readonly Scenario[] = [
     op: { OP_ID: 'OP_CLUSTER_REDIST_CONF' },
     check: (w) => assert.equal(w.job(1).ops[0]!.log.length, 1),
   },
+  ...(
+    [
+      [{ OP_ID: 'OP_QUERY', what: 'os', fields: ['name'] }, [['cells']]],
+      [{ OP_ID: 'OP_QUERY_FIELDS', what: 'os' }, [['fields']]],
+      [{ OP_ID: 'OP_CLUSTER_QUERY' }, [['info']]],
+      [{ OP_ID: 'OP_CLUSTER_CONFIG_QUERY', output_fields: ['name'] }, ['values']],
+      [{ OP_ID: 'OP_OS_DIAGNOSE', output_fields: ['name'] }, [['values']]],
+      [{ OP_ID: 'OP_CLUSTER_POST_INIT' }, true],
+      [{ OP_ID: 'OP_TEST_DUMMY', messages: ['a', 'b'], result: 7 }, 7],
+    ] as const
+  ).map(
+    ([op, result]): Scenario => ({
+      name: `the answer of ${op.OP_ID}`,
+      op,
+      check: (w) => assert.deepEqual(w.job(1).ops[0]!.result, result),
+    }),
+  ),
   {
     name: 'new certificates',
     op: { OP_ID: 'OP_CLUSTER_RENEW_CRYPTO', rapi_certificate: true },

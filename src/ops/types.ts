@@ -365,6 +365,19 @@ export interface StepKey {
   readonly undo: boolean;
 }
 
+type Queried = 'cluster' | 'os' | 'extstorage';
+
+/** A query of a job. `cells`: each value with its status; `values`: bare rows, and an unknown field is an error. */
+export type Question =
+  | { readonly form: 'info' }
+  | { readonly form: 'fields'; readonly what: Queried; readonly fields: readonly string[] | null }
+  | {
+      readonly form: 'cells' | 'values';
+      readonly what: Queried;
+      readonly fields: readonly string[];
+      readonly filter: readonly unknown[] | null;
+    };
+
 /** What the engine needs. `propose` rejects with ConsensusError-like errors (`code`, `outcome`). */
 export interface OpsPorts {
   /** The leader's own applied state; changes only between awaits. */
@@ -382,6 +395,8 @@ export interface OpsPorts {
   ): Promise<unknown>;
   /** Where instances go. */
   readonly placement: import('./placement-desk.ts').PlacementDesk;
+  /** Answers in Ganeti's form, from what the leader knows now. @throws OpError */
+  query(question: Question): unknown;
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */
   live(node_uuid: string): LiveNode | undefined;
   /** Whether the leader, right now, may act on this node's loss (evidence), and by what; with `instance_uuid`, or on its having given up that instance. */
@@ -529,7 +544,7 @@ export interface OpContext {
   checkCanceled(): void;
   readonly ports: Pick<
     OpsPorts,
-    'placement' | 'live' | 'evidence' | 'barLease' | 'removeMember' | 'voters' | 'leader'
+    'placement' | 'query' | 'live' | 'evidence' | 'barLease' | 'removeMember' | 'voters' | 'leader'
   >;
 }
 

@@ -86,7 +86,12 @@ const wrong_params: readonly Wrong[] = [
   ['submit', job(Array(101).fill(noop)), 'invalid', /ops/],
   ['submit', job([{}]), 'invalid', /OP_ID/],
   ['submit', job([{ OP_ID: 'rm -rf' }]), 'invalid', /OP_ID/],
-  ['submit', job([{ OP_ID: 'OP_QUERY' }]), 'invalid', /OP_QUERY is not used here: reads wait in no queue/],
+  [
+    'submit',
+    job([{ OP_ID: 'OP_EXT_STORAGE_DIAGNOSE' }]),
+    'invalid',
+    /is not used here: there is no disk template ext/,
+  ],
   ['submit', job([{ OP_ID: 'OP_NO_SUCH' }]), 'invalid', /OP_NO_SUCH is not known; known: OP_/],
   ['submit', job([{ OP_ID: 'OP_TEST_DELAY' }]), 'invalid', /duration is missing: expected a number/],
   ['submit', job([{ ...noop, duration: 'long' }]), 'invalid', /duration is "long": expected a number/],

@@ -1,6 +1,10 @@
 /** Fields of the cluster as a whole: one row. */
 import { fillIPolicy } from '../../config/ipolicy.ts';
+import { meta_key } from '../../config/keys.ts';
 import type { Cluster, Node } from '../../config/model.ts';
+import { suspendedUntil } from '../../config/protected.ts';
+import { clusterInfo } from '../rapi/cluster-info.ts';
+import { version } from '../version.ts';
 import type { QueryContext } from './context.ts';
 import { type Field, field, itemFields } from './field.ts';
 import type { FieldKind } from './types.ts';
@@ -50,6 +54,24 @@ const stored: readonly (readonly [name: keyof Cluster, title: string, kind: Fiel
   ['feature_level', 'FeatureLevel', 'number', 'What code must know to take part'],
 ];
 
+/** What is answered as `/2/info` has it. */
+const of_info = [
+  ['software_version', 'SoftwareVersion', 'text', 'Of the Ganeti whose interfaces these are'],
+  ['protocol_version', 'ProtocolVersion', 'number', 'Of that Ganeti’s protocol'],
+  ['config_version', 'ConfigVersion', 'number', 'Of that Ganeti’s configuration'],
+  ['os_api_version', 'OsApiVersion', 'number', 'Highest that OS definitions may use'],
+  ['export_version', 'ExportVersion', 'number', 'Of that Ganeti’s exports'],
+  ['vcs_version', 'VCSVersion', 'text', 'Skein’s own version'],
+  ['architecture', 'ArchInfo', 'other', 'Word size and machine'],
+  ['volume_group_name', 'VgName', 'text', 'None: there is no LVM'],
+] as const;
+
+function pausedUntil({ cluster, wall_s }: QueryContext): number | null | undefined {
+  const until_s = suspendedUntil(cluster.tags);
+  if (until_s <= wall_s) return null;
+  return Number.isFinite(until_s) ? until_s : undefined;
+}
+
 const leader = ({ state, leader: member }: QueryContext): Node | undefined =>
   state.list('nodes').find((node) => node.member === member);
 
@@ -63,12 +85,26 @@ export const cluster_fields: readonly Field<QueryContext>[] = [
     fillIPolicy(cluster, null),
   ),
   field('master', 'Master', 'text', 'Name of the node that leads', (context) => leader(context)?.name),
+  field('master_node', 'Master', 'text', 'Name of the node that leads', (context) => leader(context)?.name),
+  ...of_info.map(([name, title, kind, doc]) =>
+    field<QueryContext>(name, title, kind, doc, ({ cluster }) => clusterInfo(cluster, null, version)[name], {
+      part: true,
+    }),
+  ),
   field(
-    'master_node',
-    'MasterNode',
-    'text',
-    'UUID of the node that leads',
-    (context) => leader(context)?.uuid,
+    'drain_flag',
+    'QueueDrained',
+    'bool',
+    'Whether new jobs are refused',
+    ({ state }) => state.get('meta', meta_key)?.queue_drained === true,
+  ),
+  field(
+    'watcher_pause',
+    'WatcherPause',
+    'timestamp',
+    'When repairs begin again; no data: when somebody says so',
+    pausedUntil,
+    { part: true },
   ),
   field('nodes', 'Nodes', 'number', 'Number of nodes', ({ state }) => state.count('nodes')),
   field('instances', 'Instances', 'number', 'Number of instances', ({ state }) => state.count('instances')),

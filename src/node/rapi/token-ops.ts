@@ -187,6 +187,13 @@ function permitOther(who: Bearer, op: OpInput): OpInput {
       needAll(who, kind, 'tag', 'its tags');
       return op;
     }
+    case 'OP_QUERY':
+    case 'OP_CLUSTER_QUERY':
+    case 'OP_CLUSTER_CONFIG_QUERY':
+    case 'OP_OS_DIAGNOSE':
+      // A token reads the results of its own jobs.
+      for (const verb of ['modify', 'read'] as const) needAll(who, 'cluster', verb, op.OP_ID);
+      return op;
     default:
       needAll(who, 'cluster', 'modify', op.OP_ID);
       return op;

@@ -11,6 +11,7 @@ import { createTestEnv } from '../test-env.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { resources } from './resources.ts';
 import { startRapiServer } from './server.ts';
+import { permitOp } from './token-ops.ts';
 import { makeToken } from './tokens.ts';
 
 async function start(t: TestContext) {
@@ -81,6 +82,16 @@ test('a token is refused when it is wrong, revoked or expired, or the node canno
   assert.equal(await b.status('GET /version'), 200);
   await env.advance(45_000);
   assert.equal(await b.status('GET /version'), 401);
+});
+
+test('a query as a job needs the right to read, besides that to submit it', () => {
+  for (const OP_ID of ['OP_QUERY', 'OP_CLUSTER_QUERY', 'OP_CLUSTER_CONFIG_QUERY', 'OP_OS_DIAGNOSE']) {
+    const submit = (...rights: string[]) =>
+      permitOp({ token: { name: 'a', rights } as never, state: stateWith(init) }, { OP_ID });
+    assert.throws(() => submit('cluster:modify'), /lacks cluster:read/);
+    assert.throws(() => submit('*:read'), /lacks cluster:modify/);
+    assert.deepEqual(submit('cluster:modify', 'cluster:read'), { OP_ID });
+  }
 });
 
 test('metrics are a text, of what the token may read', async (t) => {

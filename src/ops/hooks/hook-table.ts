@@ -92,6 +92,7 @@ const verifies = {
 
 export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
   OP_CLUSTER_DESTROY: { ...of_cluster, hook: 'cluster-destroy', pre: 'nobody', ends_cluster: true },
+  OP_CLUSTER_POST_INIT: { ...of_cluster, hook: 'cluster-init', pre: 'nobody' },
   OP_CLUSTER_RENAME: { ...of_cluster, hook: 'cluster-rename', env: given({ NEW_NAME: 'name' }) },
   OP_CLUSTER_SET_PARAMS: { ...of_cluster, hook: 'cluster-modify', env: given({ NEW_VG_NAME: 'vg_name' }) },
   OP_CLUSTER_VERIFY_GROUP: { ...verifies, failed: () => false },

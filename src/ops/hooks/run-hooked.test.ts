@@ -83,6 +83,14 @@ test('without scripts for it an operation asks nobody and records nothing more',
   assert.deepEqual(counts[0], counts[1]);
 });
 
+test('the hooks of a new cluster are run again on demand, on the leader', async () => {
+  const world = withHooks(['cluster-init-post', 'cluster-init-pre']);
+  const engine = lead(world, 1);
+  assert.equal(await runOp(world, { OP_ID: 'OP_CLUSTER_POST_INIT' }), true);
+  engine.stop();
+  assert.deepEqual(places(world), ['post n1']);
+});
+
 test('a dry run asks the pre hooks, and ends', async () => {
   const world = withHooks(['instance-add-post', 'instance-add-pre'], [node_uuid(1)]);
   const engine = lead(world, 1);

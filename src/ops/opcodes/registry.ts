@@ -8,6 +8,7 @@ import { balanceRun } from './balance-run.ts';
 import { clusterDestroy } from './cluster-destroy.ts';
 import { clusterImport } from './cluster-import.ts';
 import { clusterActivateMasterIp, clusterDeactivateMasterIp } from './cluster-master-ip.ts';
+import { clusterPostInit } from './cluster-post-init.ts';
 import { clusterRedistConf } from './cluster-redist-conf.ts';
 import { clusterRename } from './cluster-rename.ts';
 import { clusterRenewCrypto } from './cluster-renew-crypto.ts';
@@ -63,11 +64,13 @@ import { nodeSetParams } from './node-set-params.ts';
 import { nodeUndrain } from './node-undrain.ts';
 import { nodeModifyStorage, nodeQueryVolumes, nodeRepairStorage } from './node-volumes.ts';
 import { oobCommand } from './oob-command.ts';
+import { clusterConfigQuery, clusterQuery, osDiagnose, queryCells, queryFields } from './queries.ts';
 import { restrictedCommand } from './restricted-command.ts';
 import { tagsDel, tagsGet, tagsSet } from './tags.ts';
 import { tagsSearch } from './tags-search.ts';
 import { testAllocator } from './test-allocator.ts';
 import { testDelay } from './test-delay.ts';
+import { testDummy } from './test-dummy.ts';
 import { testJqueue } from './test-jqueue.ts';
 import { testOsParams } from './test-os-params.ts';
 import { clusterVerifyDisks, groupVerifyDisks } from './verify-disks.ts';
@@ -86,6 +89,9 @@ const all: readonly Opcode<unknown>[] = [
   erased(clusterImport),
   erased(clusterActivateMasterIp),
   erased(clusterDeactivateMasterIp),
+  erased(clusterConfigQuery),
+  erased(clusterPostInit),
+  erased(clusterQuery),
   erased(clusterRedistConf),
   erased(clusterRename),
   erased(clusterRenewCrypto),
@@ -149,6 +155,9 @@ const all: readonly Opcode<unknown>[] = [
   erased(nodeSetParams),
   erased(nodeUndrain),
   erased(oobCommand),
+  erased(osDiagnose),
+  erased(queryCells),
+  erased(queryFields),
   erased(restrictedCommand),
   erased(tagsDel),
   erased(tagsGet),
@@ -156,6 +165,7 @@ const all: readonly Opcode<unknown>[] = [
   erased(tagsSet),
   erased(testAllocator),
   erased(testDelay),
+  erased(testDummy),
   erased(testJqueue),
   erased(testOsParams),
 ];
