@@ -280,3 +280,24 @@ test('no post-copy with disks that go along: that is said before anything is sen
     /no post-copy for instance web: its disks go along/,
   );
 });
+
+test('a guest that is in no report yet waits for its second copy, also under the next leader', async () => {
+  const world = createFakeWorld();
+  const of = { time: 1, uuid: world.addInstance('web', { template: 'mirror' }), if_epoch: 1 };
+  const epoch = () => world.state.get('disks', 'disk-web')!.mirror!.epoch;
+  world.apply({ type: 'mirror-alone', ...of, disks: [{ uuid: 'disk-web', if_epoch: epoch() }] });
+  const { live } = world.ports({});
+  const first = lead(world, 1, { live: (node) => ({ ...live(node)!, guests: [] }) });
+  let waits = false;
+  first.onProgress(({ progress }) => {
+    waits ||= progress.text.startsWith('waits: the second copy');
+  });
+  const [job] = world.submit([migrate({ target_node: 'n2' })]);
+  await settle(world, () => waits);
+  first.stop();
+  const second = lead(world, 2);
+  world.apply({ type: 'mirror-in-sync', ...of, disk: 'disk-web', if_disk_epoch: epoch() });
+  await settle(world, () => ended(world, job!));
+  second.stop();
+  assert.deepEqual([world.job(job!).status, runsOn(world)], ['success', [n2]]);
+});
