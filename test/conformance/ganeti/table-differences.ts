@@ -10,13 +10,10 @@ export const table_differences: readonly (readonly [pattern: RegExp, why: string
     / OP_INSTANCE_REPLACE_DISKS mode \| refuses "replace_on_primary"/,
     'the own copy is what the other is made from',
   ],
-  [
-    /^field cluster (\w+_version|architecture|volume_group_name|drain_flag|watcher_pause) \| missing/,
-    'no command or resource lists fields of the cluster: /2/info, queue info and watcher info tell these',
-  ],
 
   // What Ganeti's tables let through, and is of no use.
   [/( storage_type|SET_PARAMS disk_template) \| refuses "diskless"/, 'no storage, and nothing to convert to'],
+  [/ OP_QUERY(_FIELDS)? what \| refuses "(?!cluster|os|extstorage)/, 'its jobs answer for these three only'],
   [/ network_mode \| refuses "pool"/, 'a word for addresses, no mode'],
   [
     /^command gnt-group assign-nodes \| needs more|MULTI_ALLOC instances \| required/,
