@@ -34,7 +34,7 @@ interface ShutdownParams {
 
 export const instanceShutdown: Opcode<ShutdownParams> = {
   id: 'OP_INSTANCE_SHUTDOWN',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), ...rest };
@@ -61,7 +61,7 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
       return found;
     });
     ctx.checkCanceled();
-    if (given.skein_if_ended && (await ctx.learn('runs', () => runs(ctx, facts)))) {
+    if (given.skein_if_ended && (await runs(ctx, facts))) {
       await ctx.log(`instance ${facts.name} runs again`);
       return null;
     }
@@ -80,8 +80,11 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
   },
 };
 
-function runs({ ports }: RunContext, { owner, uuid }: InstanceFacts): boolean {
-  return ports.live(owner.node)?.guests.some((guest) => guest.uuid === uuid) === true;
+/** Its node is asked: a report may be older than the job that has just started it. */
+async function runs(ctx: RunContext, { owner, uuid, hypervisor }: InstanceFacts): Promise<boolean> {
+  const asked = { instance: uuid, hypervisor };
+  const said = await ctx.step('runs', owner.node, 'instance.state', asked, { tolerate_lost: true });
+  return said?.runs === true;
 }
 
 /**
