@@ -69,7 +69,7 @@ function describeInstance(row: Row): Dict {
     'Disk template': row.disk_template,
     Disks: list(row['disk.sizes']).map((size, at) => ({
       [`disk/${at}`]: `${row.disk_template}, size ${formatSize(Number(size), 'h')}`,
-      'access mode': 'rw',
+      'access mode': list(row['disk.modes'])[at],
       logical_id: list(row['disk.paths'])[at],
       'on primary': list(row['disk.paths'])[at],
       name: list(row['disk.names'])[at],

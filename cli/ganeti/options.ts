@@ -20,6 +20,8 @@ type Effect =
   | {
       readonly param: string;
       readonly read: (text: string, option: string, before: unknown) => unknown;
+      /** Further parameters that the same text gives. */
+      readonly more?: (text: string, option: string) => object;
     }
   | 'nothing'
   | { readonly refused: string; readonly next: string };
@@ -116,6 +118,7 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       '-H, --hypervisor-parameters <params>': {
         param: 'hvparams',
         read: (value, option) => parseHypervisorParams(value, option).values,
+        more: (value, option) => ({ hypervisor: parseHypervisorParams(value, option).hypervisor }),
       },
       '--no-wait-for-sync': flag('wait_for_sync', false),
       '--identify-defaults': flag('identify_defaults'),
@@ -286,7 +289,8 @@ export function addGanetiOptions(command: Command, noun: GanetiNoun): void {
         throw new CliError(`${command.name()} ${option.long}: ${effect.refused}`, effect.next);
       const before = command.getOptionValue('params') as Readonly<Record<string, unknown>> | undefined;
       const given = effect.read(value ?? '', option.long ?? flags, before?.[effect.param]);
-      command.setOptionValue('params', { ...before, [effect.param]: given });
+      const more = effect.more?.(value ?? '', option.long ?? flags);
+      command.setOptionValue('params', { ...before, ...more, [effect.param]: given });
     });
   }
 }

@@ -17,6 +17,7 @@ import {
 } from '../ops/types.ts';
 import type { Mesh } from './mesh-types.ts';
 import { answerJob } from './query/for-jobs.ts';
+import { surveyOs } from './query/os-survey.ts';
 import type { Env } from './real-env.ts';
 
 /** A command that the state machine refused. `code` is the refusal's. */
@@ -150,7 +151,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     propose: (command) => proposeCommand(replica, command),
     call,
     placement: createPlacementDesk({ state, engine: deps.placement, live: deps.live }),
-    query(question) {
+    async query(question) {
       const { leader, configuration } = replica.status();
       const live = new Map<string, LiveNode>();
       for (const { uuid } of state.list('nodes')) {
@@ -158,7 +159,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
         if (report) live.set(uuid, report);
       }
       const world = { state, live, leader, voters: configuration.voters, wall_s: env.wall_s(), ganeti: true };
-      return answerJob(world, question);
+      const of_os = 'filter' in question && question.what === 'os';
+      return answerJob(of_os ? { ...world, definitions: await surveyOs(deps, world) } : world, question);
     },
     live: deps.live,
     evidence: deps.evidence,

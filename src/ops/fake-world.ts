@@ -539,7 +539,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
             : (pretendedReport(state, ask) as never),
       },
       // Queries are the agent's: one row, which tells what was asked.
-      query: ({ form }) => [[form]],
+      query: async ({ form }) => [[form]],
       live: hooks.live ?? live,
       evidence: (uuid) => evidence.get(uuid) ?? null,
       barLease(uuid) {

@@ -316,7 +316,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
         forget: (id) => ports.placement.forget(id),
         report: (ask) => session.wait(ports.placement.report(ask)),
       },
-      query: (question) => ports.query(question),
+      query: (question) => session.wait(ports.query(question)),
       live: (node) => ports.live(node),
       evidence: (node, instance) => ports.evidence(node, instance),
       barLease: (node) => session.barLease(node),

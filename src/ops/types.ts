@@ -396,7 +396,7 @@ export interface OpsPorts {
   /** Where instances go. */
   readonly placement: import('./placement-desk.ts').PlacementDesk;
   /** Answers in Ganeti's form, from what the leader knows now. @throws OpError */
-  query(question: Question): unknown;
+  query(question: Question): Promise<unknown>;
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */
   live(node_uuid: string): LiveNode | undefined;
   /** Whether the leader, right now, may act on this node's loss (evidence), and by what; with `instance_uuid`, or on its having given up that instance. */

@@ -207,6 +207,9 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'Names of its private operating system parameters (merged)',
     ({ context, instance }) => redactedParams(fillPrivateOsParams(context.cluster, instance)),
   ),
+  field('disk.modes', 'Disk_modes', 'other', 'Of each disk: rw or ro', ({ disks }) =>
+    disks.map(({ mode }) => mode),
+  ),
   field('disk.paths', 'Disk_paths', 'other', 'Where its disks are on its node', ({ disks }) =>
     disks.map(({ logical_id }) => logical_id[1] ?? null),
   ),

@@ -8,7 +8,7 @@ const ask_timeout_ms = 2_000;
 
 /** By node uuid, of those that were heard lately and answer in time. */
 export async function surveyOs(
-  { mesh, env }: Member,
+  { mesh, env }: { readonly mesh: Pick<Member['mesh'], 'call'>; readonly env: Member['env'] },
   world: QueryWorld,
 ): Promise<ReadonlyMap<string, readonly OsDefinition[]>> {
   const { heard } = createContext(world);

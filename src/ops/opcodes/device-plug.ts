@@ -137,7 +137,7 @@ export async function plug(
     if (!(error instanceof OpError)) throw error;
     throw new OpError(
       'OpExecError',
-      `instance ${name} has what it was to get, but its guest only from its next start on (reboot type full): ${error.message}`,
+      `instance ${name} has what it was to get, but its guest only from its next start on (skein instance reboot): ${error.message}`,
     );
   }
 }

@@ -289,7 +289,7 @@ export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<v
   for (const { uuid } of plan.handed?.detach ?? [])
     await ctx.log(`disk ${uuid} is detached, and keeps its data (skein disk list)`);
   if (plan.when === 'next-start')
-    await ctx.log('the running guest has it so after its next start (reboot type full)', 'warning');
+    await ctx.log('the running guest has it so after its next start (skein instance reboot)', 'warning');
   await plug(ctx, plan.facts, plan.coming);
   if (plan.when === 'now' && plan.made.some(({ mirror }) => mirror !== undefined))
     await ctx.log(

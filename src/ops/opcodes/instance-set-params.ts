@@ -257,7 +257,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     const restart = [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
     if (plan.up && restart)
       await ctx.log(
-        'the running guest has the new parameters after its next start (reboot type full)',
+        'the running guest has the new parameters after its next start (skein instance reboot)',
         'warning',
       );
     if (devices !== null) await clearDevices(ctx, devices);

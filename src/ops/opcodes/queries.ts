@@ -22,7 +22,7 @@ async function ask(ctx: RunContext, question: Question): Promise<unknown> {
         .filter((node) => !node.offline && node.health === 'member')
         .map(({ uuid }) => uuid),
     );
-  const answer = ctx.ports.query(question);
+  const answer = await ctx.ports.query(question);
   const { length } = JSON.stringify(answer);
   if (length <= limits.query_result_chars) return answer;
   throw new OpError(
