@@ -19,6 +19,7 @@ import {
   findInstance,
   groupOfNode,
   needGroup,
+  needInstance,
   needNetwork,
   needNode,
   refuseBlacklisted,
