@@ -10,6 +10,8 @@ import { formatTable } from './table.ts';
 import { type Target, tagsOfTarget, targetOf } from './tag.ts';
 
 const suspend_tag = 'ganeti:watcher:autorepair:suspend';
+/** As src/config/watcher-pause.ts reads it. */
+const pause_prefix = 'ganeti:watcher:pause:until:';
 
 function wanted(words: readonly string[], verb: string): Target {
   const target = targetOf(words.length === 0 ? ['cluster'] : words);
@@ -22,6 +24,11 @@ function wanted(words: readonly string[], verb: string): Target {
 export const suspensions = (tags: readonly string[]): readonly string[] =>
   tags.filter((tag) => tag === suspend_tag || tag.startsWith(`${suspend_tag}:`));
 
+const withPauses = (tags: readonly string[]): readonly string[] => [
+  ...suspensions(tags),
+  ...tags.filter((tag) => tag.startsWith(pause_prefix)),
+];
+
 function tagsOp(OP_ID: string, { kind, name }: Target, tags: readonly string[]): OpInput {
   return { OP_ID, kind, tags, ...(name === null ? {} : { name }) };
 }
@@ -29,17 +36,18 @@ function tagsOp(OP_ID: string, { kind, name }: Target, tags: readonly string[]):
 export async function suspendRepair(
   session: Session,
   words: readonly string[],
-  options: SubmitOptions & { readonly for?: string },
+  options: SubmitOptions & { readonly for?: string; readonly pause_watcher?: true },
 ): Promise<ExitStatus> {
   const target = wanted(words, 'suspend');
   const { for: duration } = options;
   const until_s =
     duration === undefined ? null : Math.ceil(Date.now() / 1000) + parseDuration(duration, '--for');
   const tag = until_s === null ? suspend_tag : `${suspend_tag}:${until_s}`;
-  const before = suspensions(await tagsOfTarget(session, target)).filter((other) => other !== tag);
+  const tags = options.pause_watcher ? [tag, `${pause_prefix}${until_s}`] : [tag];
+  const before = withPauses(await tagsOfTarget(session, target)).filter((other) => !tags.includes(other));
   // The new one first: at no time is there none.
   const ops = [
-    tagsOp('OP_TAGS_SET', target, [tag]),
+    tagsOp('OP_TAGS_SET', target, tags),
     ...(before.length === 0 ? [] : [tagsOp('OP_TAGS_DEL', target, before)]),
   ];
   return submitJobs(session, [ops], options);
@@ -51,7 +59,7 @@ export async function resumeRepair(
   options: SubmitOptions,
 ): Promise<ExitStatus> {
   const target = wanted(words, 'resume');
-  const tags = suspensions(await tagsOfTarget(session, target));
+  const tags = withPauses(await tagsOfTarget(session, target));
   if (tags.length > 0) return submitJobs(session, [[tagsOp('OP_TAGS_DEL', target, tags)]], options);
   session.terminal.err(`Nothing suspends the repair of ${target.name ?? 'the cluster'} itself.\n`);
   return exit_status.ok;

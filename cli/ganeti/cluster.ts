@@ -51,7 +51,7 @@ async function pausedUntil(session: Session): Promise<number | null> {
 async function watcher(session: Session, word: string, duration: string | undefined): Promise<ExitStatus> {
   if (word === 'pause') {
     if (duration === undefined) throw usageError('watcher pause: for how long?', 'watcher pause 1h');
-    const status = await suspendRepair(session, [], { for: duration });
+    const status = await suspendRepair(session, [], { for: duration, pause_watcher: true });
     if (status !== exit_status.ok) return status;
   } else if (word === 'continue') {
     if ((await pausedUntil(session)) !== null) {

@@ -112,6 +112,19 @@ test('all well: nothing', () => {
   assert.deepEqual(decide(world(state({ web: { node: 'n0' } }))), []);
 });
 
+test('a paused watcher starts nothing until its time is over; a mere suspension starts it where it is', () => {
+  const under = (tag: string) =>
+    short(
+      world(state({ web: { node: 'n0' } }), {
+        live: new Map([['n0', live()]]),
+        cluster: { ...toCluster(), tags: [tag] },
+      }),
+    );
+  assert.deepEqual(under('ganeti:watcher:pause:until:5001'), []);
+  assert.deepEqual(under('ganeti:watcher:pause:until:5000'), ['start web']);
+  assert.deepEqual(under('ganeti:watcher:autorepair:suspend'), ['start web']);
+});
+
 test('horizon: not a millisecond before T, then lost and failed over', () => {
   const s = state({ web: { node: 'n0' } });
   assert.deepEqual(short(world(s, {}, { n0: T - 1 })), []);

@@ -6,7 +6,7 @@
 import type { StateView } from '../config/api.ts';
 import { doubtedCopy } from '../config/apply-mirror.ts';
 import { unseenNodes } from '../config/apply-recover.ts';
-import { meta_key } from '../config/keys.ts';
+import { cluster_key, meta_key } from '../config/keys.ts';
 import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../config/model.ts';
 import {
   type AutorepairPolicy,
@@ -21,6 +21,7 @@ import {
 import { remakeProblem, remakeView } from '../config/remake.ts';
 import { openChoice } from '../config/sound-copy.ts';
 import { waitsForHost } from '../config/waits-for-host.ts';
+import { isWatcherPaused } from '../config/watcher-pause.ts';
 import { powerOffText, wordText } from './events.ts';
 import { copyPatienceMs } from './ha/second-copies.ts';
 
@@ -37,6 +38,8 @@ export function whyLines(state: StateView, instance: Instance, time: number): re
     `${instance.name}: admin state ${instance.admin_state}, owned by ${node?.name ?? owner.node} (boot ${owner.boot}, epoch ${owner.epoch})`,
   ];
   if (node) lines.push(...ofNode(state, node));
+  if (isWatcherPaused(state.get('cluster', cluster_key)?.tags ?? [], time))
+    lines.push('the watcher is paused: nothing is started by itself (gnt-cluster watcher continue)');
   if (!instance.guarded) {
     const away = node !== undefined && node.health === 'lost' && node.word === undefined;
     lines.push(

@@ -50,7 +50,9 @@ gnt-instance add-tags db1 backup:daily
 is 'a search' "$(gnt-cluster search-tags '^backup:' | awk '{ print $1 }')" /instances/db1
 gnt-cluster watcher pause 1h
 gnt-cluster watcher info | grep -q 'paused until'
+is 'pauses' "$(gnt-instance why db1 | grep -c 'watcher is paused')" 1
 gnt-cluster watcher continue
+is 'pauses' "$(gnt-instance why db1 | grep -c 'watcher is paused')" 0
 rule=$(gnt-filter add --action REJECT --predicates '[["opcode", ["==", "OP_ID", "OP_TEST_DELAY"]]]')
 status 1 gnt-debug delay 0
 gnt-filter delete "$rule"

@@ -11,6 +11,7 @@ import { isProtected, nodesInSync } from '../../config/protected.ts';
 import { remakeProblem } from '../../config/remake.ts';
 import { soundNode } from '../../config/sound-copy.ts';
 import { waitsForHost } from '../../config/waits-for-host.ts';
+import { isWatcherPaused } from '../../config/watcher-pause.ts';
 import type { HaAction, HaView } from '../ha-types.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { evidenceFor, evidenceOn, isSuspect, isWell } from './evidence.ts';
@@ -42,7 +43,7 @@ export function decide(world: HaWorld): readonly HaAction[] {
     .map((node) => nodeHealth(world, node, storm, memory.calm_since_ms.get(node.uuid)))
     .filter((action) => action !== null);
   const held: string[] = [];
-  const repairs = repair(world, storm, held);
+  const repairs = isWatcherPaused(world.cluster.tags, world.wall_s) ? [] : repair(world, storm, held);
   if (!storm) return [...health, ...repairs];
   const silent = memory.suspect_since_ms.size;
   const reason = `${silent} of ${world.nodes.length} nodes fell silent together; automatic failover waits${held.length === 0 ? '' : ` (${held.length} instances)`} until fewer are, or for a person`;
