@@ -73,6 +73,14 @@ test('a drained queue takes no jobs; rules are kept, shown in order, and hold jo
   await call('job.watch', { job: 2 });
   assert.deepEqual(await call('job.autoarchive', { age_s: 3600 }), { archived: 0 });
   assert.deepEqual(await call('job.autoarchive', { age_s: 0 }), { archived: 2 });
+
+  await call('queue.drain', { drained: true });
+  const suspend = 'ganeti:watcher:autorepair:suspend:99';
+  const tag = async (request_id: string, OP_ID: string, ...tags: string[]) =>
+    JSON.stringify(await call('submit', { request_id, jobs: [{ ops: [{ OP_ID, kind: 'cluster', tags }] }] }));
+  assert.match(await tag('watcher-1', 'OP_TAGS_SET', suspend), /^{"jobs"/);
+  assert.match(await tag('watcher-2', 'OP_TAGS_DEL', suspend), /^{"jobs"/);
+  assert.match(await tag('watcher-3', 'OP_TAGS_SET', suspend, 'other'), /is drained/);
 });
 
 test('queries as jobs answer as those without the queue, within a bound', async () => {

@@ -15,7 +15,8 @@ const autorepair_order: readonly AutorepairPolicy[] = [
   'reinstall',
 ];
 const tag_prefix = 'ganeti:watcher:autorepair:';
-const suspend_tag = `${tag_prefix}suspend`;
+/** Alone, or with `:` and the time until which it holds. */
+export const suspend_tag = `${tag_prefix}suspend`;
 
 /** Templates whose data any node reaches, or that have none. */
 const reachable_templates: ReadonlySet<string> = new Set(['sharedfile', 'diskless']);

@@ -70,6 +70,7 @@ import { openStores } from './storage-fault.ts';
 import { tellRemoved } from './tell-removed.ts';
 import { createWatchdogRecord } from './watchdog-record.ts';
 import { createWatcherHooks } from './watcher-hooks.ts';
+import { isWatcherPause } from './watcher-pause.ts';
 import { releaseUrl } from './who-server.ts';
 
 export interface Member {
@@ -599,7 +600,8 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     // Before anything is looked at: it may take an entry of the log, and the lead and the queue may change meanwhile.
     const sealed = await secrets.sealJobs(jobs.map((job) => readJob({ ...job, ops: job.ops.map(inFull) })));
     const is_known = state.get('requests', request_id) !== undefined;
-    if (state.get('meta', meta_key)?.queue_drained === true && !is_known)
+    const is_pause = jobs.every(({ ops }) => ops.every(isWatcherPause));
+    if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)
       throw Object.assign(new Error('the job queue is drained: it takes no new jobs'), { code: 'denied' });
     const { value } = await led().propose({
       type: 'job-submit',
