@@ -272,7 +272,7 @@ export const register: Register = (program, wrap) => {
     );
   addSubmitOptions(addIPolicyOptions(cluster.command('modify'), true))
     .description('change parameters of the cluster')
-    .option('-f, --force', 'skip checks')
+    .option('-f, --force', 'only warn of what nodes lack for new defaults')
     .option('-B, --backend-parameters <params>', 'defaults of instances: memory=512m,…')
     .option('-C, --candidate-pool-size <n>', 'how many nodes may vote')
     .option('--max-running-jobs <n>', 'jobs at a time')

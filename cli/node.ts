@@ -182,7 +182,7 @@ export const register: Register = (program, wrap) => {
     .option('-s, --secondary-ip <address>', 'address for replication')
     .option('--node-parameters <params>', 'key=value,…')
     .option('--node-powered <yes|no>', 'correct the record of its power; switches nothing')
-    .option('--auto-promote', 'accepted for Ganeti’s sake: its vote goes to another node anyway')
+    .option('--auto-promote', 'if it is the last master candidate, make another node one')
     .action(
       wrap((session, name: string, options: ModifyOptions) =>
         submitJobs(session, [[nodeModifyOp(name, options)]], options),
@@ -243,7 +243,8 @@ export const register: Register = (program, wrap) => {
     .option('-f, --force', 'do not ask')
     .action(
       wrap(async (session, name: string, options: SubmitOptions & { readonly force?: boolean }) => {
-        if (!options.force) {
+        // Ganeti's does not ask, and scripts count on that.
+        if (!options.force && !session.globals.ganeti) {
           const row = await session.queryOne('node', name);
           const loss = `This will remove node ${row.name} from the cluster for good; to return it needs a new token.`;
           await confirm(session.terminal, loss, false);

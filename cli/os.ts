@@ -32,9 +32,19 @@ async function list(session: Session, headers: boolean): Promise<void> {
 }
 
 interface ModifyOptions extends SubmitOptions, OsParameterOptions {
+  readonly force?: boolean;
   readonly hidden?: string;
   readonly blacklisted?: string;
   readonly hypervisorParameters?: readonly string[];
+}
+
+/** `-kvm` takes back all of that hypervisor. */
+function osHvParams(texts: readonly string[]): object {
+  const dropped = texts.filter((text) => text.startsWith('-'));
+  return {
+    ...hvParams(texts.filter((text) => !dropped.includes(text))),
+    ...Object.fromEntries(dropped.map((text) => [text.slice(1), null])),
+  };
 }
 
 function modifyOp(name: string, options: ModifyOptions): OpInput {
@@ -44,13 +54,13 @@ function modifyOp(name: string, options: ModifyOptions): OpInput {
   const changes = {
     ...(hidden === undefined ? {} : { hidden_os: listed(hidden, '--hidden') }),
     ...(blacklisted === undefined ? {} : { blacklisted_os: listed(blacklisted, '--blacklisted') }),
-    ...(hypervisorParameters === undefined ? {} : { os_hvp: { [name]: hvParams(hypervisorParameters) } }),
+    ...(hypervisorParameters === undefined ? {} : { os_hvp: { [name]: osHvParams(hypervisorParameters) } }),
     ...(osparams && { osparams: { [name]: osparams } }),
     ...(osparams_private && { osparams_private_cluster: { [name]: osparams_private } }),
   };
   if (Object.keys(changes).length === 0 && !options.params)
     throw usageError(`nothing to change on ${name} was given`, '--hidden yes, -O key=value or --help');
-  return { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes };
+  return { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes, ...(options.force && { force: true }) };
 }
 
 export const register: Register = (program, wrap) => {
@@ -70,7 +80,12 @@ export const register: Register = (program, wrap) => {
     .argument('<os>')
     .option('--hidden <yes|no>', 'listings leave it out')
     .option('--blacklisted <yes|no>', 'no instance is installed with it any more')
-    .option('-H, --hypervisor-parameters <hv:params>', 'kvm:key=value,…; repeat for more', collect)
+    .option(
+      '-H, --hypervisor-parameters <hv:params>',
+      'kvm:key=value,…, or -kvm for none; repeat for more',
+      collect,
+    )
+    .option('-f, --force', 'only warn of what nodes lack for -H')
     .action(
       wrap((session, name: string, options: ModifyOptions) =>
         submitJobs(session, [[modifyOp(name, options)]], options),

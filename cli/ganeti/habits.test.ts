@@ -107,3 +107,14 @@ test('tags are found in order, one space after their paths', async () => {
 test('the True that info prints is taken as yes', async () => {
   assert.equal((await opsOf('gnt-node modify -D True n2'))[0]?.drained, true);
 });
+
+test('only skein asks before a node is removed', async () => {
+  assert.deepEqual(await opsOf('gnt-node remove n2'), [{ OP_ID: 'OP_NODE_REMOVE', node_name: 'n2' }]);
+  assert.equal((await run('node remove n2')).status, 13);
+});
+
+test('-H -kvm takes back what an OS has for kvm', async () => {
+  assert.deepEqual(await opsOf('gnt-os modify -f -H -kvm noop'), [
+    { OP_ID: 'OP_CLUSTER_SET_PARAMS', os_hvp: { noop: { kvm: null } }, force: true },
+  ]);
+});

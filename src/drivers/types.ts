@@ -513,6 +513,8 @@ export interface HypervisorDriver {
   capabilities(): Promise<Capabilities>;
   /** Throws `invalid` naming the parameter, the value and what was expected. */
   validate(hvparams: GuestSpec['hvparams']): void;
+  /** Throws when this host lacks a file that these parameters name. Absent: none names a file. */
+  checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**
    * Runs already with this uuid and epoch: fine. With an older epoch: refuses. `paused`: created but its CPUs do not run.
    * `here`: refuses unless it is there already.

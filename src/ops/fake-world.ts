@@ -36,6 +36,8 @@ export interface CallSeen {
 }
 
 export interface FakeNode {
+  /** What every check finds. */
+  problems?: readonly string[];
   /** Its copies of mirrored disks have answered errors. */
   disks_failed?: boolean;
   /** Part of the memory of guests that went on here never comes. */
@@ -381,7 +383,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         node.flushed = state.get('cluster', 'cluster')?.feature_level ?? 0;
         return true;
       case 'node.check':
-        return { problems: [], free_memory_mib: 4096 };
+        return { problems: node.problems ?? [], free_memory_mib: 4096 };
       case 'node.verify':
         return {
           guests: [...node.guests].map(([name, epoch]) => ({

@@ -24,6 +24,7 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   await attempt(async () => {
     const driver = hypervisorOf(world.drivers, args.hypervisor);
     driver.validate(args.hvparams);
+    if (args.paths_of) await driver.checkPaths?.(args.paths_of);
     const able = await driver.capabilities();
     if (!able.available) problems.push(`hypervisor ${args.hypervisor}: ${able.reason}`);
   });

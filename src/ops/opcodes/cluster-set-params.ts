@@ -30,6 +30,7 @@ import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { balancingChange, changedBalancing } from './balancing-change.ts';
 import { networkCommands } from './communication.ts';
+import { checkDefaults } from './defaults-check.ts';
 import { idle_cluster_params } from './idle-params.ts';
 import { changedClusterIPolicy, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_params, cluster_shared, clusterOf } from './lookup.ts';
@@ -45,17 +46,21 @@ import {
   mapValues,
   mergeByName,
   mergeParams,
-  type ParamSets,
 } from './param-check.ts';
 import { changedState, state_params } from './static-state.ts';
 import { changedPool, uid_ranges } from './uid-pool.ts';
 
-const osHvp: Param<{ readonly [os: string]: ParamSets }> = {
-  expected: 'an object of OS names, each with an object of hypervisors, each with its parameters',
+/** By hypervisor; null takes back all that was set for it. */
+type OsSets = { readonly [hypervisor: string]: Params | null };
+const osHvp: Param<{ readonly [os: string]: OsSets }> = {
+  expected: 'an object of OS names, each with an object of hypervisors, each with its parameters or null',
   required: true,
   read: (value) =>
-    isObject(value) && Object.values(value).every((each) => paramsByName.read(each) !== undefined)
-      ? (value as { readonly [os: string]: ParamSets })
+    isObject(value) &&
+    Object.values(value).every(
+      (each) => isObject(each) && paramsByName.read(mapValues(each, (set) => set ?? {})) !== undefined,
+    )
+      ? (value as { readonly [os: string]: OsSets })
       : undefined,
 };
 
@@ -84,7 +89,7 @@ const netdev: Param<string> = {
 };
 
 const parse = parser({
-  force: { ...optional(flag, false), unused: true },
+  force: optional(flag, false),
   enabled_hypervisors: nullable(listOf(oneOf(...known_hypervisors), 16)),
   enabled_disk_templates: nullable(listOf(oneOf('diskless', 'file', 'sharedfile', 'mirror'), 16)),
   hvparams: nullable(paramsByName),
@@ -145,11 +150,11 @@ const ha_words: { readonly [key: string]: readonly string[] } = {
 
 export const clusterSetParams: Opcode<ClusterParams> = {
   id: 'OP_CLUSTER_SET_PARAMS',
-  version: 1,
+  version: 2,
   parse(input) {
     const given = parse(input);
     const idle = Object.keys(idle_cluster_params).some((key) => (input[key] ?? null) !== null);
-    if (Object.values(given).every((value) => value === null) && !idle)
+    if (Object.entries(given).every(([key, value]) => key === 'force' || value === null) && !idle)
       throw wrongInput('OP_CLUSTER_SET_PARAMS: nothing to change: expected at least one parameter');
     for (const key of ['enabled_hypervisors', 'enabled_disk_templates'] as const) {
       if (given[key]?.length === 0)
@@ -167,7 +172,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     return {
       ...given,
       hvparams: given.hvparams && checkHvParamSets(given.hvparams),
-      os_hvp: given.os_hvp && mapValues(given.os_hvp, checkHvParamSets),
+      os_hvp: given.os_hvp && mapValues(given.os_hvp, checkOsSets),
       beparams: given.beparams && checkBeParams(given.beparams),
       nicparams: given.nicparams && checkNicParams(given.nicparams),
       ndparams: given.ndparams && checkNdParams(given.ndparams),
@@ -191,6 +196,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       return wanted;
     });
     if (Object.keys(changes).length === 0) return null;
+    await checkDefaults(ctx, changes, given.force);
     const { instance_communication_network: network } = changes;
     const before = network ? await ctx.learn('network', () => networkCommands(ctx, network)) : [];
     const cluster = clusterOf(ctx.state);
@@ -230,7 +236,14 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
     given;
   const { ipolicy, hidden_os, blacklisted_os, osparams_private_cluster, hv_state, disk_state, ...most } =
     rest;
-  const { uid_pool, add_uids, remove_uids, instance_communication_network: network, ...plain } = most;
+  const {
+    force: _,
+    uid_pool,
+    add_uids,
+    remove_uids,
+    instance_communication_network: network,
+    ...plain
+  } = most;
   const changes: Record<string, unknown> = Object.fromEntries(
     Object.entries(plain).filter(([, value]) => value !== null),
   );
@@ -248,12 +261,7 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
       osparams_private_cluster,
     );
   if (diskparams) changes.diskparams = mergeByName(cluster.diskparams, diskparams);
-  if (os_hvp) {
-    changes.os_hvp = {
-      ...cluster.os_hvp,
-      ...mapValues(os_hvp, (sets, os) => mergeByName(cluster.os_hvp[os] ?? {}, sets)),
-    };
-  }
+  if (os_hvp) changes.os_hvp = changedOsHvp(cluster.os_hvp, os_hvp);
   if (hidden_os) changes.hidden_os = changedList(cluster.hidden_os ?? [], hidden_os);
   if (blacklisted_os) changes.blacklisted_os = changedList(cluster.blacklisted_os ?? [], blacklisted_os);
   const pool = changedPool(uid_pool ?? cluster.uid_pool ?? [], add_uids ?? [], remove_uids ?? []);
@@ -266,6 +274,28 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);
   checkNetmask({ ...cluster, ...changes });
   return { ...changes, ...changedState(cluster, { hv_state, disk_state }) } as Changes;
+}
+
+function checkOsSets(sets: OsSets): OsSets {
+  const checked = checkHvParamSets(mapValues(sets, (set) => set ?? {}));
+  return mapValues(checked, (set, hypervisor) => (sets[hypervisor] === null ? null : set));
+}
+
+/** An OS that is left without a hypervisor is not named any more. */
+function changedOsHvp(
+  before: Cluster['os_hvp'],
+  given: { readonly [os: string]: OsSets },
+): Cluster['os_hvp'] {
+  const changed = mapValues(given, (sets, os) => {
+    const merged = mergeByName(
+      before[os] ?? {},
+      mapValues(sets, (set) => set ?? {}),
+    );
+    return Object.fromEntries(Object.entries(merged).filter(([hypervisor]) => sets[hypervisor] !== null));
+  });
+  return Object.fromEntries(
+    Object.entries({ ...before, ...changed }).filter(([, sets]) => Object.keys(sets).length > 0),
+  );
 }
 
 const disks_in = { file_storage_dir: ['file', 'mirror'], shared_file_storage_dir: ['sharedfile'] } as const;

@@ -135,3 +135,45 @@ test('verify names a node whose instances would find no place, unless that check
   assert.doesNotMatch(await said(['nplusone_mem']), /ENODEN1/);
   engine.stop();
 });
+
+test('nodes are asked about defaults that change, and force overrules them', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = async (changes: object) =>
+    String(await runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes }));
+  const cluster = () => world.state.list('cluster')[0]!;
+  await set({ enabled_hypervisors: ['fake', 'kvm'] });
+  world.nodes.get('node-2')!.problems = ['not here'];
+  const hvparams = { kvm: { kernel_path: '/typo' } };
+  const os_hvp = { noop: hvparams };
+  const before = cluster();
+  for (const changes of [{ nicparams: { mode: 'bridged', link: 'typo' } }, { os_hvp }, { hvparams }])
+    assert.match(await set(changes), /^node \S+: not here; --force/);
+  assert.deepEqual(world.calls.at(-1)!.args.paths_of, hvparams.kvm);
+  assert.equal(cluster(), before);
+
+  await set({ os_hvp, force: true });
+  assert.deepEqual(cluster().os_hvp, os_hvp);
+  assert.equal(await set({ os_hvp }), 'null');
+  await set({ os_hvp: { noop: { kvm: null } } });
+  assert.deepEqual(cluster().os_hvp, {});
+  await runOp(world, { OP_ID: 'OP_NODE_SET_PARAMS', node_uuid: 'node-2', offline: true });
+  assert.equal(await set({ hvparams }), 'null');
+  engine.stop();
+});
+
+test('auto_promote finds the last candidate an heir that is not drained', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (node_uuid: string, changes: object) =>
+    runOp(world, { OP_ID: 'OP_NODE_SET_PARAMS', node_uuid, ...changes });
+  await set('node-2', { drained: true });
+  await set('node-3', { master_candidate: false });
+  assert.match(String(await set('node-1', { drained: true })), /last master candidate/);
+  await set('node-1', { drained: true, auto_promote: true });
+  assert.deepEqual(
+    world.state.list('nodes').map((node) => node.master_candidate),
+    [false, false, true],
+  );
+  engine.stop();
+});

@@ -229,6 +229,7 @@ export const instanceSetParams: Opcode<SetParams> = {
             Object.keys(hvparams).length === 0
               ? {}
               : { ...fillHvParams(clusterOf(ctx.state), { ...instance, ...changes }) },
+          paths_of: given.force ? {} : mergeParams({}, hvparams),
           os: given.force ? '' : neededOs(given.os_name ?? '', given.force_variant),
           nics: devices?.links ?? [],
         },
@@ -293,7 +294,7 @@ async function checkStart(
     ...start
   }: { readonly node: string } & Pick<
     NodeVerbs['node.check']['args'],
-    'hypervisor' | 'disk_template' | 'hvparams' | 'os' | 'nics'
+    'hypervisor' | 'disk_template' | 'hvparams' | 'paths_of' | 'os' | 'nics'
   >,
 ): Promise<void> {
   const problems = await ctx

@@ -2,6 +2,7 @@
  * Changes a node's roles and parameters. `offline`, `drained` and `master_candidate` exclude each other; setting one
  * clears the others, as Ganeti does.
  */
+import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Node, Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
@@ -16,6 +17,7 @@ import {
   clusterOf,
   findNode,
   groupOfNode,
+  isLost,
   needNode,
   node_ref,
   nodeLock,
@@ -31,7 +33,7 @@ const parse = parser({
   master_candidate: nullable(flag),
   offline: nullable(flag),
   drained: nullable(flag),
-  auto_promote: { ...optional(flag, false), unused: true },
+  auto_promote: optional(flag, false),
   master_capable: nullable(flag),
   vm_capable: nullable(flag),
   secondary_ip: nullable(name),
@@ -44,6 +46,7 @@ const flags = ['master_candidate', 'offline', 'drained', 'master_capable', 'vm_c
 interface NodeParams extends StateChange, Record<(typeof flags)[number], boolean | null> {
   readonly node: string;
   readonly force: boolean;
+  readonly auto_promote: boolean;
   readonly secondary_ip: string | null;
   readonly ndparams: Params | null;
   readonly powered: boolean | null;
@@ -84,15 +87,37 @@ export const nodeSetParams: Opcode<NodeParams> = {
     return given;
   },
   summary: (given) => summary('OP_NODE_SET_PARAMS', given.node),
-  locks: (given, state) => [cluster_shared, nodeLock(findNode(state, given.node)?.uuid ?? given.node, true)],
+  locks: (given, state) => {
+    const node = findNode(state, given.node);
+    // Promoting clears `offline` and `drained`: no other job may be setting them meanwhile.
+    const heir = node && heirOf(state, node, given);
+    return [
+      cluster_shared,
+      nodeLock(node?.uuid ?? given.node, true),
+      ...(heir ? [nodeLock(heir.uuid, true)] : []),
+    ];
+  },
   async run(ctx: RunContext, given) {
     const plan = await ctx.learn('plan', () => {
       const node = needNode(ctx.state, given.node);
       checkInstances(ctx, node, given);
       checkPower(ctx, node, given);
-      return { uuid: node.uuid, name: node.name, changes: changesOf(node, given) };
+      return {
+        uuid: node.uuid,
+        name: node.name,
+        changes: changesOf(node, given),
+        heir: heirOf(ctx.state, node, given),
+      };
     });
-    await ctx.commit('set', [{ type: 'node-set', time: ctx.wall(), uuid: plan.uuid, changes: plan.changes }]);
+    const set = (uuid: string, changes: Changes): Command => ({
+      type: 'node-set',
+      time: ctx.wall(),
+      uuid,
+      changes,
+    });
+    const promotion = plan.heir ? [set(plan.heir.uuid, { master_candidate: true })] : [];
+    await ctx.commit('set', [...promotion, set(plan.uuid, plan.changes)]);
+    if (plan.heir) await ctx.log(`node ${plan.heir.name} is master candidate in its place`);
     return [
       ...flags.filter((each) => given[each] !== null).map((each) => [each, given[each]] as const),
       ...(given.secondary_ip === null ? [] : [['secondary_ip', given.secondary_ip] as const]),
@@ -101,6 +126,19 @@ export const nodeSetParams: Opcode<NodeParams> = {
     ];
   },
 };
+
+/** Whom `auto_promote` makes a candidate when the last one ceases to be. */
+function heirOf(state: StateView, node: Node, given: NodeParams): Pick<Node, 'uuid' | 'name'> | null {
+  const demoted =
+    given.offline || given.drained || given.master_candidate === false || given.master_capable === false;
+  if (!given.auto_promote || !demoted) return null;
+  const others = state.list('nodes').filter(({ uuid }) => uuid !== node.uuid);
+  if (others.some((other) => other.master_candidate)) return null;
+  const heir = others.find(
+    (other) => other.master_capable && !other.offline && !other.drained && !isLost(other),
+  );
+  return heir ? { uuid: heir.uuid, name: heir.name } : null;
+}
 
 function checkInstances(ctx: RunContext, node: Node, given: NodeParams): void {
   const owned = ctx.state.find('instances', `owner ${node.uuid}`);

@@ -62,10 +62,7 @@ export const differences: readonly (readonly [pattern: RegExp, why: string])[] =
 
   // Commands.
   [/^gnt-\S+ .*\| exit: "1", ours "2"|^gnt-instance \| exit: "1", ours "2"/, 'wrong usage is always 2'],
-  [
-    /^gnt-(instance remove app1|node remove n1|cluster destroy) \| exit: "1", ours "13"/,
-    'nobody there to ask: declined',
-  ],
+  [/^gnt-(instance remove app1|cluster destroy) \| exit: "1", ours "13"/, 'nobody there to ask: declined'],
   [/^gnt-(node|job) info \w+ \| exit: "0", ours "1"/, 'what was named is not there'],
   [/^gnt-group list .* \| output: /, 'tags as everywhere, not as Python has them'],
   [/^gnt-network info lan \| output\./, 'groups and instances on one line'],

@@ -137,7 +137,7 @@ function checkSize(guest: GuestSpec): void {
 }
 
 /** Names the first file that the guest needs and that is not there. */
-async function checkFiles(guest: GuestSpec): Promise<void> {
+async function checkFiles(guest: Pick<GuestSpec, 'name' | 'hvparams' | 'disks'>): Promise<void> {
   const parameters = [
     'kernel_path',
     'initrd_path',
@@ -618,6 +618,10 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       validateKvmParameters(hvparams);
       screenAddress(hvparams);
       checkNamedCpus(hvparams, readCpuTopology());
+    },
+    async checkPaths(hvparams) {
+      await checkFiles({ name: 'a guest', hvparams, disks: [] });
+      if (hvparams['kvm_path']) await choice.qemu(hvparams);
     },
     start: (guest, { paused, here = false }) =>
       turns.take(guest.name, async () => {
