@@ -21,7 +21,7 @@ function wanted(words: readonly string[], verb: string): Target {
 }
 
 /** The tags that suspend repair, out of all. */
-export const suspensions = (tags: readonly string[]): readonly string[] =>
+const suspensions = (tags: readonly string[]): readonly string[] =>
   tags.filter((tag) => tag === suspend_tag || tag.startsWith(`${suspend_tag}:`));
 
 const withPauses = (tags: readonly string[]): readonly string[] => [

@@ -4,7 +4,7 @@ import type { Job } from '../../src/config/model.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../exit-status.ts';
 import { formatTime } from '../fields.ts';
 import type { Wrap } from '../register.ts';
-import { resumeRepair, suspendRepair, suspensions } from '../repair.ts';
+import { resumeRepair, suspendRepair } from '../repair.ts';
 import type { Session } from '../session.ts';
 import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../submit.ts';
 import { searchTags } from '../tag.ts';
@@ -37,15 +37,10 @@ async function masterFailover(session: Session, { voting }: FailoverOptions): Pr
   return exit_status.ok;
 }
 
-/** Seconds until which the cluster repairs nothing by itself; Infinity: until it is told; null: it does repair. */
+/** Unix seconds; null: it is not paused. */
 async function pausedUntil(session: Session): Promise<number | null> {
-  const [row] = await session.query('cluster', [], false, ['tags']);
-  const ends = suspensions((row?.tags ?? []) as readonly string[]).map((tag) => {
-    const until_s = Number(tag.split(':')[4] ?? Number.POSITIVE_INFINITY);
-    return until_s;
-  });
-  const last = Math.max(0, ...ends);
-  return last * 1000 > session.terminal.now_ms() ? last : null;
+  const [row] = await session.query('cluster', [], false, ['watcher_pause']);
+  return (row?.watcher_pause ?? null) as number | null;
 }
 
 async function watcher(session: Session, word: string, duration: string | undefined): Promise<ExitStatus> {
@@ -63,7 +58,6 @@ async function watcher(session: Session, word: string, duration: string | undefi
   }
   const until_s = await pausedUntil(session);
   if (until_s === null) session.print('The watcher is not paused.');
-  else if (until_s === Number.POSITIVE_INFINITY) session.print('The watcher is paused.');
   else session.print(`The watcher is paused until ${formatTime(until_s)} UTC.`);
   return exit_status.ok;
 }

@@ -203,11 +203,15 @@ test('instances are chosen by nodes, second copies and tags', async () => {
 
 test('gnt-cluster: who leads, and whether repair is paused', async () => {
   let tags: readonly string[] = [];
-  const cluster = () => ({ rows: [{ master: 'n2', tags }], stale_ms: null, index: 1 });
+  const cluster = () => ({
+    rows: [{ master: 'n2', tags, watcher_pause: tags.length > 0 ? 4e9 : null }],
+    stale_ms: null,
+    index: 1,
+  });
   agent.handle('query', cluster);
   assert.equal((await run('gnt-cluster getmaster')).out, 'n2\n');
   assert.equal((await run('gnt-cluster watcher info')).out, 'The watcher is not paused.\n');
-  tags = ['ganeti:watcher:autorepair:suspend:4000000000'];
+  tags = ['ganeti:watcher:autorepair:suspend:4000000000', 'ganeti:watcher:pause:until:4000000000'];
   assert.equal(
     (await run('gnt-cluster watcher info')).out,
     'The watcher is paused until 2096-10-02 07:06:40 UTC.\n',

@@ -78,7 +78,7 @@ test('a drained queue takes no jobs; rules are kept, shown in order, and hold jo
   const suspend = 'ganeti:watcher:autorepair:suspend:99';
   const tag = async (request_id: string, OP_ID: string, ...tags: string[]) =>
     JSON.stringify(await call('submit', { request_id, jobs: [{ ops: [{ OP_ID, kind: 'cluster', tags }] }] }));
-  assert.match(await tag('watcher-1', 'OP_TAGS_SET', suspend), /^{"jobs"/);
+  assert.match(await tag('watcher-1', 'OP_TAGS_SET', suspend, 'ganeti:watcher:pause:until:99'), /^{"jobs"/);
   assert.match(await tag('watcher-2', 'OP_TAGS_DEL', suspend), /^{"jobs"/);
   assert.match(await tag('watcher-3', 'OP_TAGS_SET', suspend, 'other'), /is drained/);
 });
@@ -112,7 +112,7 @@ test('queries as jobs answer as those without the queue, within a bound', async 
     null,
     20,
   ]);
-  await run('TAGS_SET', { kind: 'cluster', tags: ['ganeti:watcher:autorepair:suspend:9000000000'] });
+  await run('TAGS_SET', { kind: 'cluster', tags: ['ganeti:watcher:pause:until:9000000000'] });
   assert.deepEqual(await config('watcher_pause'), [9e9]);
   assert.match(String(await config('rapi_pem')), /unknown output field "rapi_pem": expected one of/);
 

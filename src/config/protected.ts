@@ -21,15 +21,6 @@ export const suspend_tag = `${tag_prefix}suspend`;
 /** Templates whose data any node reaches, or that have none. */
 const reachable_templates: ReadonlySet<string> = new Set(['sharedfile', 'diskless']);
 
-/** When the last suspension among these tags ends; Infinity: never; 0: there is none. */
-export function suspendedUntil(tags: readonly string[]): number {
-  const ends = tags
-    .filter((tag) => `${tag}:`.startsWith(`${suspend_tag}:`))
-    .map((tag) => (tag === suspend_tag ? Number.NaN : Number(tag.slice(suspend_tag.length + 1))));
-  // A suspension that cannot be read is one that somebody meant.
-  return ends.every(Number.isFinite) ? Math.max(0, ...ends) : Number.POSITIVE_INFINITY;
-}
-
 /** What one object's tags say; null when they say nothing. A suspension beats an enabling tag beside it. */
 export function policyOfTags(tags: readonly string[], time: number): AutorepairPolicy | null {
   let enabled: AutorepairPolicy | null = null;

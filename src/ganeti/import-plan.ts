@@ -104,8 +104,9 @@ function planCluster({ document, present, trial, notes, step }: Planning): void 
   if (present.groups.some(({ uuid }) => Object.hasOwn(document.nodegroups, uuid))) return;
   const parameters = clusterParameters(document, trial.present().cluster, notes);
   trial.set({ type: 'cluster-set', time: 0, changes: settled(trial.present().cluster, parameters) });
+  // Forced: Ganeti's defaults often name a kernel or a bridge that no host has and no guest uses.
   if (Object.keys(parameters).length > 0)
-    step('parameters of the cluster', [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', ...parameters }]);
+    step('parameters of the cluster', [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', force: true, ...parameters }]);
   const tags = document.cluster.tags.filter((tag) => !present.cluster.tags.includes(tag));
   if (tags.length > 0) step('tags of the cluster', [{ OP_ID: 'OP_TAGS_SET', kind: 'cluster', tags }]);
 }

@@ -8,6 +8,7 @@ import { default_ha } from '../config/defaults.ts';
 import { meta_key } from '../config/keys.ts';
 import { known_levels } from '../config/levels.ts';
 import type { HaParams, OpInput } from '../config/model.ts';
+import { isPauseOp } from '../config/watcher-pause.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import { openReplica } from '../consensus/index.ts';
 import type { MasterIpParams } from '../drivers/types.ts';
@@ -70,7 +71,6 @@ import { openStores } from './storage-fault.ts';
 import { tellRemoved } from './tell-removed.ts';
 import { createWatchdogRecord } from './watchdog-record.ts';
 import { createWatcherHooks } from './watcher-hooks.ts';
-import { isWatcherPause } from './watcher-pause.ts';
 import { releaseUrl } from './who-server.ts';
 
 export interface Member {
@@ -600,7 +600,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     // Before anything is looked at: it may take an entry of the log, and the lead and the queue may change meanwhile.
     const sealed = await secrets.sealJobs(jobs.map((job) => readJob({ ...job, ops: job.ops.map(inFull) })));
     const is_known = state.get('requests', request_id) !== undefined;
-    const is_pause = jobs.every(({ ops }) => ops.every(isWatcherPause));
+    const is_pause = jobs.every(({ ops }) => ops.every(isPauseOp));
     if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)
       throw Object.assign(new Error('the job queue is drained: it takes no new jobs'), { code: 'denied' });
     const { value } = await led().propose({

@@ -18,7 +18,7 @@ test('they run every five minutes, never twice at a time, and not while the watc
   ends[0]!(new Error('unreadable'));
   assert.equal(await runsAfter(4), 1);
   assert.match(env.complaints.join(), /unreadable/);
-  const add = [`ganeti:watcher:autorepair:suspend:${env.wall_s() + 600}`];
+  const add = [`ganeti:watcher:pause:until:${env.wall_s() + 600}`];
   state.apply(state.index + 1, { type: 'tags', time: 1, kind: 'cluster', uuid: '', add, remove: [] });
   assert.deepEqual([await runsAfter(9), await runsAfter(2)], [1, 2]);
 });

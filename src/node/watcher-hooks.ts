@@ -1,7 +1,7 @@
 /** The scripts that Ganeti's watcher runs on every node at each of its passes, unless it is paused. Nothing waits for them. */
 import type { StateView } from '../config/api.ts';
 import { cluster_key } from '../config/keys.ts';
-import { policyOfTags } from '../config/protected.ts';
+import { isWatcherPaused } from '../config/watcher-pause.ts';
 import type { HookDriver } from '../drivers/types.ts';
 import type { Env } from './real-env.ts';
 
@@ -32,6 +32,6 @@ export function createWatcherHooks(
   return () => {
     if (env.now_ms() < next_ms) return;
     const cluster = state.get('cluster', cluster_key);
-    if (cluster && policyOfTags(cluster.tags, env.wall_s()) !== 'off') void run();
+    if (cluster && !isWatcherPaused(cluster.tags, env.wall_s())) void run();
   };
 }

@@ -90,7 +90,9 @@ test(`noise changes nothing (SKEIN_TEST_SEED=${seed})`, { timeout: 170_000 }, as
       );
       statuses.set(status, (statuses.get(status) ?? 0) + 1);
       assert.ok(status !== 500, `${shown}: ${text}`);
-      if (text !== '') assert.doesNotThrow(() => JSON.parse(text), shown);
+      const is_metrics = status === 200 && noise.path.startsWith('/skein/v1/metrics');
+      if (is_metrics) assert.match(text, /^# HELP /);
+      else if (text !== '') assert.doesNotThrow(() => JSON.parse(text), shown);
     }
   }
   await Promise.all([

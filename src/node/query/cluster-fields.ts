@@ -2,7 +2,7 @@
 import { fillIPolicy } from '../../config/ipolicy.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Cluster, Node } from '../../config/model.ts';
-import { suspendedUntil } from '../../config/protected.ts';
+import { pausedUntil } from '../../config/watcher-pause.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
 import { version } from '../version.ts';
 import type { QueryContext } from './context.ts';
@@ -66,12 +66,6 @@ const of_info = [
   ['volume_group_name', 'VgName', 'text', 'None: there is no LVM'],
 ] as const;
 
-function pausedUntil({ cluster, wall_s }: QueryContext): number | null | undefined {
-  const until_s = suspendedUntil(cluster.tags);
-  if (until_s <= wall_s) return null;
-  return Number.isFinite(until_s) ? until_s : undefined;
-}
-
 const leader = ({ state, leader: member }: QueryContext): Node | undefined =>
   state.list('nodes').find((node) => node.member === member);
 
@@ -102,8 +96,8 @@ export const cluster_fields: readonly Field<QueryContext>[] = [
     'watcher_pause',
     'WatcherPause',
     'timestamp',
-    'When repairs begin again; no data: when somebody says so',
-    pausedUntil,
+    'Until when no guest is started by itself',
+    ({ cluster, wall_s }) => pausedUntil(cluster.tags, wall_s),
     { part: true },
   ),
   field('nodes', 'Nodes', 'number', 'Number of nodes', ({ state }) => state.count('nodes')),
