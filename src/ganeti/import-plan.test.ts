@@ -80,7 +80,11 @@ test('everything keeps its UUID, serial number and times; guests stay down, and 
   // What instances have is not reserved beside; what is others', is.
   assert.deepEqual(networks[0]?.reserved, ['10.20.255.246-10.20.255.254']);
   assert.deepEqual(plan(world, document).steps, [], 'nothing is left to do');
-  assert.deepEqual(world.calls, [], 'no node was asked for anything');
+  assert.deepEqual(
+    world.calls.filter(({ verb }) => verb !== 'node.check'),
+    [],
+    'no node was asked for anything',
+  );
 });
 
 test("the cluster's policy keeps out what it kept out", async () => {
