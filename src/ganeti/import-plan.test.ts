@@ -83,7 +83,7 @@ test('everything keeps its UUID, serial number and times; guests stay down, and 
   assert.deepEqual(
     world.calls.filter(({ verb }) => verb !== 'node.check'),
     [],
-    'no node was asked for anything',
+    'no node was asked to do anything',
   );
 });
 
