@@ -19,13 +19,18 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
     refuse('invalid', `instance ${name} is to have no disks: expected at least one with ${disk_template}`);
   const uuids = disks.map((disk) => disk.uuid);
   if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same uuid`);
-  const attached = attach.map((disk) => disk.uuid);
-  const detached = detach.map((disk) => disk.uuid);
-  if (attached.some((id) => !uuids.includes(id)) || detached.some((id) => uuids.includes(id)))
+  const handed = [...attach, ...detach];
+  if (
+    attach.some((disk) => !uuids.includes(disk.copy ?? disk.uuid)) ||
+    detach.some((disk) => uuids.includes(disk.uuid))
+  )
     refuse('invalid', `the disks of ${name} lack one that is attached, or have one that is detached`);
+  if (new Set(handed.map((disk) => disk.uuid)).size !== handed.length)
+    refuse('invalid', `a disk of ${name} is attached or detached twice: expected once`);
+  const kept = handed.filter(({ copy }) => copy === undefined).map((disk) => disk.uuid);
   for (const seen of attach) attachDisk(draft, instance, seen);
   for (const disk of detach) detachDisk(draft, instance, disk, time);
-  const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !attached.includes(disk.uuid));
+  const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
   checkNewDisks(draft, { instance: { ...instance, disks: added.map((disk) => disk.uuid) }, disks: added });
   for (const [index, given] of disks.entries()) {
     const disk = { ...given, iv_name: `disk/${index}` };
@@ -33,8 +38,8 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
     if (had !== undefined) changeDisk(draft, had, disk, time);
     else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
   }
-  for (const gone of instance.disks)
-    if (!uuids.includes(gone) && !detached.includes(gone)) draft.delete('disks', gone);
+  for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
+    if (!uuids.includes(gone) && !kept.includes(gone)) draft.delete('disks', gone);
   draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
   return null;
 }

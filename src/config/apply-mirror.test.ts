@@ -360,3 +360,63 @@ describe("an owner's copy that has failed", () => {
     refuses(state, failed, 'stale', /epoch 2: expected 1/);
   });
 });
+
+describe('detaching from a mirrored instance, and attaching to one', () => {
+  const fresh = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const place = (id: string) => ({ uuid: id, logical_id: ['loop', `/srv/${id}`] });
+  const only = (id: string, mirror = fresh) =>
+    ({
+      type: 'disks-set',
+      time,
+      uuid,
+      if_epoch: 1,
+      disks: [{ ...instanceAdd('web1', 'mirror').disks[0]!, ...place(id), mirror }],
+    }) as const;
+  const data = { uuid: disk, name: 'data', mode: 'rw' } as const;
+  const detach = (as = 'loose'): Command => ({ ...only('other'), detach: [{ ...data, copy: place(as) }] });
+  const attach = (copy = 'anew', if_serial = 1, mirror = fresh): Command => ({
+    ...only(copy, mirror),
+    attach: [{ uuid: 'loose', if_serial, copy }],
+  });
+  const admin = (admin_state: 'up' | 'down'): Command => ({
+    type: 'instance-set',
+    time,
+    uuid,
+    if_epoch: 1,
+    changes: { admin_state },
+  });
+  const failed = (id: string): Command => ({ type: 'mirror-failed', time, uuid, if_epoch: 1, disk: id });
+
+  it('nothing of the former disk is left to count', () => {
+    const state = made(admin('down'), inSync());
+    refuses(state, { ...only('other'), detach: [data] }, 'invalid', /to be copied/);
+    refuses(state, detach(disk), 'exists', /is taken/);
+    accept(state, detach());
+    const { dev_type, mirror, detached, logical_id } = state.get('disks', 'loose')!;
+    assert.deepEqual(
+      [dev_type, mirror, detached?.node, logical_id[1]],
+      ['file', undefined, 'node-1', '/srv/loose'],
+    );
+    refuses(state, attach('other'), 'exists', /is taken/);
+    refuses(state, attach('anew', 2), 'in-use', /meanwhile/);
+    refuses(state, attach('anew', 1, { ...fresh, in_sync: fresh.nodes }), 'invalid', /only its first copy/);
+    accept(state, attach());
+    assert.deepEqual(
+      state.list('disks').map((each) => [each.uuid, each.mirror]),
+      [['anew', fresh]],
+    );
+    refuses(state, inSync(), 'not-found', /no mirrored disk/);
+    refuses(state, owner('node-2'), 'invalid', /node1 only/);
+  });
+
+  it('is refused where there may be something newer or better than what was copied', () => {
+    const after = (...more: Command[]) => made(admin('down'), inSync(), ...more);
+    const recover: Command = { type: 'cluster-recover', time, generation: 9, node: 'node-3', words: [] };
+    refuses(after(admin('up')), detach(), 'invalid', /is up/);
+    refuses(after(owner('node-2')), detach(), 'stale', /epoch/);
+    refuses(after(failed(disk)), detach(), 'denied', /has failed/);
+    refuses(after(recover), detach(), 'denied', /in doubt/);
+    refuses(after(detach(), admin('up')), attach(), 'invalid', /is up/);
+    refuses(after(detach(), failed('other')), attach(), 'denied', /has failed/);
+  });
+});

@@ -303,11 +303,20 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     if_epoch: is.ordinal,
     disks: z.array(is.newDisk).max(limits.disks_per_instance),
     attach: maybe(
-      z.array(z.strictObject({ uuid: is.id, if_serial: is.count })).max(limits.disks_per_instance),
+      z
+        .array(z.strictObject({ uuid: is.id, if_serial: is.count, copy: maybe(is.id) }))
+        .max(limits.disks_per_instance),
     ),
     detach: maybe(
       z
-        .array(z.strictObject({ uuid: is.id, name: z.nullable(is.name), mode: z.enum(['rw', 'ro']) }))
+        .array(
+          z.strictObject({
+            uuid: is.id,
+            name: z.nullable(is.name),
+            mode: z.enum(['rw', 'ro']),
+            copy: maybe(z.strictObject({ uuid: is.id, logical_id: is.logicalId })),
+          }),
+        )
         .max(limits.disks_per_instance),
     ),
   }),

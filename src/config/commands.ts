@@ -338,9 +338,17 @@ export type Command =
       readonly if_epoch: number;
       readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
       /** Those among them that are detached until now, and have not changed since they had that serial number. */
-      readonly attach?: readonly { readonly uuid: string; readonly if_serial: number }[];
+      readonly attach?: readonly {
+        readonly uuid: string;
+        readonly if_serial: number;
+        /** For a mirrored instance: uuid of the new disk that is among them in its place, with its data. It is forgotten. */
+        readonly copy?: string;
+      }[];
       /** Those left out that are kept, detached, with that name and mode. */
-      readonly detach?: readonly Pick<Disk, 'uuid' | 'name' | 'mode'>[];
+      readonly detach?: readonly (Pick<Disk, 'uuid' | 'name' | 'mode'> & {
+        /** Of a mirrored one, which is forgotten: the `file` disk that is kept in its place, with the data of the owner's copy. */
+        readonly copy?: Pick<Disk, 'uuid' | 'logical_id'>;
+      })[];
     }
   /** Forgets a detached disk, unless it has changed since it had that serial number. Value: null. */
   | { readonly type: 'disk-remove'; readonly time: number; readonly uuid: string; readonly if_serial: number }

@@ -364,6 +364,9 @@ const diskMirror: z.ZodType<DiskMirror> = z.strictObject({
   stale: z.exactOptional(z.array(id).max(limits.stale_copies)),
 });
 
+/** Where a disk's data is. */
+export const logicalId = z.array(z.union([text, z.number()])).max(16);
+
 /** A disk as `instance-add` carries it. */
 export const newDisk: z.ZodType<Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>> = z.strictObject({
   uuid: id,
@@ -371,7 +374,7 @@ export const newDisk: z.ZodType<Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>> = z
   dev_type: name,
   size: z.int().min(1).max(limits.disk_mib),
   mode: z.enum(['rw', 'ro']),
-  logical_id: z.array(z.union([text, z.number()])).max(16),
+  logical_id: logicalId,
   iv_name: name,
   instance: id,
   mirror: z.exactOptional(diskMirror),

@@ -53,8 +53,8 @@ const otherGroup = (world: FakeWorld) => {
   world.apply({ type: 'node-set', time: 1, uuid: node_uuid(3), changes: { group: 'group-2' } });
 };
 /** Beside web; of an instance that is gone. */
-const withDetached = (world: FakeWorld) => {
-  world.addInstance('web', { template: 'file' });
+const withDetached = (world: FakeWorld, its = { template: 'file', up: true }) => {
+  world.addInstance('web', its);
   const uuid = world.addInstance('old', { template: 'file', up: false });
   const {
     serial_no: _serial,
@@ -584,6 +584,25 @@ const scenarios: readonly Scenario[] = [
     check: (w) => {
       const { plugged, disks } = w.nodes.get(node_uuid(1))!;
       assert.deepEqual([web(w)?.disks, [...plugged], disks.size], [['disk-old'], ['disk-old'], 2]);
+    },
+  },
+  {
+    name: 'a mirrored instance gets a detached disk, and its own is detached',
+    op: {
+      OP_ID: 'OP_INSTANCE_SET_PARAMS',
+      instance_name: 'web',
+      disks: [
+        ['attach', -1, { uuid: 'disk-old' }],
+        ['detach', 0, {}],
+      ],
+    },
+    prepare: (w) => withDetached(w, { template: 'mirror', up: false }),
+    check: (w) => {
+      const [own] = web(w)!.disks;
+      const loose = w.state.list('disks').find(({ detached }) => detached)!.uuid;
+      const files = [1, 2].map((n) => [...w.nodes.get(node_uuid(n))!.disks]);
+      assert.deepEqual(files, [[own, loose], [own]]);
+      assert.deepEqual(w.state.get('disks', own!)?.mirror?.in_sync, [node_uuid(1)]);
     },
   },
   {

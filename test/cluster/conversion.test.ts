@@ -38,12 +38,16 @@ describe('conversion of disks', { timeout: 900_000 }, () => {
     return { count: counts.at(-1)!, hash: hash! };
   }
 
-  test('file, mirror, file, sharedfile: the same bytes each time', async () => {
+  test('file, mirror, detached and back, file, sharedfile: the same bytes each time', async () => {
     const refused = await cli(lab, leader, ['instance', 'modify', '-t', 'mirror', instance]);
     assert.match(refused.stderr, /web1 is up: expected it to be down while its disks are converted/);
 
     const as_file = await countAndStop(0);
     await convert('-t', 'mirror', '-n', second);
+    await convert('--disk', '0:name=root', '--disk', 'add:size=16');
+    await convert('--disk', 'root:detach');
+    assert.deepEqual([hashesOn(home).length, hashesOn(second).length], [2, 1], 'detached, it has one copy');
+    await convert('--disk', 'attach:name=root', '--disk', '0:remove');
     assert.deepEqual(hashesOn(home), [as_file.hash]);
     await run('instance', 'startup', instance);
     await inSync(lab, leader);

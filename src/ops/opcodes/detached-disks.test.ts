@@ -59,7 +59,9 @@ test('what is not safe is refused, and changes nothing', async () => {
   for (const [op, why] of [
     [change('file', attach), /is on node n2/],
     [change('sharedfile', attach), /is of template file/],
-    [change('mirror', ['add', { size: 128 }], ['detach', 0, {}]), /is mirrored/],
+    [change('mirror', attach), /is on node n2/],
+    [change('mirror', attach, attach), /twice/],
+    [change('mirror', attach, ['remove', {}]), /lack one that is attached/],
     [change('a', ['attach', { uuid: 'disk-b' }]), /no detached disk "disk-b"/],
     [change('a', attach, attach), /same uuid/],
     [change('a', attach, ['remove', {}]), /lack one that is attached/],

@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Attached, Detached } from '../../config/apply-detached.ts';
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Disk, Instance, Nic, Params } from '../../config/model.ts';
@@ -19,7 +20,15 @@ import { diskToAttach, refuseEarly } from './detached-disks.ts';
 import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
 import { areNamesOnly, type Plugging, plug, unplug } from './device-plug.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
-import { max_disks, max_nics, planDisks, planNics, readDisk, readNic } from './instance-spec.ts';
+import {
+  type DiskRequest,
+  max_disks,
+  max_nics,
+  planDisks,
+  planNics,
+  readDisk,
+  readNic,
+} from './instance-spec.ts';
 import {
   clusterOf,
   factsOfAny,
@@ -53,6 +62,10 @@ export interface DevicePlan {
   readonly removed: readonly PlacedDisk[];
   /** Those that come and go with their data. Absent: none. */
   readonly handed?: Required<Pick<Extract<Command, { type: 'disks-set' }>, 'attach' | 'detach'>>;
+  /** Of a mirrored instance they are copied (apply-detached.ts): the disks that are made to be the detached ones. Absent: none. */
+  readonly loose?: readonly NewDisk[];
+  /** What those, and those that are made for attached ones, are filled from, by their uuids. */
+  readonly sources?: Readonly<Record<string, PlacedDisk>>;
   /** uuid of the node of the second copies; null: there are none. */
   readonly second: string | null;
   /** What its host is to be asked for, of the NICs that are new or changed. */
@@ -87,7 +100,7 @@ export function planDevices(
   const group = groupOfNode(ctx.state, node);
   checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
   const kept = new Set(disks?.after.map(({ uuid }) => uuid));
-  const { attach = [], detach = [] } = disks ?? {};
+  const { attach = [], detach = [], loose = [], sources = {} } = disks ?? {};
   const gained = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
   const made = gained.filter(({ uuid }) => !attach.some((each) => each.uuid === uuid));
   const lost = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
@@ -107,7 +120,7 @@ export function planDevices(
     disks: disks?.after ?? null,
     nics: nics && withEarlyAddresses(ctx, instance.uuid, nics.after),
     made,
-    removed: removed.map(({ template, spec }) => ({ template, spec })),
+    removed: [...removed.map(({ template, spec }) => ({ template, spec })), ...Object.values(sources)],
     second,
     links: new_nics.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)),
     report: [...(disks?.report ?? []), ...(nics?.report ?? [])],
@@ -117,7 +130,7 @@ export function planDevices(
     coming: uuids(...gained, ...new_nics),
   };
   if (attach.length + detach.length === 0) return plan;
-  const handing = { ...plan, handed: { attach, detach } };
+  const handing = { ...plan, handed: { attach, detach }, loose, sources };
   for (const command of deviceCommands(ctx, handing)) refuseEarly(ctx, command);
   return handing;
 }
@@ -149,27 +162,52 @@ function changeDisks(
       `instance ${instance.name} has disk template diskless: expected another one for it to have disks`,
       'wrong_state',
     );
-  const attach: { uuid: string; if_serial: number }[] = [];
-  const detach: Pick<Disk, 'uuid' | 'name' | 'mode'>[] = [];
+  const mirrored = disk_template === mirror_template;
+  const attach: Attached[] = [];
+  const detach: Detached[] = [];
+  const loose: NewDisk[] = [];
+  const sources: Record<string, PlacedDisk> = {};
+  const plan = (template: string, request: DiskRequest): NewDisk => {
+    if (template === mirror_template && second === null)
+      throw new OpError(
+        'OpPrereqError',
+        `instance ${instance.name} has no second node: expected one for a new disk; skein instance replace-disks -n NODE ${instance.name}`,
+        'wrong_state',
+      );
+    const nodes = template === mirror_template ? [instance.owner.node, second!] : null;
+    const home = diskHomeOf(ctx.state, instance);
+    return planDisks(clusterOf(ctx.state), template, home, [request], nodes, () => ctx.draw.uuid())[0]!;
+  };
+  const planCopy = (template: string, from: NewDisk): NewDisk => {
+    const copy = plan(template, { size_mib: from.size, mode: from.mode, name: from.name });
+    sources[copy.uuid] = placed(instance.name, [from])[0]!;
+    return copy;
+  };
   const changed = changeDevices('disk', had, max_disks, changes, {
-    take({ uuid, name, mode }, verb) {
-      if (verb === 'detach') detach.push({ uuid, name, mode });
+    take(disk, verb) {
+      if (verb !== 'detach') return;
+      const { uuid, name, mode } = disk;
+      const copy = mirrored ? planCopy('file', disk) : null;
+      if (copy) loose.push(copy);
+      detach.push({
+        uuid,
+        name,
+        mode,
+        ...(copy && { copy: { uuid: copy.uuid, logical_id: copy.logical_id } }),
+      });
     },
     add(fields, index, verb) {
       if (verb === 'attach') {
         const { detached: _until_now, ...disk } = diskToAttach(ctx.state, fields);
-        attach.push({ uuid: disk.uuid, if_serial: disk.serial_no });
-        const device = { ...withoutBirth(disk), instance: instance.uuid, iv_name: `disk/${index}` };
+        check(disk);
+        const copy = mirrored ? planCopy(disk_template, disk) : null;
+        attach.push({ uuid: disk.uuid, if_serial: disk.serial_no, ...(copy && { copy: copy.uuid }) });
+        const device = copy ?? { ...withoutBirth(disk), instance: instance.uuid, iv_name: `disk/${index}` };
         return { device, shown: { size: disk.size, mode: disk.mode } };
       }
       const request = readDisk(fields, index);
       check(request);
-      const nodes = second === null ? null : [instance.owner.node, second];
-      const home = diskHomeOf(ctx.state, instance);
-      const [device] = planDisks(clusterOf(ctx.state), disk_template, home, [request], nodes, () =>
-        ctx.draw.uuid(),
-      );
-      return { device: device!, shown: { size: request.size_mib, mode: request.mode } };
+      return { device: plan(disk_template, request), shown: { size: request.size_mib, mode: request.mode } };
     },
     modify(disk, fields, index) {
       const { size, mode, name } = disk;
@@ -189,7 +227,7 @@ function changeDisks(
     throw wrongInput(
       `instance ${instance.name} would have no disks: expected at least one with the disk template ${disk_template}`,
     );
-  return { ...changed, attach, detach };
+  return { ...changed, attach, detach, loose, sources };
 }
 
 function changeNics(ctx: RunContext, instance: Instance, changes: readonly DeviceChange[]) {
@@ -241,7 +279,7 @@ function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<strin
 
 /** Up to the entry that {@link deviceCommands} is a part of. */
 export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
-  const { facts, made, removed, second } = plan;
+  const { facts, made, removed, second, loose = [], sources = {} } = plan;
   if (facts.forthcoming || (plan.disks === null && plan.nics === null)) return;
   const changes = made.length + removed.length > 0 || plan.links.length > 0 || plan.handed !== undefined;
   if (changes && plan.when === 'down') await awaitDown(ctx, facts);
@@ -254,8 +292,12 @@ export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise
         'environment_error',
       );
   }
-  if (made.length > 0)
-    await makeNewDisks(ctx, facts, placed(facts.name, made), facts.owner.node, second, null);
+  const make = (disks: readonly NewDisk[], other: string | null): Promise<void> => {
+    const from = disks.map(({ uuid }) => sources[uuid] ?? null);
+    return makeNewDisks(ctx, facts, placed(facts.name, disks), facts.owner.node, other, from);
+  };
+  if (made.length > 0) await make(made, second);
+  if (loose.length > 0) await make(loose, null);
   if (removed.length > 0) await announceRemoval(ctx, removed, holders(plan));
   await unplug(ctx, facts, plan.leaving, plan.cables ?? []);
 }
@@ -286,8 +328,15 @@ export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<v
     const [owner, ...others] = holders(plan);
     await removeFormer(ctx, plan.removed, owner!, others);
   }
-  for (const { uuid } of plan.handed?.detach ?? [])
-    await ctx.log(`disk ${uuid} is detached, and keeps its data (skein disk list)`);
+  for (const { uuid, copy } of plan.handed?.detach ?? [])
+    await ctx.log(
+      `disk ${uuid} is detached${copy ? ` as the file disk ${copy.uuid}` : ''}, and keeps its data (skein disk list)`,
+    );
+  for (const { uuid, copy } of plan.handed?.attach ?? [])
+    if (copy)
+      await ctx.log(
+        `disk ${uuid} is attached as the mirrored disk ${copy}; its second copy is filled when the guest runs`,
+      );
   if (plan.when === 'next-start')
     await ctx.log('the running guest has it so after its next start (skein instance reboot)', 'warning');
   await plug(ctx, plan.facts, plan.coming);

@@ -47,7 +47,7 @@ export function placed(instance_name: string, disks: readonly NewDisk[]): readon
 /**
  * Makes them on `node`, and empty second copies on `second`. The second ones first: where the node finds them there too, both
  * have the same storage.
- * @param former what is copied to them, each to its own; null: they are empty
+ * @param former what is copied to them, each to its own; null: they are empty, or that one is
  */
 export async function makeNewDisks(
   ctx: RunContext,
@@ -55,7 +55,7 @@ export async function makeNewDisks(
   disks: readonly PlacedDisk[],
   node: string,
   second: string | null,
-  former: readonly PlacedDisk[] | null,
+  former: readonly (PlacedDisk | null)[] | null,
 ): Promise<void> {
   const make = async (name: string, on: string, disk: PlacedDisk, from: PlacedDisk | null): Promise<void> => {
     const undo = {
