@@ -2,7 +2,7 @@
 
 import { attachDisk, detachDisk } from './apply-detached.ts';
 import { checkEpoch, checkNewDisks } from './apply-instance.ts';
-import { mirror_template } from './apply-mirror.ts';
+import { keepSoundCopy, mirror_template } from './apply-mirror.ts';
 import type { Command } from './commands.ts';
 import { type Draft, touched } from './draft.ts';
 import type { Disk } from './model.ts';
@@ -31,6 +31,8 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
   for (const seen of attach) attachDisk(draft, instance, seen);
   for (const disk of detach) detachDisk(draft, instance, disk, time);
   const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
+  // The other node would lack the new disk, and its better copies be of no use.
+  if (added.length > 0) keepSoundCopy(draft, instance);
   checkNewDisks(draft, { instance: { ...instance, disks: added.map((disk) => disk.uuid) }, disks: added });
   for (const [index, given] of disks.entries()) {
     const disk = { ...given, iv_name: `disk/${index}` };

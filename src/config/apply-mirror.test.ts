@@ -409,6 +409,22 @@ describe('detaching from a mirrored instance, and attaching to one', () => {
     refuses(state, owner('node-2'), 'invalid', /node1 only/);
   });
 
+  it('a new disk does not end the choice between a failed copy and the one that was sound before a recovery', () => {
+    const state = made(inSync(), failed(disk), {
+      type: 'cluster-recover',
+      time,
+      generation: 9,
+      node: 'node-3',
+      words: [],
+    });
+    refuses(
+      state,
+      { ...only('more'), disks: [...only(disk).disks, ...only('more').disks] },
+      'denied',
+      /your choice/,
+    );
+  });
+
   it('is refused where there may be something newer or better than what was copied', () => {
     const after = (...more: Command[]) => made(admin('down'), inSync(), ...more);
     const recover: Command = { type: 'cluster-recover', time, generation: 9, node: 'node-3', words: [] };
