@@ -56,7 +56,10 @@ test('without --yes it only says what would be', async () => {
   assert.equal(status, 0, err);
   assert.match(out, /^Cluster ganeti.example.com of Ganeti 3.0, 2 nodes, 2 of them members here$/m);
   assert.match(out, /^instances +5 +0 +0$/m);
-  assert.match(out, /^ {2}the cluster: zeroing_image is left out: there are no helper guests$/m);
+  assert.match(
+    out,
+    /^ {2}the cluster: zeroing_image is left out: set it anew, to a raw image that boots from virtio$/m,
+  );
   assert.match(err, /Nothing was changed. To enter it: the same with --yes/);
   const both = await run('import', 'ganeti', '--yes', '--dry-run', 'config.data');
   assert.match(both.err, /Nothing was changed/);

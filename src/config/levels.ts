@@ -28,6 +28,7 @@ type Feature =
   | 'a detached disk'
   | 'a forthcoming instance'
   | 'a given certificate'
+  | 'a zeroing image'
   | 'a uid pool';
 
 /** What the first level did not have. */
@@ -45,6 +46,7 @@ const since: { readonly [type in Feature]?: number } = {
   'a forthcoming instance': 2,
   'a given certificate': 2,
   'a uid pool': 2,
+  'a zeroing image': 2,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -55,6 +57,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
   ['cluster', 2, 'certificates of renew-crypto --rapi-certificate', 'rapi_pem'],
   ['cluster', 2, 'uids in a pool', 'uid_pool'],
+  ['cluster', 2, 'zeroing images', 'zeroing_image'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

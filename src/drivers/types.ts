@@ -429,6 +429,15 @@ export interface GuestSpec {
   readonly exclusive?: 'cpu' | 'numa';
   /** The cluster's, for `security_model=pool`. */
   readonly uid_pool?: readonly (readonly [first: number, last: number])[];
+  readonly helper?: Helper;
+}
+
+/** What an instance boots for once in place of its own system. */
+export interface Helper {
+  /** Of this one run. */
+  readonly id: string;
+  /** A raw disk image, which is never written. */
+  readonly image: string;
 }
 
 export interface GuestInfo {
@@ -628,6 +637,8 @@ export interface HypervisorDriver {
   console(name: string): ConsoleInfo;
   /** Removes sockets, logs and taps of a guest that is gone. */
   cleanup(name: string): Promise<void>;
+  /** Ends the guest if it is this helper, which has `timeout_ms` to power off. Absent: it boots no helpers. */
+  endHelper?(name: string, id: string, timeout_ms: number): Promise<void>;
 }
 
 // ---------------------------------------------------------------- OS definitions

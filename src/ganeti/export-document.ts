@@ -134,6 +134,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     shared_file_storage_dir: cluster.shared_file_storage_dir,
     hidden_os: cluster.hidden_os ?? [],
     blacklisted_os: cluster.blacklisted_os ?? [],
+    zeroing_image: cluster.zeroing_image ?? '',
     uid_pool: cluster.uid_pool ?? [],
     instance_communication_network: cluster.instance_communication_network ?? '',
     enabled_user_shutdown: cluster.enabled_user_shutdown ?? false,
@@ -161,7 +162,6 @@ const fixed_settings = {
   prealloc_wipe_disks: false,
   candidate_certs: {},
   install_image: '',
-  zeroing_image: '',
   compression_tools: ['gzip', 'gzip-fast', 'gzip-slow'],
   data_collectors: Object.fromEntries(
     ['cpu-avg-load', 'xen-cpu-avg-load', 'diskstats', 'drbd', 'inst-status-xen', 'lv'].map((name) => [

@@ -128,7 +128,7 @@ const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[
   ['default_iallocator', ['hail', ''], 'placement is built in'],
   ['default_iallocator_params', [{}], 'placement is built in'],
   ['install_image', [''], 'there are no installations by a helper guest'],
-  ['zeroing_image', [''], 'there are no helper guests'],
+  ['zeroing_image', [''], 'set it anew, to a raw image that boots from virtio'],
   [
     'instance_communication_network',
     [''],

@@ -10,7 +10,7 @@ import {
   submit,
   three_nodes,
 } from '../config/test-fixtures.ts';
-import type { DiskSpec, MirrorDriver, StorageDriver } from '../drivers/types.ts';
+import type { DiskSpec, HypervisorDriver, MirrorDriver, StorageDriver } from '../drivers/types.ts';
 import { openJournal, type Undo } from './journal.ts';
 import { createLeftovers } from './leftovers.ts';
 import { createTestEnv, settled } from './test-env.ts';
@@ -62,7 +62,10 @@ async function rig() {
       ['file', driver],
       ['mirror', driver],
     ]);
-    const drivers = { storage, mirror };
+    const kvm = {
+      endHelper: async (_name, id) => void removed.push(id),
+    } as Partial<HypervisorDriver> as HypervisorDriver;
+    const drivers = { storage, mirror, hypervisors: new Map([['kvm', kvm]]) };
     return {
       journal,
       leftovers: createLeftovers({
@@ -97,6 +100,21 @@ test('a step that was begun before the host was lost: its disk goes when the job
   leftovers.tidy();
   await settled();
   assert.deepEqual([removed, files.size], [['aaaa'], 0]);
+});
+
+test('a helper that outlived its job is ended, also in a recovered cluster', async () => {
+  const { removed, start, endJob } = await rig();
+  const { journal, leftovers } = await start();
+  const undo = {
+    verb: 'helper.end',
+    args: { name: 'web1', hypervisor: 'kvm', id: 'h' },
+    generation: cluster.generation - 1,
+  };
+  await journal.once(key, 'helper.run', async () => ({ ok: true, value: null }), undo);
+  endJob();
+  leftovers.tidy();
+  await settled();
+  assert.deepEqual(removed, ['h']);
 });
 
 test('never a disk that the configuration has, by uuid or by path; nor one of another generation', async () => {

@@ -26,7 +26,7 @@ export interface LeftoversDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'fatal'>;
   readonly journal: Pick<Journal, 'jobs' | 'undos' | 'forget'>;
   readonly state: Pick<StateView, 'get' | 'find'>;
-  readonly drivers: Pick<Drivers, 'storage' | 'mirror'>;
+  readonly drivers: Pick<Drivers, 'storage' | 'mirror' | 'hypervisors'>;
   readonly node_uuid: string;
   /** The applied state is that of now: a lease lives that names an index applied here. */
   isCurrent(): boolean;
@@ -64,6 +64,7 @@ const disk_spec = z.object({
 });
 const removal = z.object({ template: z.string(), disk: disk_spec });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
+const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
 const migration_verbs: ReadonlySet<string> = new Set(['instance.stay', 'instance.unreceive']);
 
 class NotYet extends Error {}
@@ -83,6 +84,10 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
   }
 
   async function takeBack({ verb, args, generation }: Undo): Promise<void> {
+    if (verb === 'helper.end') {
+      const { name, hypervisor, id } = helper.parse(args);
+      await drivers.hypervisors.get(hypervisor)?.endHelper?.(name, id, 0);
+    }
     if (state.get('cluster', cluster_key)?.generation !== generation) return;
     if (migration_verbs.has(verb)) {
       for (const { template, spec } of several.parse(args).disks)

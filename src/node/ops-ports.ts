@@ -49,6 +49,7 @@ const attempt_timeout_ms: Partial<Record<VerbName, number>> = {
   'disk.create': 10 * 60 * 1000,
   'instance.stop': 60 * 60 * 1000,
   'instance.send': 60 * 60 * 1000,
+  'helper.run': 60 * 60 * 1000,
   'node.hooks': 10 * 60 * 1000,
   'test.delay': 60 * 60 * 1000,
 };

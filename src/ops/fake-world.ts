@@ -95,7 +95,7 @@ export interface FakeWorld {
       readonly template?: string;
       readonly up?: boolean;
       /** `lxc` migrates nothing. */
-      readonly hypervisor?: 'fake' | 'lxc';
+      readonly hypervisor?: 'fake' | 'lxc' | 'kvm';
     },
   ): string;
 }
@@ -289,6 +289,9 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         for (const each of reached) each.disks.delete((args.disk as { uuid: string }).uuid);
         return null;
       }
+      case 'helper.end':
+        return null;
+      case 'helper.run':
       case 'instance.start':
         if (
           !instance ||
@@ -304,6 +307,10 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         for (const [other, each] of nodes) {
           if (other !== uuid && each.guests.has(instance.name))
             throw new Error(`double run of ${instance.name} on ${other} and ${uuid}`);
+        }
+        if (verb === 'helper.run') {
+          if (node.guests.has(instance.name)) throw new Error(`${instance.name} runs beside its helper`);
+          return { in_time: true };
         }
         node.guests.set(instance.name, Number(args.epoch));
         return null;

@@ -41,6 +41,7 @@ const abortable: ReadonlySet<string> = new Set<VerbName>([
   'transfer.send',
   'transfer.receive',
   'os.create',
+  'helper.run',
   'instance.send',
   'instance.unplug',
   'node.hooks',

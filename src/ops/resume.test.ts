@@ -225,6 +225,31 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
+    name: 'backup with zeroing',
+    op: {
+      OP_ID: 'OP_BACKUP_EXPORT',
+      instance_name: 'web',
+      target_node: 'n3',
+      compress: 'gzip',
+      zero_free_space: true,
+    },
+    prepare: (w) => {
+      w.apply({
+        type: 'cluster-set',
+        time: 1,
+        changes: { zeroing_image: '/zero', enabled_hypervisors: ['fake', 'kvm'] },
+      });
+      withWeb({ hypervisor: 'kvm' })(w);
+    },
+    check: (w) => {
+      assert.deepEqual(
+        [...new Set(w.calls.map(({ verb }) => verb))],
+        ['instance.stop', 'helper.run', 'backup.write', 'instance.start'],
+      );
+      assert.deepEqual(runsOn(w), [node_uuid(1)]);
+    },
+  },
+  {
     name: 'export to another cluster',
     op: sendAway,
     prepare: withWeb(),

@@ -144,6 +144,18 @@ export interface NodeVerbs {
     };
     result: null;
   };
+  /** As `instance.start`, from another image; over when that has ended, or was shut down after `timeout_ms`. */
+  'helper.run': {
+    args: {
+      instance: string;
+      epoch: number;
+      helper: import('../drivers/types.ts').Helper;
+      timeout_ms: number;
+      shutdown_ms: number;
+    };
+    result: { in_time: boolean };
+  };
+  'helper.end': { args: { name: string; hypervisor: string; id: string }; result: null };
   /** With `cleanup`, what `instance.cleanup` removes is gone, too, if it says `cleaned`. */
   'instance.stop': {
     args: { instance: string; name: string; hypervisor: string; timeout_ms: number; cleanup?: boolean };

@@ -18,6 +18,7 @@ import { describeBackup, removeBackup, restoreBackup, writeBackup } from './back
 import { awaitCertificate, checkCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';
 import { discardDisks, makeDisk } from './disk-change.ts';
+import { endHelper, runHelper } from './helper.ts';
 import { runHooks } from './hooks.ts';
 import { balloonInstance, mayPlug, plugDevices, unplugDevices } from './hotplug.ts';
 import {
@@ -82,6 +83,8 @@ const actions: Actions = {
   'instance.balloon': balloonInstance,
   'instance.start': startInstance,
   'instance.stop': stopInstance,
+  'helper.run': runHelper,
+  'helper.end': endHelper,
   'instance.reset': resetInstance,
   'instance.cleanup': cleanupInstance,
   'instance.describe': describeInstance,
@@ -123,6 +126,7 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
   'os.create',
   'os.rename',
   'instance.start',
+  'helper.run',
   'instance.receive',
   'instance.arrive',
 ]);
@@ -134,6 +138,7 @@ const writers: ReadonlySet<VerbName> = new Set([
   'transfer.receive',
   'os.create',
   'os.rename',
+  'helper.run',
 ]);
 
 export interface StepCall {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
-import type { DiskSpec, GuestDisk, HypervisorDriver, OsRun } from '../../drivers/types.ts';
+import type { DiskSpec, GuestDisk, Helper, HypervisorDriver, OsRun } from '../../drivers/types.ts';
 import type { NodeVerbs, PlacedDisk } from '../../ops/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs, guestSpec } from '../guest-spec.ts';
@@ -66,7 +66,14 @@ async function mirrorsForStart(
   return await prepareMirrors(world, uuid, check);
 }
 
-export const startInstance: Actions['instance.start'] = async (world, args) => {
+export const startInstance: Actions['instance.start'] = (world, args) => bootInstance(world, args);
+
+/** @param helper what it boots in place of its own system, without NICs */
+export async function bootInstance(
+  world: ActionWorld,
+  args: NodeVerbs['instance.start']['args'],
+  helper?: Helper,
+): Promise<null> {
   const instance = instanceOf(world, args.instance);
   checkOwner(world, instance, args.epoch);
   mayStart(world, instance);
@@ -83,9 +90,12 @@ export const startInstance: Actions['instance.start'] = async (world, args) => {
   // The configuration may have moved on while the disks were looked up.
   check();
   // If it has ended since, another would run without its second copies, which the log believes in.
-  await driver.start(spec, { paused: args.paused, here: mirrors === null });
+  await driver.start(helper ? { ...spec, helper, nics: [] } : spec, {
+    paused: args.paused,
+    here: mirrors === null,
+  });
   return null;
-};
+}
 
 export const stopInstance: Actions['instance.stop'] = async (world, args) => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);

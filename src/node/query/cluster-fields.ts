@@ -39,6 +39,7 @@ const stored: readonly (readonly [name: keyof Cluster, title: string, kind: Fiel
   ['file_storage_dir', 'FileStorageDir', 'text', 'For file disks'],
   ['shared_file_storage_dir', 'SharedFileStorageDir', 'text', 'For sharedfile disks'],
   ['enabled_user_shutdown', 'UserShutdown', 'bool', 'Whether instances may shut themselves down'],
+  ['zeroing_image', 'ZeroingImage', 'text', 'What instances boot to zero their free space'],
   ['uid_pool', 'UidPool', 'other', 'Users of guests with security_model=pool'],
   [
     'instance_communication_network',

@@ -19,7 +19,7 @@ const fixed = {
   ...{ gluster_storage_dir: '', maintain_node_health: false, reserved_lvs: [] },
   ...{ default_iallocator: 'hail', default_iallocator_params: {}, prealloc_wipe_disks: false },
   install_image: '',
-  ...{ zeroing_image: '', compression_tools: [], enabled_data_collectors: {}, data_collector_interval: {} },
+  ...{ compression_tools: [], enabled_data_collectors: {}, data_collector_interval: {} },
   ...{ modify_ssh_setup: false, ssh_key_type: 'rsa', ssh_key_bits: 2048 },
 };
 
@@ -69,6 +69,7 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     tags: cluster.tags,
     primary_ip_version: cluster.primary_ip_family === 2 ? 4 : 6,
     enabled_disk_templates: cluster.enabled_disk_templates.map(templateForClients),
+    zeroing_image: cluster.zeroing_image ?? '',
     uid_pool: cluster.uid_pool ?? [],
     instance_communication_network: cluster.instance_communication_network ?? '',
     enabled_user_shutdown: cluster.enabled_user_shutdown ?? false,

@@ -7,7 +7,6 @@
 import type { RunContext } from '../op-context.ts';
 import {
   flag,
-  idle,
   integer,
   name,
   nullable,
@@ -24,11 +23,10 @@ import { sendElsewhere } from './backup-send.ts';
 import {
   type ExportSource,
   exportFacts,
+  readyForExport,
   startAfterExport,
   staysDown,
-  stopForExport,
 } from './export-source.ts';
-import { no_helpers } from './idle-params.ts';
 import { removeStopped } from './instance-remove.ts';
 import {
   findNode,
@@ -40,6 +38,7 @@ import {
   refOf,
 } from './lookup.ts';
 import { compression, signedText, targets } from './transfer-params.ts';
+import { checkZeroing, zeroing_params } from './zero-free-space.ts';
 
 const nodeOrTargets: Param<string | readonly (readonly unknown[])[]> = {
   expected: 'the name of a node, or a list of where another cluster takes each disk',
@@ -59,9 +58,7 @@ const parse = parser({
   ignore_remove_failures: optional(flag, false),
   x509_key_name: nullable(signedText),
   destination_x509_ca: nullable(text),
-  zero_free_space: idle(no_helpers, false),
-  zeroing_timeout_fixed: idle(no_helpers, null),
-  zeroing_timeout_per_mib: idle(no_helpers, null),
+  ...zeroing_params,
   // Leave for the guest to be down until its disks are copied, as it always is.
   long_sleep: optional(flag, false),
 });
@@ -78,6 +75,7 @@ export const backupExport: Opcode<ExportParams> = {
     const { instance_name, instance_uuid, mode, long_sleep, ...others } = parse(input);
     if (long_sleep && !others.shutdown)
       throw wrongInput('OP_BACKUP_EXPORT: long_sleep is given, and shutdown is false: expected true');
+    checkZeroing(others);
     const { target_node, target_node_uuid, x509_key_name, destination_x509_ca, ...rest } = others;
     const instance = refOf('instance_name', instance_name, instance_uuid);
     if (mode === 'remote') {
@@ -116,14 +114,14 @@ export const backupExport: Opcode<ExportParams> = {
 };
 
 async function writeBackup(ctx: RunContext, given: ExportSource, ref: string): Promise<InstanceFacts> {
-  const { facts, target } = await ctx.learn('plan', () => {
+  const { facts: planned, target } = await ctx.learn('plan', () => {
     const { uuid, name: node_name, offline } = needNode(ctx.state, ref);
     if (offline) throw new OpError('OpPrereqError', `node ${node_name} is marked offline`, 'wrong_state');
     return { facts: exportFacts(ctx, given), target: { uuid, name: node_name } };
   });
   ctx.foretell({ target: target.uuid });
+  const facts = await readyForExport(ctx, planned, given);
   const { uuid, owner } = facts;
-  await stopForExport(ctx, facts, given.shutdown_timeout);
   await ctx.log(`copying ${facts.disks.length} disks of instance ${facts.name} to node ${target.name}`);
   const args = { instance: uuid, from: owner.node, ...(given.compress && { compress: true }) };
   const written = await ctx.step('write', target.uuid, 'backup.write', args, {

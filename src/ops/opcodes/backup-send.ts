@@ -9,9 +9,9 @@ import type { ExportTarget } from '../types.ts';
 import {
   type ExportSource,
   exportFacts,
+  readyForExport,
   startAfterExport,
   staysDown,
-  stopForExport,
 } from './export-source.ts';
 import { removeStopped } from './instance-remove.ts';
 import type { InstanceFacts } from './lookup.ts';
@@ -21,16 +21,16 @@ export async function sendElsewhere(
   given: ExportSource,
   target: ExportTarget,
 ): Promise<InstanceFacts> {
-  const facts = await ctx.learn('plan', () => {
+  const planned = await ctx.learn('plan', () => {
     const found = exportFacts(ctx, given);
     if (found.disks.length === target.disks.length) return found;
     throw wrongInput(
       `instance ${found.name} has ${found.disks.length} disks, and the other cluster expects ${target.disks.length}`,
     );
   });
-  const { uuid, owner } = facts;
+  const { uuid, owner } = planned;
   await ctx.step('check', owner.node, 'transfer.check', target);
-  await stopForExport(ctx, facts, given.shutdown_timeout);
+  const facts = await readyForExport(ctx, planned, given);
   await ctx.log(`sending ${facts.disks.length} disks of instance ${facts.name} to another cluster`);
   const args = { ...target, instance: uuid, compress: given.compress };
   await ctx.step('send', owner.node, 'transfer.send', args, { commit: () => staysDown(ctx, facts, given) });

@@ -88,6 +88,12 @@ const netdev: Param<string> = {
   read: (value) => (typeof value === 'string' && /^[A-Za-z0-9_.:-]{1,15}$/.test(value) ? value : undefined),
 };
 
+const imagePath: Param<string> = {
+  expected: 'the absolute path of a raw disk image on the nodes, or "" for none',
+  required: true,
+  read: (value) => (typeof value === 'string' && checkDirectory(value) === null ? value : undefined),
+};
+
 const parse = parser({
   force: optional(flag, false),
   enabled_hypervisors: nullable(listOf(oneOf(...known_hypervisors), 16)),
@@ -122,6 +128,7 @@ const parse = parser({
   add_uids: nullable(uid_ranges),
   remove_uids: nullable(uid_ranges),
   instance_communication_network: nullable(text),
+  zeroing_image: nullable(imagePath),
   ...state_params,
   ...idle_cluster_params,
 }); // prettier-ignore
@@ -242,6 +249,7 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
     add_uids,
     remove_uids,
     instance_communication_network: network,
+    zeroing_image,
     ...plain
   } = most;
   const changes: Record<string, unknown> = Object.fromEntries(
@@ -269,6 +277,8 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   if (String(pool) !== String(cluster.uid_pool ?? [])) changes.uid_pool = pool;
   if (network || (network === '' && cluster.instance_communication_network))
     changes.instance_communication_network = network;
+  if (zeroing_image !== null && zeroing_image !== (cluster.zeroing_image ?? ''))
+    changes.zeroing_image = zeroing_image;
   if (ha) changes.ha = ha;
   if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);

@@ -7,8 +7,9 @@ import { OpError } from '../types.ts';
 import { setAdminState, startGuest, stopGuest } from './instance-steps.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from './lookup.ts';
 import { awaitDown } from './need-down.ts';
+import { planZeroing, type Zeroing, zeroFreeSpace } from './zero-free-space.ts';
 
-export interface ExportSource {
+export interface ExportSource extends Zeroing {
   readonly instance: string;
   readonly shutdown: boolean;
   /** Seconds. */
@@ -38,8 +39,22 @@ export function exportFacts({ state }: RunContext, { instance, shutdown }: Expor
   return facts;
 }
 
+/** Stops it, and zeroes its free space if that is asked for. Answers the facts that hold then. */
+export async function readyForExport(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  given: ExportSource,
+): Promise<InstanceFacts> {
+  const zeroing = given.zero_free_space && (await ctx.learn('zeroing', () => planZeroing(ctx, facts, given)));
+  await stopForExport(ctx, facts, given.shutdown_timeout);
+  if (!zeroing) return facts;
+  await zeroFreeSpace(ctx, facts, zeroing, given.shutdown_timeout);
+  // Its epoch may be another, and its copy of a mirrored disk may have failed under the helper.
+  return await ctx.learn('zeroed', () => exportFacts(ctx, { ...given, instance: facts.uuid }));
+}
+
 /** It runs again when the op is undone. */
-export async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {
+async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {
   if (facts.admin_state !== 'up') return awaitDown(ctx, facts);
   if (await stopGuest(ctx, facts, timeout_s, facts.owner.epoch)) return;
   throw new OpError(

@@ -7,6 +7,7 @@ import type { GuestSpec } from '../../types.ts';
 import { cdrom_images, imageSource } from './cdrom-image.ts';
 import { bootIndex, diskParts, escaped, flag, nicParts, str } from './guest-devices.ts';
 import type { GuestFiles } from './guest-directory.ts';
+import { helperDisk } from './helper-guest.ts';
 import { peripherals } from './peripherals.ts';
 
 export interface KvmArguments {
@@ -150,6 +151,7 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...['-rtc', flag(guest.hvparams, 'use_localtime', false) ? 'base=localtime' : 'base=utc'],
     ...(str(guest.hvparams, 'reboot_behavior', 'reboot') === 'exit' ? ['-no-reboot'] : []),
     ...kernel(input),
+    ...helperDisk(guest),
     ...disks(input),
     ...cdroms(input),
     ...guest.nics.flatMap((_spec, index) => nic(input, index)),

@@ -323,3 +323,18 @@ test('QEMU takes every kind of device that the parameters offer', { skip }, asyn
   }
   assert.equal(rig.nic_log.filter((line) => line.startsWith('up')).length, kinds.length);
 });
+
+test('a helper and the guest itself are never taken for each other', {
+  skip,
+}, async (t) => {
+  const rig = await setUp(t);
+  const { driver, guest } = rig;
+  const helper = { id: 'h', image: guest.disks[0]!.path };
+  await driver.start({ ...guest, disks: [], helper }, { paused: true });
+  await assert.rejects(driver.start(guest, { paused: true }), /from another image/);
+  await assert.rejects(driver.describe(guest.name), /not migrated/);
+  await driver.endHelper?.(guest.name, 'h', 0);
+  await driver.start(guest, { paused: true });
+  await driver.endHelper?.(guest.name, 'h', 0);
+  assert.equal((await driver.list()).length, 1);
+});

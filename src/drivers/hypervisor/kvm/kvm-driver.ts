@@ -47,6 +47,7 @@ import {
   queryStatus,
   withMonitor,
 } from './guest-monitor.ts';
+import { asBooted } from './helper-guest.ts';
 import { createHotplug } from './hotplug.ts';
 import { kvmArguments } from './kvm-arguments.ts';
 import { validateKvmParameters } from './kvm-parameters.ts';
@@ -137,7 +138,7 @@ function checkSize(guest: GuestSpec): void {
 }
 
 /** Names the first file that the guest needs and that is not there. */
-async function checkFiles(guest: Pick<GuestSpec, 'name' | 'hvparams' | 'disks'>): Promise<void> {
+async function checkFiles(guest: Pick<GuestSpec, 'name' | 'hvparams' | 'disks' | 'helper'>): Promise<void> {
   const parameters = [
     'kernel_path',
     'initrd_path',
@@ -148,6 +149,7 @@ async function checkFiles(guest: Pick<GuestSpec, 'name' | 'hvparams' | 'disks'>)
   ];
   const wanted = [
     ...parameters.map((name) => [`hypervisor parameter ${name}`, guest.hvparams[name]] as const),
+    ['helper image', guest.helper?.image] as const,
     ...guest.disks.map((disk, index) => [`disk ${index}`, disk.path] as const),
   ];
   for (const [what, path] of wanted) {
@@ -282,7 +284,10 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     if (running !== undefined) {
       const { uuid, epoch } = parseTag(running.tag);
       const same = uuid === guest.uuid && epoch === guest.epoch;
-      const waits = same && (await readGuestRecord(files))?.incoming === true;
+      const record = same ? await readGuestRecord(files) : null;
+      if (same && record?.guest.helper?.id !== guest.helper?.id)
+        throw new DriverError('exists', `${guest.name} runs already, from another image`, 'stop it first');
+      const waits = record?.incoming === true;
       if (waits && incoming === null)
         throw new DriverError('exists', `${guest.name} is here to be sent its state`, 'clean it up first');
       if (same) return await begun();
@@ -627,9 +632,20 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       turns.take(guest.name, async () => {
         if (here && (await kept(guest.name)) === undefined)
           throw new DriverError('not-found', `${guest.name} ended meanwhile`);
-        await start(withSlots(guest), paused, null);
+        await start(withSlots(asBooted(guest)), paused, null);
       }),
     stop,
+    async endHelper(name, id, timeout_ms) {
+      const files = guestFiles(run_dir, name);
+      const isIt = async () => (await readGuestRecord(files))?.guest.helper?.id === id;
+      if (await isIt()) await powerDown(name, files, timeout_ms, false);
+      // In one turn: the instance's own guest may be started at any time after the helper's job.
+      await turns.take(name, async () => {
+        if (!(await isIt())) return;
+        await keeper.kill(`${name_prefix}${name}`, kill_timeout_ms);
+        await removeSockets(files);
+      });
+    },
 
     reset: (name, key) =>
       onGuest(name, command_timeout_ms, (client, files) => resetOnce(client, files, key, command_timeout_ms)),
@@ -670,6 +686,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
         const record = await readGuestRecord(guestFiles(run_dir, name));
         if (record === null)
           throw new DriverError('not-found', `there is no record of how ${name} was started`);
+        if (record.guest.helper)
+          throw new DriverError('unsupported', `${name} runs a helper's image, which is not migrated`);
         // "pc" is another machine with another QEMU; the copy needs the very same.
         const type = await client.execute(
           'qom-get',
