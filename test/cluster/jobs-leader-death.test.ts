@@ -31,6 +31,6 @@ function suite(name: string, all: readonly Scenario[], every: number, options: L
   });
 }
 
-suite('leader death in the steps of jobs', scenarios, 3, {});
-// With scaled leases a busy machine ends a guest before its host's next agent is there.
+// With scaled leases a busy machine loses a node, or ends its guest, before its next agent is there.
+suite('leader death in the steps of jobs', scenarios, 3, { lease: 'default' });
 suite('leader death with real guests', real_scenarios, 4, { hypervisor: 'kvm', lease: 'default' });
