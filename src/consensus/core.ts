@@ -279,8 +279,10 @@ class RaftCore implements Core {
     if (!isSecondHand(m)) becomeFollower(s, m.term, leaderNamedBy(m));
     else if (s.role !== 'follower') becomeFollower(s, m.term, 0);
     if (m.type === 'append') {
+      const before = s.commit;
       onAppend(s, m);
-      seekOn(s, m);
+      // Only after news: each answer that comes twice would begin one more chain of questions.
+      if (s.commit > before) seekOn(s, m);
     } else if (m.type === 'heartbeat') onHeartbeat(s, m);
   }
 
