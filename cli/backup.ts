@@ -87,10 +87,17 @@ function addCommands(backup: Command, wrap: Wrap): void {
     .action(
       wrap(async (session, name: string, options: ExportOptions & { readonly noshutdown?: boolean }) => {
         const op = exportOp(name, { ...options, shutdown: options.noshutdown !== true });
-        if (!options.force && !options.noshutdown) {
-          const { name: instance } = await session.queryOne('instance', name);
+        // As in Ganeti, for disks without snapshots: these two allow that the guest is down for the whole copy.
+        const allowed = options.params?.long_sleep || options.params?.remove_instance;
+        if (!options.force && !options.noshutdown && !allowed) {
+          const { name: instance, admin_state } = await session.queryOne('instance', name);
           const text = `This will stop instance ${instance} while its disks are copied to node ${options.node}.`;
-          await confirm(session.terminal, text, false);
+          await confirm(
+            session.terminal,
+            text,
+            admin_state !== 'up',
+            session.globals.ganeti ? '--long-sleep' : '--force',
+          );
         }
         return submitJobs(session, [[op]], options);
       }),

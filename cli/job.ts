@@ -2,7 +2,7 @@
 import type { Job } from '../src/config/model.ts';
 import { confirmAsGaneti } from './confirm.ts';
 import { dumpLines } from './dump.ts';
-import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
+import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Row } from './fields.ts';
 import { printInfo } from './info.ts';
 import { reportEnd, watchJob } from './job-view.ts';
@@ -25,6 +25,11 @@ interface SelectOptions {
   readonly pending?: boolean;
   readonly queued?: boolean;
   readonly waiting?: boolean;
+}
+
+interface CancelOptions extends SelectOptions {
+  /** Of gnt-job (ganeti/options.ts). */
+  readonly params?: { readonly kill?: boolean; readonly confirmed?: boolean };
 }
 
 function jobId(text: string): number {
@@ -69,9 +74,19 @@ async function selectJobs(
   return found.map((row) => Number(row.id));
 }
 
-async function cancel(session: Session, ids: readonly number[]): Promise<ExitStatus> {
+/** `skein` also undoes jobs that run; `gnt-job` only with Ganeti's words for ending those. */
+async function cancel(
+  session: Session,
+  args: readonly string[],
+  options: CancelOptions,
+): Promise<ExitStatus> {
+  const { kill, confirmed } = options.params ?? {};
+  if (kill && !confirmed)
+    throw new CliError('--kill stops and undoes jobs that run', 'the same with --yes-do-it');
+  const only = session.globals.ganeti && !kill ? { unless_begun: true } : {};
   const answers = [];
-  for (const job of ids) answers.push({ job, ...(await session.call('job.cancel', { job })) });
+  for (const job of await selectJobs(session, args, options, 'cancel'))
+    answers.push({ job, ...(await session.call('job.cancel', { job, ...only })) });
   if (session.globals.json) session.printJson(answers);
   else
     for (const { job, canceled, message } of answers)
@@ -130,17 +145,15 @@ export const register: Register = (program, wrap) => {
     .action(wrap((session, id: string) => watch(session, jobId(id))));
   job
     .command('cancel')
-    .description('cancel jobs: a waiting one at once, a running one is undone')
+    .description(
+      'cancel jobs: a waiting one at once; a running one is undone (gnt-job: with --kill --yes-do-it)',
+    )
     .argument('[jobs...]')
     .option('-f, --force', 'gnt-job does not ask about jobs chosen by their state')
     .option('--pending', 'all that have not begun')
     .option('--queued', 'all that are queued')
     .option('--waiting', 'all that wait for locks')
-    .action(
-      wrap(async (session, ids: string[], options: SelectOptions) =>
-        cancel(session, await selectJobs(session, ids, options, 'cancel')),
-      ),
-    );
+    .action(wrap((session, ids: string[], options: CancelOptions) => cancel(session, ids, options)));
   job
     .command('change-priority')
     .description('low, normal or high')

@@ -67,6 +67,29 @@ test('what Ganeti asks about is not done unasked', async () => {
   }
 });
 
+test('gnt-job ends a job that runs only with --kill --yes-do-it', async () => {
+  agent.handle('job.cancel', () => ({ canceled: true, message: '' }));
+  const asked = async (line: string) => [
+    (await run(line)).status,
+    ...agent.requests.map(({ params }) => params),
+  ];
+  assert.deepEqual(await asked('gnt-job cancel 7'), [0, { job: 7, unless_begun: true }]);
+  assert.deepEqual(await asked('gnt-job cancel --kill 7'), [1]);
+  assert.deepEqual(await asked('gnt-job cancel --kill --yes-do-it 7'), [0, { job: 7 }]);
+});
+
+test('an export asks only before an outage that nobody has allowed', async () => {
+  const instance = [
+    { name: 'up', admin_state: 'up' },
+    { name: 'down', admin_state: 'down' },
+  ];
+  serveRows(agent, { instance });
+  const status = async (words: string) => (await run(`gnt-backup export --submit -n n2 ${words}`)).status;
+  assert.equal(await status('up'), 13);
+  for (const words of ['down', '--long-sleep up', '--remove-instance up', '-f up'])
+    assert.equal(await status(words), 0, words);
+});
+
 test('power off marks offline first, but not by force and not the leader', async () => {
   const marks = async (words: string) =>
     (await opsOf(`gnt-node power off -f --submit ${words}`)).slice(0, -1);

@@ -233,12 +233,9 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
   },
   job: {
     cancel: {
-      '--kill': refused(
-        'a job is never ended between two steps: it is undone',
-        'the same without --kill, which also cancels what runs',
-      ),
-      '--yes-do-it': 'nothing',
-      '--ya-rly': 'nothing',
+      '--kill': flag('kill'),
+      '--yes-do-it': flag('confirmed'),
+      '--ya-rly': flag('confirmed'),
     },
   },
   node: {

@@ -105,7 +105,7 @@ export function applyJobStart(draft: Draft, command: Of<'job-start'>): null {
 
 /**
  * A job that has not begun ends at once; of one that has, the wish is recorded and its engine undoes it.
- * Value: the job's status from now on, `canceled` or `canceling`; how it has ended, with `or_ended`.
+ * Value: the job's status from now on, `canceled` or `canceling`; as it was, with `or_ended` or `unless_begun`.
  */
 export function applyJobCancel(draft: Draft, command: Of<'job-cancel'>): OpStatus {
   const job = draft.job(command.job);
@@ -117,6 +117,7 @@ export function applyJobCancel(draft: Draft, command: Of<'job-cancel'>): OpStatu
     endJob(draft, job, 'canceled', command.time, command.why);
     return 'canceled';
   }
+  if (command.unless_begun) return job.status;
   if (!job.cancel_requested) {
     const ops = job.ops.map((op): JobOp => (op.status === 'running' ? { ...op, status: 'canceling' } : op));
     putJob(draft, { ...job, ops, status: 'canceling', cancel_requested: true });

@@ -171,6 +171,13 @@ describe('the life of a job', () => {
     refuses(state, start(1), 'stale', /canceled/);
   });
 
+  it('cancel by Ganeti’s rule leaves alone what has begun', () => {
+    const state = stateWith(init, ...running, submit('later'));
+    assert.equal(accept(state, { type: 'job-cancel', time, job: 1, unless_begun: true }), 'running');
+    assert.deepEqual([jobOf(state, 1).status, jobOf(state, 1).cancel_requested], ['running', false]);
+    assert.equal(accept(state, { type: 'job-cancel', time, job: 2, unless_begun: true }), 'canceled');
+  });
+
   it('cancel of a running job asks its engine', () => {
     const state = stateWith(init, ...running);
     assert.equal(accept(state, cancel(1)), 'canceling');

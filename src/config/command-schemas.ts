@@ -451,6 +451,7 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     ...at,
     job: is.jobId,
     or_ended: maybe(z.literal(true)),
+    unless_begun: maybe(z.literal(true)),
     why: maybe(is.text),
   }),
   'filter-set': z.strictObject({ type: z.literal('filter-set'), ...at, filter: is.newFilter }),

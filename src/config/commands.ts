@@ -500,6 +500,8 @@ export type Command =
       readonly job: number;
       /** One that has ended meanwhile is no error, and stays as it is. */
       readonly or_ended?: true;
+      /** One that has begun stays as it is: Ganeti's rule. */
+      readonly unless_begun?: true;
       /** For its ops that never began, as their result. */
       readonly why?: string;
     }

@@ -98,6 +98,7 @@ const api_token_schema = z.object({
     .nullable(),
 });
 const job_schema = z.object({ job: z.number().int().positive() });
+const cancel_schema = job_schema.extend({ unless_begun: z.boolean().optional() });
 
 function jobOf(member: Member, id: number): Job {
   const job = member.state.get('jobs', jobKey(id));
@@ -182,16 +183,20 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
   });
 
   on('job.cancel', async (params) => {
-    const { job } = parse(job_schema, 'job.cancel', params);
+    const { job, unless_begun } = parse(cancel_schema, 'job.cancel', params);
     await readState(member, false);
     const before = jobOf(member, job);
     if (before.end_timestamp !== null)
       return { canceled: false, message: `job ${job} has ended already (${before.status})` };
-    await propose({ type: 'job-cancel', time: env.wall_s(), job });
-    return {
-      canceled: true,
-      message: before.status === 'running' ? `job ${job} is being canceled` : `job ${job} is canceled`,
-    };
+    // Whether it has begun is for the log to say: it may do so before this entry.
+    const only = unless_begun ? { unless_begun } : {};
+    const { value } = await propose({ type: 'job-cancel', time: env.wall_s(), job, ...only });
+    if (value === 'running')
+      return {
+        canceled: false,
+        message: `job ${job} is no longer waiting in the queue; to stop and undo it: skein job cancel ${job}`,
+      };
+    return { canceled: true, message: `job ${job} is ${value === 'canceled' ? '' : 'being '}canceled` };
   });
 
   on('job.priority', async (params) => {

@@ -151,7 +151,11 @@ export interface ApiMethods {
   };
   /** Streams {@link JobEvent}s until the job has ended; result is the job. */
   'job.watch': { params: { job: number }; result: Job };
-  'job.cancel': { params: { job: number }; result: { canceled: boolean; message: string } };
+  /** `unless_begun`: one that runs goes on, as in Ganeti. */
+  'job.cancel': {
+    params: { job: number; unless_begun?: boolean };
+    result: { canceled: boolean; message: string };
+  };
   'job.priority': { params: { job: number; priority: number }; result: null };
   /** Has a job wait at its next place to wait; null: lets it go on. Only a maintenance has such places. */
   'job.hold': { params: { job: number; why: string | null }; result: null };

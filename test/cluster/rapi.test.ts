@@ -32,7 +32,7 @@ interface Answer {
 
 test('the remote API of a real cluster', { timeout: 400_000 }, async (t) => {
   const lab = await withLab(t, { lease: 'default' });
-  const token = await cliOk(lab, 'n2', ['token', 'add', 'ci', 'node:read,tag:n3', 'job:read']);
+  const token = await cliOk(lab, 'n2', ['token', 'add', 'ci', 'node:read,tag:n3', 'job:read,cancel']);
   const headers = { authorization: `Bearer ${token.trim()}` };
   let ca = '';
   const ask = async (host: string, path: string, more: RequestOptions = {}): Promise<Answer> =>
@@ -74,6 +74,17 @@ test('the remote API of a real cluster', { timeout: 400_000 }, async (t) => {
       const { job } = JSON.parse([...body.matchAll(/^event: job\ndata: (.*)$/gm)].at(-1)![1]!);
       assert.deepEqual([job.id, job.status], [id, 'success']);
     }
+  });
+
+  await t.test('a job that runs is not canceled, as in Ganeti, but with kill=1', async () => {
+    const [id] = await submit(lab, 'n1', [{ ops: [{ OP_ID: 'OP_TEST_DELAY', duration: 300 }] }]);
+    const status = async () => JSON.parse((await ask(first, `/2/jobs/${id}`)).body).status;
+    const cancel = async (query: string) =>
+      JSON.parse((await ask(first, `/2/jobs/${id}${query}`, { method: 'DELETE' })).body)[0];
+    await waitUntil(async () => (await status()) === 'running', 'the job to run');
+    assert.deepEqual([await cancel(''), await status()], [false, 'running']);
+    assert.equal(await cancel('?kill=1'), true);
+    await waitUntil(async () => (await status()) === 'canceled', 'the job to be undone');
   });
 
   await t.test('when renew-crypto has ended every node shows another authority', async () => {

@@ -82,7 +82,8 @@ async function waitForChange(request: RapiRequest, cluster: ClusterApi) {
 }
 
 async function cancelJob(request: RapiRequest, cluster: ClusterApi) {
-  const { canceled, message } = await cluster.call('job.cancel', { job: idOf(request) }, request.signal);
+  const params = { job: idOf(request), unless_begun: !request.query.flag('kill') };
+  const { canceled, message } = await cluster.call('job.cancel', params, request.signal);
   return [canceled, message];
 }
 
@@ -105,10 +106,16 @@ export const job_resources: readonly Resource[] = [
     { result: () => rowOf('job', all_fields) },
   ),
   {
-    ...get('/2/jobs/{#id}', 'Cancels the job: whether it is, and a message', cancelJob, {
-      access: 'write',
-      result: () => ({ type: 'array', prefixItems: [{ type: 'boolean' }, text] }),
-    }),
+    ...get(
+      '/2/jobs/{#id}',
+      'Cancels a job that has not begun; with kill=1 one that runs is undone. Whether it is, and a message',
+      cancelJob,
+      {
+        access: 'write',
+        query: ['kill'],
+        result: () => ({ type: 'array', prefixItems: [{ type: 'boolean' }, text] }),
+      },
+    ),
     method: 'DELETE',
   },
   {
