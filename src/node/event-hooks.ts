@@ -1,6 +1,6 @@
 /**
- * Hooks of what happens without an operation: a cluster is founded, the master IP comes or goes, a node has joined. They are told
- * afterwards, and nothing waits for them.
+ * Hooks of what happens without an operation: a cluster is founded, the master IP comes or goes, a node has joined. Nothing
+ * waits for those that are told afterwards.
  */
 import type { StateView } from '../config/api.ts';
 import { cluster_key } from '../config/keys.ts';
@@ -24,7 +24,10 @@ export interface EventHooksDeps {
 export interface EventHooks {
   /** On this host only, which founded it. */
   founded(): void;
-  /** On this host only. */
+  /** On this host only, as the two after it. Rejects when a script says no, or `signal` ends them. */
+  beforeTurnup(params: MasterIpParams, signal: AbortSignal): Promise<void>;
+  /** Resolves when they have ended, however. */
+  beforeTurndown(params: MasterIpParams): Promise<void>;
   masterIp(held: boolean, params: MasterIpParams): void;
   /** On every node that has a script for it, and on the new one: a job. */
   joined(answer: Pick<JoinAnswer, 'uuid' | 'member'>): void;
@@ -43,18 +46,29 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
   });
   const own = (): string => state.get('nodes', deps.node_uuid)?.name ?? '';
 
-  async function run(hook: string, told: Environment): Promise<void> {
+  async function run(hook: string, phase: 'pre' | 'post', told: Environment): Promise<void> {
     try {
-      for (const { script, problem } of await driver.run(hook, 'post', told, never))
-        if (problem !== '') env.log('warn', 'a hook failed', { hook, script, problem });
+      for (const { script, problem } of await driver.run(hook, phase, told, never))
+        if (problem !== '') env.log('warn', 'a hook failed', { hook, phase, script, problem });
     } catch (error) {
-      env.log('warn', 'hooks did not run', { hook, error: (error as Error).message });
+      env.log('warn', 'hooks did not run', { hook, phase, error: (error as Error).message });
     }
   }
 
-  function tell(hook: string, told: Environment): void {
-    last = last.then(() => run(hook, told));
+  function tell(hook: string, phase: 'pre' | 'post', told: Environment): Promise<void> {
+    last = last.then(() => run(hook, phase, told));
+    return last;
   }
+
+  const ofAddress = (turn: 'up' | 'down', params: MasterIpParams): Environment => ({
+    ...general(`master-ip-turn${turn}`, `OP_CLUSTER_IP_TURN${turn.toUpperCase()}`, '', own()),
+    ...named('', {
+      MASTER_NETDEV: params.netdev,
+      MASTER_IP: params.ip,
+      MASTER_NETMASK: params.netmask,
+      CLUSTER_IP_VERSION: params.family,
+    }),
+  });
 
   async function submitJoined({ uuid, member }: Pick<JoinAnswer, 'uuid' | 'member'>): Promise<void> {
     const there = state.list('nodes').filter(({ hooks }) => hooks?.includes('node-add-post'));
@@ -79,18 +93,18 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
     founded() {
       const cluster_name = state.get('cluster', cluster_key)?.cluster_name ?? '';
       const told = general('cluster-init', 'OP_CLUSTER_POST_INIT', cluster_name, own());
-      tell('cluster-init', { ...told, OBJECT_TYPE: 'CLUSTER' });
+      void tell('cluster-init', 'post', { ...told, OBJECT_TYPE: 'CLUSTER' });
     },
+    async beforeTurnup(params, signal) {
+      // Not after the others: a post hook that hangs must not keep the cluster from its address.
+      const reports = await driver.run('master-ip-turnup', 'pre', ofAddress('up', params), signal);
+      const failed = reports.find(({ problem }) => problem !== '');
+      if (failed) throw new Error(`hook master-ip-turnup-pre.d/${failed.script} failed: ${failed.problem}`);
+    },
+    beforeTurndown: (params) => tell('master-ip-turndown', 'pre', ofAddress('down', params)),
     masterIp(held, params) {
-      const hook = held ? 'master-ip-turnup' : 'master-ip-turndown';
-      const op = held ? 'OP_CLUSTER_IP_TURNUP' : 'OP_CLUSTER_IP_TURNDOWN';
-      const address = named('', {
-        MASTER_NETDEV: params.netdev,
-        MASTER_IP: params.ip,
-        MASTER_NETMASK: params.netmask,
-        CLUSTER_IP_VERSION: params.family,
-      });
-      tell(hook, { ...general(hook, op, '', own()), ...address });
+      const turn = held ? 'up' : 'down';
+      void tell(`master-ip-turn${turn}`, 'post', ofAddress(turn, params));
     },
     joined(answer) {
       submitJoined(answer).catch((error: Error) =>

@@ -18,6 +18,8 @@ function createRig() {
     start: (_signal?: AbortSignal) => Promise.resolve(),
     stop: () => Promise.resolve(),
     keeper: () => Promise.resolve(),
+    beforeStart: (_signal: AbortSignal) => Promise.resolve(),
+    beforeStop: () => Promise.resolve(),
   };
   const role = createMasterRole({
     env,
@@ -41,6 +43,8 @@ function createRig() {
     },
     deadline: () => (rig.leads_ms === null ? null : env.now_ms() + rig.leads_ms),
     params: () => rig.params,
+    beforeStart: (_params, signal) => rig.beforeStart(signal),
+    beforeStop: () => rig.beforeStop(),
     onChange: (held) => acts.push(held ? 'held' : 'let go'),
   });
   const without = (prefix: string) => acts.filter((act) => !act.startsWith(prefix));
@@ -61,7 +65,7 @@ test('only who leads takes the address, after the keeper knows the deadline; los
   rig.leads_ms = null;
   rig.role.wake();
   await rig.env.advance(0);
-  assert.deepEqual(rig.acts.slice(5), ['let go', 'stop 192.0.2.1', 'keeper 0']);
+  assert.deepEqual(rig.acts.slice(5), ['stop 192.0.2.1', 'let go', 'keeper 0']);
   assert.equal(rig.role.held(), false);
   await rig.role.close();
 });
@@ -73,7 +77,7 @@ test('no deadline is extended when no quorum round extends it', async () => {
   rig.leads_ms = null;
   rig.acts.length = 0;
   await rig.env.advance(3_000);
-  assert.deepEqual(rig.acts, ['let go', 'stop 192.0.2.1', 'keeper 0']);
+  assert.deepEqual(rig.acts, ['stop 192.0.2.1', 'let go', 'keeper 0']);
   await rig.role.close();
 });
 
@@ -114,7 +118,7 @@ test('the lead lost while start runs: stopped as soon as it is over', async () =
   rig.role.wake();
   gate.resolve();
   await rig.env.advance(0);
-  assert.equal(rig.acts.at(-2), 'stop 192.0.2.1');
+  assert.equal(rig.acts.at(-3), 'stop 192.0.2.1');
   assert.equal(rig.role.held(), false);
   await rig.role.close();
 });
@@ -197,9 +201,51 @@ test('a new address replaces the old one; closing takes it down, and a failed st
   await rig.env.advance(100);
   rig.role.wake();
   await rig.env.advance(0);
-  assert.deepEqual(rig.without('keeper'), ['let go', 'stop 192.0.2.1', 'start 192.0.2.9', 'held']);
+  assert.deepEqual(rig.without('keeper'), ['stop 192.0.2.1', 'let go', 'start 192.0.2.9', 'held']);
   rig.stop = () => Promise.reject(new Error('exit 1'));
   rig.acts.length = 0;
   await rig.role.close();
-  assert.deepEqual(rig.acts, ['let go', 'stop 192.0.2.9']);
+  assert.deepEqual(rig.acts, ['stop 192.0.2.9', 'let go']);
+});
+
+test('a pre hook that says no keeps the address down, loudly, and is asked again', async () => {
+  const rig = createRig();
+  rig.beforeStart = () => Promise.reject(new Error('no route'));
+  rig.leads_ms = 2_000;
+  await rig.env.advance(500);
+  assert.deepEqual([rig.acts, rig.role.trouble()], [[], 'the master IP is not taken: no route']);
+  rig.beforeStart = () => Promise.resolve();
+  await rig.env.advance(1_000);
+  assert.deepEqual([rig.role.held(), rig.role.trouble()], [true, '']);
+  await rig.role.close();
+});
+
+test('the lead lost while a pre hook runs: it is ended, and whatever it answers nothing is started', async () => {
+  const rig = createRig();
+  let ended = false;
+  rig.beforeStart = async (signal) => {
+    await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    ended = true;
+  };
+  rig.leads_ms = 2_000;
+  await rig.env.advance(500);
+  rig.leads_ms = null;
+  await rig.env.advance(500);
+  assert.deepEqual([ended, rig.acts, rig.role.trouble()], [true, [], '']);
+  await rig.role.close();
+});
+
+test('a pre hook that hangs keeps the address up for half a second, with no later deadline', async () => {
+  const rig = createRig();
+  rig.beforeStop = () => new Promise(() => undefined);
+  rig.leads_ms = 2_000;
+  await rig.env.advance(300);
+  rig.acts.length = 0;
+  rig.params = null;
+  rig.role.wake();
+  await rig.env.advance(499);
+  assert.deepEqual(rig.acts, []);
+  await rig.env.advance(1);
+  assert.deepEqual(rig.acts, ['stop 192.0.2.1', 'let go']);
+  await rig.role.close();
 });

@@ -5,9 +5,12 @@
  * the deadline is extended only from quorum rounds, counted from their beginning. On losing either, `stop` runs. A
  * `stop` that fails is followed by removing the address directly (the driver's part) and keeps this host from taking
  * the address again until a `stop` has succeeded; it leads on without it, loudly.
+ *
+ * The operator's pre hooks may refuse a `start`, or hold it up. A `stop` they can only delay, and not for long.
  */
 import type { MasterIpDriver, MasterIpParams } from '../drivers/types.ts';
 import type { Env } from './real-env.ts';
+import { within } from './within.ts';
 
 export interface MasterRoleDeps {
   readonly env: Env;
@@ -20,6 +23,10 @@ export interface MasterRoleDeps {
   deadline(): number | null;
   /** null: the cluster has no master IP, or this host has no state yet. */
   params(): MasterIpParams | null;
+  /** The pre hooks of taking the address; rejects when one says no. */
+  beforeStart(params: MasterIpParams, signal: AbortSignal): Promise<void>;
+  /** Those of letting it go. */
+  beforeStop(params: MasterIpParams): Promise<void>;
   onChange(held: boolean): void;
 }
 
@@ -38,6 +45,8 @@ export interface MasterRole {
 const extend_every_ms = 250;
 const first_retry_ms = 1_000;
 const last_retry_ms = 10_000;
+/** The next leader may be waiting for the address. */
+const hooks_head_start_ms = 500;
 
 const same = (a: MasterIpParams | null, b: MasterIpParams | null) => JSON.stringify(a) === JSON.stringify(b);
 
@@ -74,7 +83,10 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
 
   async function takeDown(params: MasterIpParams): Promise<void> {
     up = null;
-    announce(false);
+    if (announced)
+      await within(env.after, deps.beforeStop(params), hooks_head_start_ms, 'they').catch((error: Error) =>
+        env.log('warn', `the master IP goes before its pre hooks have ended: ${error.message}`),
+      );
     try {
       await driver.stop(params);
       stop_trouble = '';
@@ -84,12 +96,33 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
       tryLater();
       pending_stop = params;
       return;
+    } finally {
+      announce(false);
     }
     pending_stop = null;
     if (deps.deadline() === null) await deps.setMaster(0, null);
   }
 
+  /** Whether the hooks agree, and the address is still wanted when they have. */
+  async function mayStart(params: MasterIpParams): Promise<boolean> {
+    const abort = new AbortController();
+    starting = { params, abort };
+    try {
+      await deps.beforeStart(params, abort.signal);
+      return same(params, wanted());
+    } catch (error) {
+      if (abort.signal.aborted) return false;
+      start_trouble = `the master IP is not taken: ${(error as Error).message}`;
+      env.log('error', start_trouble);
+      tryLater();
+      return false;
+    } finally {
+      starting = null;
+    }
+  }
+
   async function bringUp(params: MasterIpParams): Promise<void> {
+    if (!(await mayStart(params))) return;
     const deadline_ms = deps.deadline();
     if (deadline_ms === null) return;
     await deps.setMaster(deadline_ms, params);

@@ -463,6 +463,8 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       return deadline_ms > env.now_ms() ? deadline_ms : null;
     },
     params: masterParams,
+    beforeStart: event_hooks.beforeTurnup,
+    beforeStop: event_hooks.beforeTurndown,
     onChange(held) {
       const text = held ? 'holds the master IP' : 'let go of the master IP';
       events.note(state.index, env.wall_s(), 'master-ip', nodeName(file.node_uuid), text);

@@ -21,6 +21,11 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
     chmodSync(path, 0o755);
   };
   script('cluster-init-post.d', `echo "$GANETI_MASTER" >${hooks}/founded`);
+  for (const when of ['up-pre', 'up-post', 'down-pre', 'down-post'])
+    script(
+      `master-ip-turn${when}.d`,
+      `echo ${when} $(ip -o addr | grep -c " $GANETI_MASTER_IP/") >>$GANETI_DATA_DIR/../address`,
+    );
   const lab = await withHookedLab(t, {}, { SKEIN_HOOKS_DIR: hooks });
   const told = (name: string): string => {
     const path = join(lab.node(name).run_dir, 'told');
@@ -44,7 +49,7 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
   const leader = await leaderOf(lab);
   const [target = '', other = ''] = othersThan(lab, leader);
   const areKnown = async () =>
-    (await rows(lab, leader, 'node')).every((row) => (row.hooks as string[]).length === 7);
+    (await rows(lab, leader, 'node')).every((row) => (row.hooks as string[]).length === 11);
   await waitUntil(areKnown, 'the log to know the hooks of all nodes');
 
   const founded = join(hooks, 'founded');
@@ -52,6 +57,13 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
     () => existsSync(founded) && readFileSync(founded, 'utf8') === 'n1\n',
     'the founding to be told',
   );
+
+  // Each says whether the host had the address when it ran.
+  await cliOk(lab, leader, ['cluster', 'deactivate-master-ip']);
+  const address = () => readFileSync(join(lab.node(leader).run_dir, 'address'), 'utf8');
+  await waitUntil(() => /down-post \d\n$/.test(address()), 'the address to go');
+  // Under load that of turndown may be overtaken: the address waits for half a second.
+  assert.match(address(), /up-pre 0\nup-post 1\ndown-pre [01]\ndown-post 0\n$/);
 
   await cliOk(lab, leader, ['node', 'remove', '-f', other]);
   await waitUntil(async () => (await statusOf(lab, other))?.in_cluster === false, 'the node to be out');
