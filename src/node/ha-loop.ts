@@ -71,6 +71,8 @@ export interface HaLoopDeps {
   isPowered(program: string, node: string): Promise<boolean>;
   /** Switches another host off, by an out-of-band program. Ends in bounded time; rejects when the program fails. */
   powerOff(program: string, node: string): Promise<void>;
+  /** At each look while a node is silent: time alone makes evidence then. */
+  onSilence?(): void;
 }
 
 const tick_ms = 250;
@@ -423,7 +425,9 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     await tendDisarmed();
     const cluster = state.get('cluster', 'cluster');
     if (!cluster) return;
-    power.look(silentNodes(cluster));
+    const silent = silentNodes(cluster);
+    power.look(silent);
+    if (silent.length > 0) deps.onSilence?.();
     const looked = view(cluster);
     tend(looked);
     const seen: HaWorld = { ...looked, failures: failuresOf(attempts) };

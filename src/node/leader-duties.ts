@@ -91,9 +91,14 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   let stopped = false;
   const since_ms = env.now_ms();
 
+  /** A turn later: then the granter has the report, and there is an engine. */
+  const nodesChanged = () => queueMicrotask(() => engine.nodesChanged());
   const clocks = createClockRates();
   const granter = createLeaseGranter({
-    heard: ({ node, boot, sent_at_ms }, now_ms) => clocks.note(node, boot, sent_at_ms, now_ms),
+    heard({ node, boot, sent_at_ms }, now_ms) {
+      clocks.note(node, boot, sent_at_ms, now_ms);
+      nodesChanged();
+    },
     now_ms: env.now_ms,
     after: env.after,
     readIndex: () => replica.readIndex(),
@@ -131,6 +136,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     propose,
     isPowered: deps.isPowered,
     powerOff: deps.powerOff,
+    onSilence: nodesChanged,
   });
   const { awaitsPeer } = ha;
   const voters = createVoterTender({

@@ -298,6 +298,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
       for (let id = mine.next_job; id < next; id++) admit(mine, id);
       mine.next_job = Math.max(mine.next_job, next);
       for (const runner of mine.running.values()) runner.wake();
+      mine.session.changed();
       schedule(mine);
     });
   }
@@ -325,6 +326,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     },
     stop,
     wake,
+    nodesChanged: () => duty?.session.changed(),
     onProgress(handler) {
       handlers.add(handler);
       return () => handlers.delete(handler);

@@ -728,6 +728,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         next.fn();
       }
       now_ms = until_ms;
+      // As time passes nodes report.
+      for (const handler of handlers) handler();
     },
     onApplied: (handler) => {
       handlers.push(handler);

@@ -26,7 +26,7 @@ import { rollBack, rollbackInLog } from './undo.ts';
 export interface JobRunner {
   /** Resolves when the job has ended, or is no longer there. Rejects with {@link EngineStopped} only. */
   readonly ended: Promise<void>;
-  /** Looks at the job again: cancellation, and what its op waits for. */
+  /** Looks whether the job is to be canceled. */
   wake(): void;
 }
 
@@ -60,7 +60,6 @@ export function runJob(
   const cancelRequested = (): boolean => job()?.cancel_requested ?? false;
   const wake = (): void => {
     if (cancelRequested()) current?.cancel();
-    current?.wake();
   };
 
   const startOp = (op: number): Command => {

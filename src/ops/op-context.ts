@@ -29,8 +29,6 @@ import {
 
 /** A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in all. */
 const refused_retries = 6;
-/** Timers cannot be endless. */
-const longest_pause_ms = 3_600_000;
 
 /** Verbs that a cancellation interrupts. The others are short, and end by themselves before the op is undone. */
 const abortable: ReadonlySet<string> = new Set<VerbName>([
@@ -64,11 +62,13 @@ export interface RunContext extends OpContext {
   /** Not recorded: waits, or throws when cancellation was requested. */
   pause(delay_ms: number): Promise<void>;
   /**
-   * Not recorded: waits until something holds of the state, which is asked whenever that has changed. false: the time is up.
-   * Throws as `pause` does.
+   * Not recorded: waits until something holds of the state, of the nodes' reports or of evidence; it is asked whenever one of
+   * these has changed. false: the time is up. Throws as `pause` does.
    * @param timeout_ms none where it waits for jobs, which have their own, or for people
    */
   until(holds: () => boolean, timeout_ms?: number): Promise<boolean>;
+  /** This leader's own clock, for time limits; not recorded. */
+  now_ms(): number;
   /** Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares. */
   wall(): number;
   /** Chance, for use inside `learn` only: what is drawn must be recorded. */
@@ -85,8 +85,6 @@ export interface OpRun {
   readonly past_no_return: boolean;
   /** Called when cancellation was requested: interrupts what can be interrupted. */
   cancel(): void;
-  /** Called when the state has changed. */
-  wake(): void;
   /** Resolves when no step is under way any more. */
   settle(): Promise<void>;
   /** Name of the recorded step that is to be asked for next; null: nothing is recorded from here on. */
@@ -107,8 +105,6 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
   const told = [...(ports.state.get('jobs', jobKey(job))?.ops[op]?.log ?? [])];
   const cancellation = new AbortController();
   const under_way = new Set<Promise<boolean>>();
-  /** null: nobody waits for a change. */
-  let change: AbortController | null = null;
   let next_step = 0;
   let no_return = [...records.values()].some((step) => step.undo?.verb === 'keep');
 
@@ -363,18 +359,14 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       await session.pause(delay_ms, no_return ? undefined : cancellation.signal);
       checkCanceled();
     },
-    until: async (holds, timeout_ms = Number.POSITIVE_INFINITY) => {
-      const end_ms = ports.now_ms() + timeout_ms;
-      while (!holds()) {
+    until: (holds, timeout_ms = Number.POSITIVE_INFINITY) =>
+      session.until(() => {
+        if (holds()) return true;
         // A cancellation is a change, too.
         checkCanceled();
-        const left_ms = Math.ceil(end_ms - ports.now_ms());
-        if (left_ms <= 0) return false;
-        change ??= new AbortController();
-        await session.pause(Math.min(left_ms, longest_pause_ms), change.signal);
-      }
-      return true;
-    },
+        return false;
+      }, timeout_ms),
+    now_ms: () => ports.now_ms(),
     foretell: () => undefined,
     promised: session.promised,
     answerIfDry: () => undefined,
@@ -390,10 +382,6 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       return no_return;
     },
     cancel: () => cancellation.abort(),
-    wake: () => {
-      change?.abort('changed');
-      change = null;
-    },
     settle: async () => {
       while (under_way.size > 0) await Promise.all([...under_way]);
     },

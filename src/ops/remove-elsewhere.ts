@@ -25,7 +25,6 @@ import { callUndo } from './undo-call.ts';
 /** Nodes that are asked before it is given up. */
 const nodes_tried = 3;
 /** How often it is looked whether a node was heard: a new leader has heard of nobody yet. */
-const hear_pause_ms = 100;
 
 /** Whether taking this step back can be left to another node than its own. */
 export function canUndoElsewhere({ undo }: Step): boolean {
@@ -120,17 +119,15 @@ async function findNode(session: Session, lost: string, asked: ReadonlySet<strin
     const age_ms = ports.live(uuid)?.age_ms ?? Number.POSITIVE_INFINITY;
     return age_ms <= lease_ms && ports.evidence(uuid) === null;
   };
-  for (let waited_ms = 0; ; waited_ms += hear_pause_ms) {
+  const able = (): readonly Node[] => {
     const group = ports.state.get('nodes', lost)?.group;
-    const able = ports.state
+    return ports.state
       .list('nodes')
       .filter((node) => node.uuid !== lost && !asked.has(node.uuid))
       .filter((node) => group === undefined || node.group === group)
       .filter((node) => node.vm_capable && !node.offline && node.health === 'member')
       .sort((a, b) => (a.name < b.name ? -1 : 1));
-    const heard = able.find(isHeard);
-    if (heard !== undefined) return heard;
-    if (able.length === 0 || waited_ms >= lease_ms) return null;
-    await session.pause(hear_pause_ms);
-  }
+  };
+  await session.until(() => able().length === 0 || able().some(isHeard), lease_ms);
+  return able().find(isHeard) ?? null;
 }

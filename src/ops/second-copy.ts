@@ -1,8 +1,10 @@
 /** Second copies of mirrored disks that are being made: when they count. */
 import { mirror_template } from '../config/apply-mirror.ts';
+import type { Disk } from '../config/model.ts';
 import { nodesInSync } from '../config/protected.ts';
 import { cancelWanted } from './maintenance/hold.ts';
 import type { RunContext } from './op-context.ts';
+import { untilOrStuck } from './patience.ts';
 
 export interface Behind {
   /** After `instance web1: `. */
@@ -11,53 +13,59 @@ export interface Behind {
   readonly late: boolean;
 }
 
-const poll_ms = 1_000;
 /** A copy that is made more slowly is not waited for. */
 const least_mib_s = 4;
 const grace_ms = 600_000;
 /** A guest that has just been started is in its node's report by then. */
-const most_idle_polls = 5;
+const idle_ms = 5_000;
 
 /**
  * Resolves when an instance may be started from either copy (null), or with what keeps it from that: nobody waits for a
  * guest that is down, since copies are brought up to date only while it runs.
  * @param name unique within the op
- * @param isEnough nobody waits any longer from when this is true
+ * @param isEnough nobody waits any longer when this has been true for `enough_ms`
  */
 export function awaitSecondCopy(
   ctx: RunContext,
   name: string,
   uuid: string,
   isEnough: () => boolean = () => false,
+  enough_ms = 0,
 ): Promise<Behind | null> {
   return ctx.learn(`in-sync-${name}`, async () => {
-    for (let waited_ms = 0; ; waited_ms += poll_ms) {
-      const instance = ctx.state.get('instances', uuid);
-      if (instance === undefined) return { text: 'it was removed', late: false };
-      const disks = instance.disks.flatMap((disk) => ctx.state.get('disks', disk) ?? []);
-      const in_sync = nodesInSync(disks);
-      if (in_sync === null || disks.some(({ mirror }) => mirror?.nodes.length === 1))
-        return { text: 'it has no second copy', late: false };
-      if (in_sync.size > 1) return null;
-      if (instance.admin_state !== 'up')
-        return {
-          text: 'it is down, and its second copy is brought up to date only while it runs',
-          late: false,
-        };
-      if (cancelWanted(ctx))
-        return { text: 'the job was canceled before its second copy was up to date', late: false };
-      if (isEnough()) return { text: 'its second copy is not up to date yet', late: false };
-      const size_mib = disks.reduce((sum, { size }) => sum + size, 0);
-      if (waited_ms > grace_ms + (size_mib / least_mib_s) * 1_000)
-        return {
-          text: `its second copy is not up to date after ${Math.round(waited_ms / 60_000)} min`,
-          late: true,
-        };
-      // The good end is seen at once; whether to give up depends on reports of nodes, which wake nobody.
-      const now = () => instance.disks.flatMap((disk) => ctx.state.get('disks', disk) ?? []);
-      await ctx.until(() => (nodesInSync(now())?.size ?? 0) > 1, poll_ms);
-    }
+    const size_mib = disksOf(ctx, uuid).reduce((sum, { size }) => sum + size, 0);
+    const timeout_ms = grace_ms + (size_mib / least_mib_s) * 1_000;
+    const end = await untilOrStuck(ctx, () => isInSync(ctx, uuid) || hindrance(ctx, uuid) !== null, {
+      timeout_ms,
+      isStuck: isEnough,
+      stuck_ms: enough_ms,
+    });
+    if (isInSync(ctx, uuid)) return null;
+    if (end === 'late')
+      return {
+        text: `its second copy is not up to date after ${Math.round(timeout_ms / 60_000)} min`,
+        late: true,
+      };
+    return { text: hindrance(ctx, uuid) ?? 'its second copy is not up to date yet', late: false };
   });
+}
+
+function disksOf({ state }: RunContext, uuid: string): readonly Disk[] {
+  return state.get('instances', uuid)?.disks.flatMap((disk) => state.get('disks', disk) ?? []) ?? [];
+}
+
+const isInSync = (ctx: RunContext, uuid: string): boolean => (nodesInSync(disksOf(ctx, uuid))?.size ?? 0) > 1;
+
+/** Why it is no use to wait; null: it is. */
+function hindrance(ctx: RunContext, uuid: string): string | null {
+  const instance = ctx.state.get('instances', uuid);
+  if (instance === undefined) return 'it was removed';
+  const disks = disksOf(ctx, uuid);
+  if (nodesInSync(disks) === null || disks.some(({ mirror }) => mirror?.nodes.length === 1))
+    return 'it has no second copy';
+  if (instance.admin_state !== 'up')
+    return 'it is down, and its second copy is brought up to date only while it runs';
+  return cancelWanted(ctx) ? 'the job was canceled before its second copy was up to date' : null;
 }
 
 /**
@@ -71,11 +79,7 @@ export async function waitForSync(ctx: RunContext, uuid: string): Promise<void> 
     () => ctx.state.get('instances', uuid)?.disk_template === mirror_template,
   );
   if (!mirrored) return;
-  let idle_polls = 0;
-  const behind = await awaitSecondCopy(ctx, 'asked', uuid, () => {
-    idle_polls = canCopy(ctx, uuid) ? 0 : idle_polls + 1;
-    return idle_polls > most_idle_polls;
-  });
+  const behind = await awaitSecondCopy(ctx, 'asked', uuid, () => !canCopy(ctx, uuid), idle_ms);
   if (behind !== null) await ctx.log(`not waited for any longer: ${behind.text}`, 'warning');
 }
 

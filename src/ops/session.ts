@@ -22,6 +22,9 @@ const refusal_codes: ReadonlySet<string> = new Set([
   'no-cluster',
 ]);
 
+/** Timers cannot be endless. */
+const longest_pause_ms = 3_600_000;
+
 export interface Applied {
   readonly index: number;
   readonly value: unknown;
@@ -40,6 +43,13 @@ export interface Session {
   wait<T>(promise: Promise<T>): Promise<T>;
   /** Sleeps; `signal` or the session's end cut it short (the former resolves with false). */
   pause(delay_ms: number, signal?: AbortSignal): Promise<boolean>;
+  /**
+   * Waits until something holds, which is asked anew at each {@link Session.changed}. false: the time is up.
+   * @param holds may throw, which ends the wait
+   */
+  until(holds: () => boolean, timeout_ms: number): Promise<boolean>;
+  /** The state has changed, or what the leader knows of its nodes. */
+  changed(): void;
   /** Bars leases until the returned function is called *and* no proposal of unknown outcome may still commit. */
   barLease(node_uuid: string): () => void;
   progress(progress: JobProgress): void;
@@ -58,6 +68,8 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
   let keep_bars = false;
   const abort = new AbortController();
   const bars = new Set<() => void>();
+  /** null: nobody waits for a change. */
+  let change: AbortController | null = null;
 
   const check = (): void => {
     if (!live) throw new EngineStopped();
@@ -126,6 +138,20 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
       });
       check();
       return whole;
+    },
+    async until(holds, timeout_ms) {
+      const end_ms = ports.now_ms() + timeout_ms;
+      while (!holds()) {
+        const left_ms = Math.ceil(end_ms - ports.now_ms());
+        if (left_ms <= 0) return false;
+        change ??= new AbortController();
+        await session.pause(Math.min(left_ms, longest_pause_ms), change.signal);
+      }
+      return true;
+    },
+    changed() {
+      change?.abort('changed');
+      change = null;
     },
     barLease(node_uuid) {
       check();

@@ -1,6 +1,7 @@
 /** Starting what was down: whether its node has room for it, beside what is on its way there. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { createFakeWorld, type FakeWorld, node_uuid } from './fake-world.ts';
 import { ended, lead, settle } from './test-harness.ts';
 
@@ -83,4 +84,17 @@ test('a leader that has not heard a node yet waits for its first word before a g
     );
     assert.equal(world.state.list('instances')[0]!.owner.node, node_uuid(1));
   }
+});
+
+test('a job that waits for a node goes on with its report, without any time passing', async () => {
+  const world = createFakeWorld();
+  world.addInstance('db');
+  const engine = lead(world, 2);
+  world.silent.add(node_uuid(2));
+  const [id = 0] = world.submit([{ OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' }]);
+  await assert.rejects(settle(world, () => ended(world, id), 1_000));
+  world.silent.delete(node_uuid(2));
+  engine.nodesChanged();
+  for (let turn = 0; turn < 1_000 && !ended(world, id); turn++) await setImmediate();
+  assert.equal(world.job(id).status, 'success');
 });

@@ -594,6 +594,8 @@ export interface JobEngine {
   stop(): void;
   /** Must be called after every applied batch while started (new jobs, cancellations). */
   wake(): void;
+  /** Must be called when a node has reported, or evidence may have come: jobs wait for these, which are in no entry. */
+  nodesChanged(): void;
   onProgress(handler: (p: JobProgress) => void): () => void;
   /** What a waiting job waits for, in words; null when it does not wait. */
   why(job: number): string | null;

@@ -24,7 +24,6 @@ interface Target {
   readonly boot: number;
 }
 
-const poll_ms = 1_000;
 /** Ganeti's. */
 const cycle_timeout_ms = 60_000;
 
@@ -141,11 +140,9 @@ async function awaitBack(
   targets: readonly Target[],
   { by, patience_s }: RebootRules,
 ): Promise<string | null> {
-  for (let waited_ms = 0; waited_ms < patience_s * 1_000; waited_ms += poll_ms) {
-    if (targets.every((target) => isBack(ctx, target))) return null;
-    if (by === 'hand' && cancelWanted(ctx)) return canceled;
-    await ctx.pause(poll_ms);
-  }
-  const late = targets.filter((target) => !isBack(ctx, target)).map(({ name }) => name);
-  return late.length === 0 ? null : `${late.join(', ')} did not come back within ${patience_s} s`;
+  const away = () => targets.filter((target) => !isBack(ctx, target)).map(({ name }) => name);
+  const isCanceled = () => by === 'hand' && cancelWanted(ctx);
+  await ctx.until(() => away().length === 0 || isCanceled(), patience_s * 1_000);
+  if (away().length === 0) return null;
+  return isCanceled() ? canceled : `${away().join(', ')} did not come back within ${patience_s} s`;
 }

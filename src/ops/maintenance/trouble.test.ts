@@ -1,8 +1,10 @@
 /** A host is not taken away while a running instance has its only good copy there. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { createFakeWorld, node_uuid } from '../fake-world.ts';
-import type { RunContext } from '../op-context.ts';
+import { createOpRun } from '../op-context.ts';
+import { createSession } from '../session.ts';
 import { copyBehind, lastingTrouble } from './trouble.ts';
 
 test('a second copy that does not count is waited for, unless nobody can bring it up to date', () => {
@@ -33,33 +35,32 @@ test('a host that is silent for a moment while copies are waited for is waited f
   const disks = [{ uuid: 'disk-twin', if_epoch: 1 }];
   world.apply({ type: 'mirror-alone', time: 1, uuid: 'inst-twin', if_epoch: 1, disks });
   const silent = { from_s: 300, to_s: 320 };
-  let now_s = 0;
+  const now_s = () => ports.now_ms() / 1000;
   const ports = world.ports();
-  const ctx = {
-    job: 1,
-    state: world.state,
-    ports: {
-      live: (node: string) =>
-        now_s >= silent.from_s && now_s < silent.to_s && node === node_uuid(2) ? undefined : ports.live(node),
-    },
-    pause(delay_ms: number) {
-      now_s += delay_ms / 1000;
-      if (now_s === 600)
-        world.apply({
-          type: 'instance-set',
-          time: 1,
-          uuid: 'inst-twin',
-          if_epoch: null,
-          changes: { admin_state: 'down' },
-        });
-      return Promise.resolve();
-    },
-  };
-  assert.equal(await lastingTrouble(ctx as unknown as RunContext), null);
-  assert.equal(now_s, 600);
+  const live = (node: string) =>
+    now_s() >= silent.from_s && now_s() < silent.to_s && node === node_uuid(2) ? undefined : ports.live(node);
+  const session = createSession(world.ports({ live }), {
+    onHalt: (_unknown, why) => assert.fail(why),
+    onProgress: () => undefined,
+  });
+  const { context } = createOpRun(session, 1, 0, []);
+  async function ask(): Promise<readonly unknown[]> {
+    let answer: string | null | undefined;
+    void lastingTrouble(context).then((found) => (answer = found));
+    while (answer === undefined) {
+      world.advance(1_000);
+      session.changed();
+      await setImmediate();
+    }
+    return [answer, now_s()];
+  }
+  const changes = { admin_state: 'down' } as const;
+  ports.after(600_000, () =>
+    world.apply({ type: 'instance-set', time: 1, uuid: 'inst-twin', if_epoch: null, changes }),
+  );
+  assert.deepEqual(await ask(), [null, 600]);
 
-  silent.from_s = now_s;
+  silent.from_s = now_s();
   silent.to_s = Number.POSITIVE_INFINITY;
-  assert.equal(await lastingTrouble(ctx as unknown as RunContext), 'nothing is heard of node n2');
-  assert.equal(now_s, 660);
+  assert.deepEqual(await ask(), ['nothing is heard of node n2', 660]);
 });

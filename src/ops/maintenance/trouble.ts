@@ -2,6 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Node } from '../../config/model.ts';
 import type { RunContext } from '../op-context.ts';
+import { untilOrStuck } from '../patience.ts';
 import type { LiveNode } from '../types.ts';
 import { cancelWanted } from './hold.ts';
 
@@ -23,7 +24,6 @@ export function troubleOf(state: StateView, live: (uuid: string) => LiveNode | u
 
 /** A new leader has heard nobody yet, and a node that returns is not at once a member again. */
 const patience_ms = 60_000;
-const poll_ms = 1_000;
 
 /** Copies are brought up to date after each reboot, and large disks take their time. */
 const copies_patience_ms = 2 * 60 * 60 * 1000;
@@ -53,14 +53,13 @@ const isThere = (node: Node | undefined): boolean =>
 
 /** Null: all is well, or is soon. Otherwise what stays wrong, or is when the job is canceled. */
 export async function lastingTrouble(ctx: RunContext): Promise<string | null> {
-  let trouble_ms = 0;
-  for (let waited_ms = 0; ; waited_ms += poll_ms) {
-    const trouble = troubleOf(ctx.state, ctx.ports.live);
-    const found = trouble ?? copyBehind(ctx.state);
-    if (found === null || cancelWanted(ctx)) return found;
-    if (trouble_ms >= patience_ms || waited_ms >= copies_patience_ms) return found;
-    await ctx.pause(poll_ms);
+  const trouble = () => troubleOf(ctx.state, ctx.ports.live);
+  const found = () => trouble() ?? copyBehind(ctx.state);
+  await untilOrStuck(ctx, () => found() === null || cancelWanted(ctx), {
+    timeout_ms: copies_patience_ms,
     // A host that falls silent for a moment while copies are waited for has as much time as any.
-    trouble_ms = trouble === null ? 0 : trouble_ms + poll_ms;
-  }
+    isStuck: () => trouble() !== null,
+    stuck_ms: patience_ms,
+  });
+  return found();
 }

@@ -82,8 +82,6 @@ interface Plan {
   readonly nics?: readonly NicLink[];
 }
 
-const evidence_poll_ms = 500;
-
 export const instanceFailover: Opcode<FailoverParams> = {
   id: 'OP_INSTANCE_FAILOVER',
   version: 2,
@@ -284,11 +282,13 @@ export async function commitOnLoss(
 ): Promise<Owner> {
   const { ha } = clusterOf(ctx.state);
   const patience_ms = 2 * horizonMs(ha, loggedLease(ha, ctx.state.get('nodes', source))) + 30_000;
-  for (let waited_ms = 0; ; waited_ms += evidence_poll_ms) {
+  const end_ms = ctx.now_ms() + patience_ms;
+  const isProven = () => ctx.ports.evidence(source, facts.uuid) !== null;
+  for (;;) {
     let release: (() => void) | null = null;
     try {
       const done = await ctx.commitNow('owner', () => {
-        if (ctx.ports.evidence(source, facts.uuid) === null) return null;
+        if (!isProven()) return null;
         release = ctx.ports.barLease(source);
         // A renewal may have been answered up to the bar; none can be from here on.
         const evidence = ctx.ports.evidence(source, facts.uuid);
@@ -298,13 +298,13 @@ export async function commitOnLoss(
     } finally {
       (release as (() => void) | null)?.();
     }
-    if (waited_ms >= patience_ms) {
+    const left_ms = end_ms - ctx.now_ms();
+    if (left_ms <= 0 || !(await ctx.until(isProven, left_ms))) {
       throw new OpError(
         'OpExecError',
         `node ${facts.node_name} is not proven lost any more; instance ${facts.name} stays with it`,
         'wrong_state',
       );
     }
-    await ctx.pause(evidence_poll_ms);
   }
 }

@@ -60,7 +60,6 @@ const parse = parser({
 
 /** Where little differs this takes a moment. */
 const second_timeout_ms = 30_000;
-const second_poll_ms = 100;
 /** By then a node's report has a guest that runs there. */
 const reported_ms = 5_000;
 const copied_timeout_ms = 10 * 60 * 1000;
@@ -201,14 +200,16 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
  * @param trusted_ms for so long it is taken to run, whatever is reported
  */
 async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number): Promise<void> {
-  for (let waited_ms = 0; waited_ms < copied_timeout_ms; waited_ms += second_poll_ms) {
+  const isOver = (by_reports: boolean): boolean => {
     const facts = instanceFacts(ctx.state, instance);
     const text = facts.disk_template === mirror_template ? copyBehind(ctx.state, facts.uuid) : null;
-    if (text === null || cannotMigrate(ctx, facts) !== null) return;
-    if (waited_ms >= trusted_ms && isUnreported(ctx, facts)) return;
+    if (text === null || cannotMigrate(ctx, facts) !== null) return true;
+    if (by_reports && isUnreported(ctx, facts)) return true;
     ctx.progress({ text: `waits: ${text}`, done: 0, total: null, unit: '', eta_s: null });
-    await ctx.pause(second_poll_ms);
-  }
+    return false;
+  };
+  if (!(await ctx.until(() => isOver(false), trusted_ms)))
+    await ctx.until(() => isOver(true), copied_timeout_ms);
 }
 
 function alwaysFailsOver({ state }: RunContext, { uuid }: InstanceFacts): boolean {

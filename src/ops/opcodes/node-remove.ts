@@ -16,7 +16,6 @@ import { cluster_shared, clusterOf, findNode, needNode, node_ref, nodeLock, refO
 const parse = parser({ ...node_ref });
 /** Another change of members may be under way: 500 ms doubling to 8 s, about 30 s in all. */
 const member_tries = 8;
-const hear_pause_ms = 100;
 
 export const nodeRemove: Opcode<{ readonly node: string }> = {
   id: 'OP_NODE_REMOVE',
@@ -44,11 +43,7 @@ export const nodeRemove: Opcode<{ readonly node: string }> = {
 async function hearOf(ctx: RunContext, ref: string): Promise<void> {
   const { uuid } = needNode(ctx.state, ref);
   const { lease_ms } = clusterOf(ctx.state).ha;
-  for (let waited_ms = 0; waited_ms < lease_ms; waited_ms += hear_pause_ms) {
-    if (ctx.ports.live(uuid) !== undefined || ctx.ports.evidence(uuid) !== null) return;
-    ctx.checkCanceled();
-    await ctx.pause(hear_pause_ms);
-  }
+  await ctx.until(() => ctx.ports.live(uuid) !== undefined || ctx.ports.evidence(uuid) !== null, lease_ms);
 }
 
 function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number } {
