@@ -132,7 +132,7 @@ test('the remote API of a real cluster', { timeout: 400_000 }, async (t) => {
   });
 
   await t.test('a token that was removed is refused by every node at once', async () => {
-    assert.match(await cliOk(lab, 'n1', ['token', 'list']), /^ci +\S+Z +node:read,tag:n3 job:read$/m);
+    assert.match(await cliOk(lab, 'n1', ['token', 'list']), /^ci +\S+Z +node:read,tag:n3 job:read,cancel$/m);
     await cliOk(lab, 'n3', ['token', 'remove', 'ci']);
     for (const host of hosts) assert.equal((await ask(host, '/version')).status, 401);
   });
