@@ -181,8 +181,8 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
       collect,
     )
     .option('--net <change>', 'add:network=net1,ip=pool, 0:remove or 0:link=br1; repeat for more', collect)
-    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date')
-    .option('--no-wait-for-sync', 'do not wait for it; the default')
+    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date; the default')
+    .option('--no-wait-for-sync', 'do not wait for it')
     .option('--hotplug', 'plug disks and NICs into the running guest, or change nothing; the default')
     .option('--no-hotplug', 'let what is added wait for the next start')
     .option('--hotplug-if-possible', 'plug them, or let what is added wait for the next start')

@@ -19,8 +19,8 @@ export function registerGrowDisk(parent: Command, wrap: Wrap): void {
     .argument('<amount>', 'by how much: 10g, 512m')
     .option('--absolute', 'the amount is the new size')
     .option('--ignore-ipolicy', 'also beyond the instance policy')
-    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date')
-    .option('--no-wait-for-sync', 'do not wait for it; the default')
+    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date; the default')
+    .option('--no-wait-for-sync', 'do not wait for it')
     .action(
       wrap(async (session, name: string, disk: string, amount: string, options: GrowOptions) => {
         const op = {
@@ -29,7 +29,7 @@ export function registerGrowDisk(parent: Command, wrap: Wrap): void {
           disk: parseWhole(disk, 'disk', 0),
           amount: parseSize(amount, 'amount'),
           ...(options.absolute ? { absolute: true } : {}),
-          ...(options.waitForSync ? { wait_for_sync: true } : {}),
+          ...(options.waitForSync === false ? { wait_for_sync: false } : {}),
           ...(options.ignoreIpolicy ? { ignore_ipolicy: true } : {}),
         };
         return submitJobs(session, [[op]], options);

@@ -249,7 +249,7 @@ function createAct(instance_name: string, where: string): Act {
     mode: 'create',
     instance_name,
     disk_template: snode === undefined ? 'sharedfile' : 'mirror',
-    ...(snode === undefined ? {} : { snode }),
+    ...(snode === undefined ? {} : { snode, wait_for_sync: false }),
     disks: [{ size: 8 }],
     nics: [],
     beparams: { maxmem: 256, minmem: 256 },

@@ -169,13 +169,13 @@ test('a replay by another version of an opcode, or of other steps, fails loudly 
   const [id] = world.submit([create]);
   await settle(world, () => dead);
   const changed = new Map(opcodes);
-  changed.set(create.OP_ID, { ...opcodes.get(create.OP_ID)!, version: 2 });
+  changed.set(create.OP_ID, { ...opcodes.get(create.OP_ID)!, version: 99 });
   const second = createJobEngine(world.ports(), changed);
   second.start(2);
   await settle(world, () => ended(world, id!));
   assert.match(
     JSON.stringify(world.job(id!).ops[0]!.result),
-    /begun by version 1 of its code; this is version 2/,
+    /begun by version \d of its code; this is version 99/,
   );
   assert.deepEqual(leftovers(world), []);
   second.stop();

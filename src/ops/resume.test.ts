@@ -438,7 +438,7 @@ const scenarios: readonly Scenario[] = [
   },
   {
     name: 'create with mirrored disks',
-    op: { ...create, disk_template: 'mirror', snode: 'n3' },
+    op: { ...create, disk_template: 'mirror', snode: 'n3', wait_for_sync: false },
     check: (w) => {
       assert.deepEqual(runsOn(w), [node_uuid(2)]);
       for (const number of [2, 3]) assert.equal(w.nodes.get(node_uuid(number))!.disks.size, 2);
@@ -456,7 +456,7 @@ const scenarios: readonly Scenario[] = [
   },
   {
     name: 'grow a mirrored disk',
-    op: { OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'web', disk: 0, amount: 512 },
+    op: { OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'web', disk: 0, amount: 512, wait_for_sync: false },
     prepare: withWeb({ template: 'mirror' }),
     check: (w) => {
       const { size, mirror } = w.state.get('disks', 'disk-web')!;

@@ -24,7 +24,7 @@ async function warningsOf(world: FakeWorld, id: number): Promise<string> {
 async function waiting(world: FakeWorld, op: OpInput): Promise<number> {
   const disks = [{ uuid: 'disk-web', if_epoch: 1 }];
   world.apply({ type: 'mirror-alone', time: 1, uuid: 'inst-web', if_epoch: 1, disks });
-  const [id = 0] = world.submit([{ instance_name: 'web', wait_for_sync: true, ...op }]);
+  const [id = 0] = world.submit([{ instance_name: 'web', ...op }]);
   const [delay = 0] = world.submit([{ OP_ID: 'OP_TEST_DELAY', duration: 30, no_locks: true }]);
   await warningsOf(world, delay);
   assert.ok(!ended(world, id), JSON.stringify(world.job(id).ops[0]));
@@ -35,14 +35,14 @@ const grow = { OP_ID: 'OP_INSTANCE_GROW_DISK', disk: 0, amount: 64 };
 
 for (const op of [
   grow,
-  { OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS' },
+  { OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS', wait_for_sync: true },
   { OP_ID: 'OP_INSTANCE_SET_PARAMS', disks: [['add', -1, { size: 64 }]] },
   {
     ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'db', mode: 'create', os_type: 'noop' },
     ...{ disk_template: 'mirror', disks: [{ size: 128 }], nics: [] },
   },
 ]) {
-  test(`${op.OP_ID} with wait_for_sync ends when both copies count`, async () => {
+  test(`${op.OP_ID} ends when both copies count`, async () => {
     const world = withWeb();
     const id = await waiting(world, op);
     for (const { uuid: disk, instance: uuid, mirror } of world.state.list('disks'))
@@ -50,6 +50,14 @@ for (const op of [
     assert.equal(await warningsOf(world, id), '');
   });
 }
+
+test('nothing is waited for with wait_for_sync false, or by a change that makes no disk', async () => {
+  for (const op of [
+    { ...grow, wait_for_sync: false },
+    { OP_ID: 'OP_INSTANCE_SET_PARAMS', osparams: { a: 'b' } },
+  ])
+    await assert.rejects(waiting(withWeb(), op), /"status":"success"/);
+});
 
 test('it keeps no repair waiting when the guest ends', async () => {
   const world = withWeb();

@@ -72,13 +72,12 @@ function hindrance(ctx: RunContext, uuid: string): string | null {
  * Parameter `wait_for_sync`, at the end of an op that has done its work. The op has the instance's lock, which a repair would wait
  * for: so it gives up, with a warning, where nothing can be copied.
  */
-export async function waitForSync(ctx: RunContext, uuid: string): Promise<void> {
+export async function waitForSync(
+  ctx: RunContext,
+  { uuid, disk_template }: { readonly uuid: string; readonly disk_template: string },
+): Promise<void> {
+  if (disk_template !== mirror_template) return;
   ctx.pointOfNoReturn();
-  const mirrored = await ctx.learn(
-    'mirrored',
-    () => ctx.state.get('instances', uuid)?.disk_template === mirror_template,
-  );
-  if (!mirrored) return;
   const behind = await awaitSecondCopy(ctx, 'asked', uuid, () => !canCopy(ctx, uuid), idle_ms);
   if (behind !== null) await ctx.log(`not waited for any longer: ${behind.text}`, 'warning');
 }

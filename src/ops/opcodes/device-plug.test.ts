@@ -111,7 +111,7 @@ test('a mirrored disk comes while the guest runs, on both nodes, or not at all; 
   ];
   for (const [given, why] of refused) assert.match(String(await modify(world, given)), why);
   assert.deepEqual(verbs(world), []);
-  await modify(world, { disks: [add], nics: [['add', -1, {}]] });
+  await modify(world, { disks: [add], nics: [['add', -1, {}]], wait_for_sync: false });
   const [, disk = ''] = web(world).disks;
   const { plugged } = world.nodes.get(node_uuid(1))!;
   assert.deepEqual([...plugged], ['disk-web', disk, web(world).nics[0]!.uuid]);

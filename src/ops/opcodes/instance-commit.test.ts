@@ -13,7 +13,7 @@ function setUp(hooks: Hooks = {}) {
   const run = async (op: string, instance_name: string, more = {}) =>
     String(await runOp(world, { OP_ID: `OP_INSTANCE_${op}`, instance_name, ...more }));
   const add = (name: string, more = {}) =>
-    run('CREATE', name, { ...usual, beparams: { memory: 3000 }, ...more });
+    run('CREATE', name, { ...usual, beparams: { memory: 3000 }, wait_for_sync: false, ...more });
   return { world, run, add };
 }
 

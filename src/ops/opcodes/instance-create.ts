@@ -105,7 +105,7 @@ const parse = parser({
   start: optional(flag, true),
   tags: optional(listOf(text, 4_096), []),
   force_variant: optional(flag, false),
-  wait_for_sync: optional(flag, false),
+  wait_for_sync: optional(flag, true),
   ignore_ipolicy: optional(flag, false),
   conflicts_check: optional(flag, true),
   opportunistic_locking: optional(flag, false),
@@ -195,7 +195,7 @@ export interface Plan {
 
 export const instanceCreate: Opcode<CreateParams> = {
   id: 'OP_INSTANCE_CREATE',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, pnode, pnode_uuid, snode, snode_uuid, ...others } = parse(input);
     const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } =
@@ -339,7 +339,7 @@ export const instanceCreate: Opcode<CreateParams> = {
         },
       ); // prettier-ignore
     }
-    if (given.wait_for_sync) await waitForSync(ctx, instance.uuid);
+    if (given.wait_for_sync) await waitForSync(ctx, instance);
     return [plan.node_name];
   },
 };

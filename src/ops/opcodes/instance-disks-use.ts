@@ -26,7 +26,7 @@ interface ActivateParams {
 
 export const instanceActivateDisks: Opcode<ActivateParams> = {
   id: 'OP_INSTANCE_ACTIVATE_DISKS',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parseActivate(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), ...rest };
@@ -57,7 +57,7 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
     }
     if (problems.length > 0)
       throw new OpError('OpExecError', `instance ${facts.name}: ${problems.join('; ')}`);
-    if (given.wait_for_sync) await waitForSync(ctx, facts.uuid);
+    if (given.wait_for_sync) await waitForSync(ctx, facts);
     return devices;
   },
 };

@@ -28,7 +28,7 @@ const parse = parser({
   /** MiB. */
   amount: integer(0, Number.MAX_SAFE_INTEGER),
   absolute: optional(flag, false),
-  wait_for_sync: optional(flag, false),
+  wait_for_sync: optional(flag, true),
   ignore_ipolicy: optional(flag, false),
 });
 
@@ -43,7 +43,7 @@ interface GrowParams {
 
 export const instanceGrowDisk: Opcode<GrowParams> = {
   id: 'OP_INSTANCE_GROW_DISK',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parse(input);
     if (!rest.absolute && rest.amount === 0)
@@ -67,7 +67,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     for (const [at, node] of nodes.entries())
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
     await ctx.log(`disk ${given.disk} of instance ${facts.name} has ${size} MiB now`);
-    if (given.wait_for_sync) await waitForSync(ctx, uuid);
+    if (given.wait_for_sync) await waitForSync(ctx, facts);
     return null;
   },
 };

@@ -55,7 +55,7 @@ test('one of many that its group has no room for is left out, and a dry run says
 
 test('a mirrored one of many is given both its nodes', async () => {
   const world = led();
-  const instances = [{ ...one, disk_template: 'mirror', disks: [{ size: 1_024 }] }];
+  const instances = [{ ...one, disk_template: 'mirror', disks: [{ size: 1_024 }], wait_for_sync: false }];
   await runOp(world, { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances });
   await settle(world, () => ended(world, 2));
   assert.equal(world.job(2).status, 'success');

@@ -86,7 +86,7 @@ const parse = parser({
   os_name: nullable(name),
   osparams: nullable(params),
   osparams_private: nullable(params),
-  wait_for_sync: optional(flag, false),
+  wait_for_sync: optional(flag, true),
   offline: nullable(flag),
   conflicts_check: optional(flag, true),
   hotplug: nullable(flag),
@@ -120,7 +120,7 @@ type Changes = Extract<Command, { type: 'instance-set' }>['changes'];
 
 export const instanceSetParams: Opcode<SetParams> = {
   id: 'OP_INSTANCE_SET_PARAMS',
-  version: 3,
+  version: 4,
   parse(input) {
     const { instance_name, instance_uuid, osparams, osparams_private, ...others } = parse(input);
     const {
@@ -262,7 +262,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         'warning',
       );
     if (devices !== null) await clearDevices(ctx, devices);
-    if (given.wait_for_sync) await waitForSync(ctx, uuid);
+    if (given.wait_for_sync && devices?.made.length) await waitForSync(ctx, devices.facts);
     return [
       ...(given.runtime_mem === null ? [] : [['runtime_memory', given.runtime_mem]]),
       ...(devices?.report ?? []),

@@ -27,7 +27,6 @@ export const table_differences: readonly (readonly [pattern: RegExp, why: string
 
   // Other defaults.
   [/ (name_check|ip_check|hotplug|kvm disk_discard|kvm vhost_net) \| default/, 'as from 3.1 on'],
-  [/ wait_for_sync \| default true/, 'second copies are made while the guest runs'],
   [/^setting kvm kernel_path \| default/, 'guests boot from disk'],
   [/^setting nic link \| default "xen-br0"/, 'there is no Xen'],
 ];
