@@ -237,8 +237,9 @@ function instanceThere(
     nics: instance.nics.map(({ uuid, name, mac, ip, network, nicparams, more_ips = [] }) => {
       if (more_ips.length > 0) notes.add(about, `its NIC has ${ip} alone there: Ganeti's have one address`);
       const there = network !== null && networks.has(network);
+      // Ganeti copies them from the network when the NIC is made, and never looks there again.
       const own: Params =
-        there || network === null ? nicparams : { ...fillNicParams(cluster, { network, nicparams }, group) };
+        network === null ? nicparams : { ...fillNicParams(cluster, { network, nicparams }, group) };
       return {
         uuid,
         mac,

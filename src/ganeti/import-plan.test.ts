@@ -204,6 +204,20 @@ test('private OS parameters come beside what may be shown, and those without a v
   assert.deepEqual(plan(world, document).steps, []);
 });
 
+test('a NIC in a network has that one’s link: said if it had another, and written out for Ganeti', async () => {
+  const document = ganetiDocument(1, 1);
+  const uuid = uuidOf('f0f0', 0);
+  document.instances[uuid].nics[0].nicparams = { mode: 'bridged', link: 'br-old' };
+  const world = worldOf(1, document);
+  const planned = plan(world, document);
+  assert.deepEqual(noteOf(planned, /link of its network, "br7", and has "br-old"/), [
+    `instance ${instanceName(0)}`,
+  ]);
+  await carryOut(world, planned);
+  const out = parseDocument(JSON.stringify(exportDocument(presentIn(world.state), '3.0', null).document));
+  assert.equal(out.instances[uuid]!.nics[0]!.nicparams['link'], 'br7');
+});
+
 test('an instance that was started here is nobody’s to take over any more', async () => {
   const document = ganetiDocument(1, 4);
   const world = worldOf(1, document);

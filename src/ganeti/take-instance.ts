@@ -32,6 +32,22 @@ function slotOf(document: GanetiDocument, given: GanetiInstance, index: number):
   return slot < 32 ? { slot } : {};
 }
 
+/** A NIC of Ganeti's keeps what its network was connected by when it was made; here it follows the connection. */
+function noteRewiring(document: GanetiDocument, given: GanetiInstance, index: number, notes: Notes): void {
+  const { network, nicparams } = given.nics[index]!;
+  const group = document.nodegroups[document.nodes[given.primary_node ?? '']?.group ?? ''];
+  const connection = group?.networks[network ?? ''];
+  if (connection === undefined) return;
+  for (const key of ['mode', 'link', 'vlan']) {
+    const [was, will] = [nicparams[key], connection[key] ?? ''];
+    if (was !== undefined && was !== will)
+      notes.add(
+        `instance ${given.name}`,
+        `NIC ${index} gets the ${key} of its network, "${will}", and has "${was}" in Ganeti`,
+      );
+  }
+}
+
 export function takeInstance(
   document: GanetiDocument,
   given: GanetiInstance,
@@ -71,6 +87,7 @@ export function takeInstance(
       nics: given.nics.map((nic, index): Nic => {
         const nicparams: Params = nic.network ? {} : takeNicParams(nic.nicparams, about, notes);
         const { uuid, mac, ip, name, network } = nic;
+        if (network) noteRewiring(document, given, index, notes);
         return {
           uuid,
           name: name ?? null,
