@@ -1,6 +1,6 @@
 /**
  * An instance goes from a real Ganeti into Skein, by Ganeti's own tool `move-instance`, with every byte of its disks; by the very
- * commands of docs/moving-in.md.
+ * commands of docs/moving-in.md. Then it goes back, and at last the whole configuration makes the same way.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Lab } from '../../cli/lab/lab.ts';
 import { NoGanetiError, type RealGaneti, startGaneti } from '../conformance/ganeti/real-ganeti.ts';
+import { roundTrip } from '../conformance/ganeti/round-trip.ts';
 import { cliOk, rows, withLab } from './support.ts';
 
 const timeout_ms = 300_000;
@@ -21,7 +22,11 @@ async function connect(real: RealGaneti, lab: Lab): Promise<void> {
   ip(`link add cable type veth peer name cable netns ${real.pid}`);
   ip('addr add 10.78.0.2/24 dev cable');
   ip('link set cable up');
+  // To take disks in, Ganeti names its own address, which n1 has, too: they are told apart by ports that nobody else uses.
+  ip('route add 10.77.0.1/32 via 10.78.0.1 src 10.78.0.2 table 7');
+  ip('rule add dport 61000-62000 table 7');
   for (const line of [
+    'sysctl net.ipv4.ip_local_port_range=61000\t62000',
     'ip addr add 10.78.0.1/24 dev cable',
     'ip link set cable up',
     'ip route add 10.77.0.2/32 dev cable src 10.78.0.1',
@@ -62,12 +67,12 @@ test('a real Ganeti gives an instance to Skein', { timeout: 900_000 }, async (t)
   await cliOk(lab, 'n2', ['cluster', 'renew-crypto', '--cluster-domain-secret', secret]);
 
   await run(
-    'gnt-instance add -t file --disk 0:size=20m --disk 1:size=5m -o noop --no-name-check --no-ip-check -B memory=64m ' +
+    'gnt-instance add -t file --disk 0:size=20m --disk 1:size=8m -o noop --no-name-check --no-ip-check -B memory=64m ' +
       '-n n1 --no-start --net 0:mode=routed,link=main,ip=10.77.0.50 web1',
   );
-  // As on LVM, a disk is a little larger than it was asked to be.
+  // As on LVM, a disk is a little larger than it was asked to be. On the way back Ganeti rounds sizes up to 4 MiB.
   await run(
-    'for f in /srv/ganeti/file/web1/*; do head -c $(($(stat -c %s $f) + 3145728)) /dev/urandom > $f; done',
+    'for f in /srv/ganeti/file/web1/*; do head -c $(($(stat -c %s $f) + 4194304)) /dev/urandom > $f; done',
   );
   await run('printf "10.77.0.2 skein\\n10.77.0.50 web1\\n" >> /etc/hosts; printf pw > /root/password');
   for (const host of ['localhost', 'skein'])
@@ -100,4 +105,17 @@ test('a real Ganeti gives an instance to Skein', { timeout: 900_000 }, async (t)
   assert.deepEqual(await hashesThere(), []);
   const [web1] = await rows(lab, 'n2', 'instance');
   assert.deepEqual([web1?.name, web1?.status, web1?.pnode], ['web1', 'running', 'n2']);
+
+  await t.test('and takes it back', async () => {
+    const back = await move('skein', 'localhost', 'n1');
+    assert.equal(back.code, 0, back.stderr);
+    assert.deepEqual(await hashesThere(), disks);
+    assert.deepEqual(hashesHere(), []);
+    assert.deepEqual(await rows(lab, 'n2', 'instance'), []);
+    assert.equal(
+      await run('gnt-instance list --no-headers --separator=, -o name,status,be/maxmem,nic.ips --units=m'),
+      'web1,running,64,10.77.0.50\n',
+    );
+  });
+  await t.test('its configuration comes here, and goes back', () => roundTrip(real, lab));
 });
