@@ -3,7 +3,8 @@
  * of a line) leaves; the terminal is put back however it ends.
  */
 import type { Command } from 'commander';
-import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
+import type { ConsoleData } from '../src/node/api-types.ts';
+import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Wrap } from './register.ts';
 import type { Session } from './session.ts';
 
@@ -88,6 +89,27 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
   }
 }
 
+/** What `gnt-instance console` prints in the place of a serial console; null: there is one, and it is wanted. */
+async function lineOfGaneti(
+  session: Session,
+  name: string,
+  { showCmd }: ConsoleOptions,
+): Promise<string | null> {
+  const [row] = await session.query('instance', [name], false, ['console']);
+  const found = (row?.console ?? null) as ConsoleData | null;
+  if (found === null) {
+    // A guest that is just being started is not reported yet: its node knows.
+    if (!showCmd) return null;
+    throw new CliError(`instance ${name} is not known to run`, `skein instance why ${name}`);
+  }
+  if (found.kind === 'msg') return found.message;
+  if (found.kind === 'ssh')
+    return showCmd ? `ssh -t ${found.user}@${found.host} ${found.command.join(' ')}` : null;
+  const where = `${found.host}:${found.port}`;
+  const more = found.kind === 'vnc' ? ` (display ${found.display}), URL <vnc://${where}/>` : '';
+  return `Instance ${found.instance} has ${found.kind.toUpperCase()} listening on ${where}${more}`;
+}
+
 export function registerConsole(parent: Command, wrap: Wrap): void {
   parent
     .command('console')
@@ -99,6 +121,11 @@ export function registerConsole(parent: Command, wrap: Wrap): void {
     .option('--seconds <n>', 'leave after so many seconds')
     .action(
       wrap(async (session, name: string, options: ConsoleOptions) => {
+        const line = session.globals.ganeti ? await lineOfGaneti(session, name, options) : null;
+        if (line !== null) {
+          session.print(line);
+          return exit_status.ok;
+        }
         if (!options.showCmd) return attach(session, name, options);
         const where = await session.call('instance.console', { instance: name, attach: false });
         if (session.globals.json) session.printJson(where);

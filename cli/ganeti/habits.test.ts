@@ -90,6 +90,25 @@ test('an export asks only before an outage that nobody has allowed', async () =>
     assert.equal(await status(words), 0, words);
 });
 
+test('console says where the screen is of a guest that has nothing else, and --show-cmd what to run', async () => {
+  const vnc = { instance: 'a', kind: 'vnc', host: '192.0.2.1', port: 5901, display: 1 };
+  const ssh = {
+    instance: 'b',
+    kind: 'ssh',
+    host: 'n2',
+    user: 'root',
+    command: ['skein', 'instance', 'console', 'b'],
+  };
+  serveRows(agent, { instance: [{ name: 'a', console: vnc }, { name: 'b', console: ssh }, { name: 'c' }] });
+  const said = async (words: string) => {
+    const { status, out } = await run(`gnt-instance console ${words}`);
+    return `${status} ${out.trim()}`;
+  };
+  assert.match(await said('a'), /^0 Instance a has VNC listening on 192.0.2.1:5901 \(display 1\)/);
+  assert.equal(await said('--show-cmd b'), '0 ssh -t root@n2 skein instance console b');
+  assert.equal(await said('--show-cmd c'), '1 ');
+});
+
 test('power off marks offline first, but not by force and not the leader', async () => {
   const marks = async (words: string) =>
     (await opsOf(`gnt-node power off -f --submit ${words}`)).slice(0, -1);

@@ -14,6 +14,8 @@ import type { MaintenancePlan } from '../placement/maintenance-plan.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from './query/types.ts';
 import type { MemberStanding } from './voters/standing.ts';
 
+export type { ConsoleData } from '../ops/console-data.ts';
+
 export type { Cell, FieldDefinition, FieldKind, QueryKind } from './query/types.ts';
 
 /** `next`: the command to try. `exit`: exit status for the CLI. */

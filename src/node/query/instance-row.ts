@@ -4,6 +4,7 @@
  */
 import type { Disk, Instance, Node, Params } from '../../config/model.ts';
 import { fillBeParams, fillNicParams } from '../../config/params.ts';
+import { consoleData } from '../../ops/console-data.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
 import { offline } from './field.ts';
@@ -104,22 +105,12 @@ export class InstanceRow {
     return `behind on ${names.join(' and ')}${progress}`;
   }
 
-  /** How to reach its console, in Ganeti's form: a command to be run on its node. */
+  /** How to reach its console, in Ganeti's form. */
   get console(): unknown {
     const { instance, node } = this;
-    if (instance.hypervisor === 'fake')
-      return {
-        instance: instance.name,
-        kind: 'msg',
-        message: 'Console not available for fake hypervisor',
-      };
-    return this.ofGuest(() => ({
-      instance: instance.name,
-      kind: 'ssh',
-      host: node?.name,
-      user: 'root',
-      command: ['skein', 'instance', 'console', instance.name],
-    }));
+    const data = (port?: number) => consoleData(instance, this.hvparams, node?.name ?? '', port);
+    // That there is none can be said of one that does not run, too.
+    return instance.hypervisor === 'fake' ? data() : this.ofGuest(({ screen_port }) => data(screen_port));
   }
 }
 

@@ -172,26 +172,36 @@ const growDisk = submits('POST', `${base}/{name}/disk/{#disk}/grow`, {
   fixed: ({ path }) => ({ instance_name: path['name'], disk: Number(path['disk']) }),
 });
 
-/** How to get to the console of a running instance: from a node, the command is the same on all. */
+const integer = { type: 'integer' };
+
+/** How to get to the console of a running instance, or to its screen. */
 const console = get(
   `${base}/{name}/console`,
   'Where the console is',
   async (request, cluster) => {
-    const fields = ['name', 'pnode', 'hypervisor', 'oper_state'];
-    const { name, pnode, hypervisor, oper_state } = await findRow(request, cluster, 'instance', fields);
+    const { name, oper_state, console } = await findRow(request, cluster, 'instance', [
+      'oper_state',
+      'console',
+    ]);
     if (oper_state !== true) throw new HttpError(503, `Instance console unavailable: ${name} does not run`);
-    if (hypervisor === 'fake')
-      return { instance: name, kind: 'msg', message: 'Console not available for fake hypervisor' };
-    const command = ['skein', 'instance', 'console', name];
-    return { instance: name, kind: 'ssh', host: pnode, user: 'root', command };
+    return console;
   },
   {
     access: 'read',
     result: () =>
-      objectOf({ instance: text, kind: text, message: text, host: text, user: text, command: listOf(text) }, [
-        'instance',
-        'kind',
-      ]),
+      objectOf(
+        {
+          instance: text,
+          kind: text,
+          message: text,
+          host: text,
+          user: text,
+          command: listOf(text),
+          port: integer,
+          display: integer,
+        },
+        ['instance', 'kind'],
+      ),
   },
 );
 

@@ -1,31 +1,13 @@
 /** Tells how to get to a guest's console, in the form that Ganeti's clients act on. */
-import type { Instance, Node } from '../../config/model.ts';
+import { fillHvParams } from '../../config/params.ts';
+import { consoleData } from '../console-data.ts';
 import type { RunContext } from '../op-context.ts';
 import { parser } from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { instance_ref, needInstance, needNode, refOf } from './lookup.ts';
+import { clusterOf, instance_ref, needInstance, needNode, refOf } from './lookup.ts';
 
 const parse = parser({ ...instance_ref });
-
-export interface ConsoleData {
-  readonly instance: string;
-  readonly kind: 'ssh' | 'msg';
-  readonly message?: string;
-  readonly host?: string;
-  readonly user?: string;
-  readonly command?: readonly string[];
-}
-
-/** Any node brings one to the console; the guest's own is named, as Ganeti does. */
-export function consoleData({ name, hypervisor }: Instance, node: Node): ConsoleData {
-  if (hypervisor !== 'kvm')
-    return { instance: name, kind: 'msg', message: `Console not available for ${hypervisor} hypervisor` };
-  return {
-    ...{ instance: name, kind: 'ssh', host: node.name, user: 'root' },
-    command: ['skein', 'instance', 'console', name],
-  };
-}
 
 export const instanceConsole: Opcode<string> = {
   id: 'OP_INSTANCE_CONSOLE',
@@ -39,12 +21,21 @@ export const instanceConsole: Opcode<string> = {
   run({ state, ports }: RunContext, given) {
     const instance = needInstance(state, given);
     const { name, uuid, owner, admin_state } = instance;
+    const node = needNode(state, owner.node);
+    if (node.offline)
+      throw new OpError(
+        'OpPrereqError',
+        `node ${node.name} of instance ${name} is marked offline`,
+        'wrong_state',
+      );
     const live = ports.live(owner.node);
+    const guest = live?.guests.find((each) => each.uuid === uuid);
     // Whoever has just begun to lead knows nothing yet: the node has the last word.
-    if (live !== undefined && !live.guests.some((guest) => guest.uuid === uuid)) {
+    if (live !== undefined && guest === undefined) {
       const status = admin_state === 'up' ? 'ERROR_down' : `ADMIN_${admin_state}`;
       throw new OpError('OpExecError', `instance ${name} is not running (state ${status})`);
     }
-    return Promise.resolve(consoleData(instance, needNode(state, owner.node)));
+    const hvparams = fillHvParams(clusterOf(state), instance);
+    return Promise.resolve(consoleData(instance, hvparams, node.name, guest?.screen_port));
   },
 };
