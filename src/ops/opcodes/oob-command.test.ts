@@ -68,6 +68,15 @@ test('off: only what is marked offline, unless told otherwise; the record follow
   assert.deepEqual(poweredOf(world), [undefined, undefined, true]);
 });
 
+test('names with an empty list of UUIDs do not mean all nodes', async () => {
+  const world = setUp();
+  await run(world, oob('power-cycle', { node_names: ['n2'], node_uuids: [] }));
+  assert.deepEqual(
+    world.calls.map(({ args }) => args.node),
+    [node_uuid(2)],
+  );
+});
+
 test('the host that leads is refused when named, and left out of all', async () => {
   const world = setUp();
   for (const command of ['power-off', 'power-cycle']) {

@@ -11,7 +11,18 @@ import type { Node } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
 import type { OobCommand, OobPayload } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
-import { flag, integer, listOf, name, nullable, number, oneOf, optional, parser } from '../params.ts';
+import {
+  flag,
+  integer,
+  listOf,
+  name,
+  nullable,
+  number,
+  oneOf,
+  optional,
+  parser,
+  wrongInput,
+} from '../params.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { cluster_shared, clusterOf, findNode, groupOfNode, needNode, nodeLock } from './lookup.ts';
@@ -58,7 +69,8 @@ export const oobCommand: Opcode<OobParams> = {
   parse(input) {
     const { node_names, node_uuids, command, timeout, ignore_status, power_delay } = parse(input);
     return {
-      nodes: node_uuids ?? node_names,
+      // Names first, as in Ganeti: no UUIDs beside them must not come to mean all nodes.
+      nodes: node_names.length > 0 ? node_names : (node_uuids ?? []),
       command,
       timeout_ms: timeout * 1_000,
       ignore_status,
@@ -88,20 +100,19 @@ function wanted(state: StateView, refs: readonly string[]): readonly string[] {
 
 function findTargets(ctx: RunContext, { nodes, command, ignore_status }: OobParams): readonly Target[] {
   const leader = ctx.ports.leader();
-  const refuse = (message: string): never => {
-    throw new OpError('OpPrereqError', message, 'wrong_state');
-  };
   const found = wanted(ctx.state, nodes).map((ref) => needNode(ctx.state, ref));
   const named = found.find(({ uuid }) => uuid === leader);
   if (nodes.length > 0 && named !== undefined && ends.has(command))
-    refuse(
+    throw wrongInput(
       `node ${named.name} leads, and cannot ${command} itself: skein raft transfer first, or run its out-of-band program by hand`,
     );
   const meant = ends.has(command) ? found.filter(({ uuid }) => uuid !== leader) : found;
   const online = meant.find(({ offline }) => !offline);
   if (command === 'power-off' && !ignore_status && online !== undefined)
-    refuse(
+    throw new OpError(
+      'OpPrereqError',
       `node ${online.name} is not marked offline, and is not powered off: skein node modify ${online.name} --offline yes first, or --ignore-status`,
+      'wrong_state',
     );
   return [...meant].sort(byName).map((node) => {
     const group = groupOfNode(ctx.state, node.uuid);
