@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, node_uuid } from '../fake-world.ts';
+import { findGroup } from '../opcodes/lookup.ts';
 import { ended, lead, settle } from '../test-harness.ts';
 
 const web = { instance_name: 'web' };
@@ -118,10 +119,16 @@ const day = [
     'INSTANCE_CHANGE_GROUP',
     { ...own, target_groups: ['c'] },
     '1/1',
-    'TARGET_GROUPS=c',
+    'TARGET_GROUPS=uuid of c',
   ],
   ['instance-remove', 'INSTANCE_REMOVE', own, '1/13', 'INSTANCE_PRIMARY=n3'],
-  ['group-evacuate', 'GROUP_EVACUATE', { group_name: 'c' }, '13/13', 'GROUP_NAME=c,TARGET_GROUPS='],
+  [
+    'group-evacuate',
+    'GROUP_EVACUATE',
+    { group_name: 'c' },
+    '13/13',
+    'GROUP_NAME=c,TARGET_GROUPS=uuid of default',
+  ],
   ['node-migrate', 'NODE_MIGRATE', { node_name: 'n3' }, '1/1', 'NODE_NAME=n3'],
   ['node-modify', 'NODE_SET_PARAMS', { node_name: 'n3', drained: true }, '13/13', 'DRAINED=True'],
   ['node-remove', 'NODE_REMOVE', { node_name: 'n3' }, '12/123', 'NODE_NAME=n3'],
@@ -155,7 +162,7 @@ test('each operation has its nodes and its variables', async (t) => {
       const told = runs.at(-1)?.args.env as Record<string, string>;
       assert.equal(
         variables.replace(/(\w+)=[^,]*/g, (_, name) => `${name}=${told[name]}`),
-        variables,
+        variables.replace(/uuid of (\w+)/, (_, name) => findGroup(world.state, name)!.uuid),
       );
     });
 });

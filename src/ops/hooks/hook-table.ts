@@ -2,6 +2,7 @@
  * Which operations have hooks: the name of their directories, what they tell beyond the object's own variables, and the
  * nodes where they run. The names are Ganeti's.
  */
+import { findGroup } from '../opcodes/lookup.ts';
 import type { Finding } from '../opcodes/verify-checks.ts';
 import { type Environment, named } from './hook-environment.ts';
 import {
@@ -59,6 +60,17 @@ function move({ state, foretold, input }: Scene, { env }: Subject): Environment 
     NEW_PRIMARY: target,
     NEW_SECONDARY: second === '' ? '' : from,
   };
+}
+
+/** The UUIDs of the groups that a group's instances, or one instance, may go to: all others if none was named. */
+function targetGroups({ state, input }: Scene, { uuid, nodes: [node = ''] }: Subject): Environment {
+  const own = state.get('nodes', node)?.group ?? uuid;
+  const refs: readonly unknown[] = Array.isArray(input['target_groups']) ? input['target_groups'] : [];
+  const groups =
+    refs.length === 0
+      ? state.list('groups').filter((each) => each.uuid !== own)
+      : refs.flatMap((ref) => findGroup(state, String(ref)) ?? []);
+  return { TARGET_GROUPS: groups.map((each) => each.uuid).join(' ') };
 }
 
 /** Of an instance that is made of a backup. */
@@ -132,7 +144,7 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
   },
   OP_GROUP_EVACUATE: {
     ...{ ...of_group, hook: 'group-evacuate', pre: 'leader-and-nodes', post: 'leader-and-nodes' },
-    env: given({ TARGET_GROUPS: 'target_groups' }, { target_groups: [] }),
+    env: targetGroups,
   },
   OP_GROUP_REMOVE: { ...of_group, hook: 'group-remove' },
   OP_GROUP_RENAME: {
@@ -251,7 +263,7 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
   OP_INSTANCE_RECREATE_DISKS: { ...of_instance, hook: 'instance-recreate-disks' },
   OP_INSTANCE_CHANGE_GROUP: {
     ...{ ...of_instance, hook: 'instance-change-group', pre: 'leader', post: 'leader' },
-    env: given({ TARGET_GROUPS: 'target_groups' }, { target_groups: [] }),
+    env: targetGroups,
   },
   // It is started elsewhere, though on new disks.
   OP_INSTANCE_REMAKE: { ...of_instance, hook: 'instance-failover', env: move },

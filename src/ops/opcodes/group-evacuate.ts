@@ -1,6 +1,7 @@
 /**
  * Takes every instance of a node group into another, each by a job of its own. One after the other, and each is placed when
  * its turn comes: it then sees the room that those before it took. One that cannot go does not keep the others.
+ * The job ends well only if nothing is left, not even a second copy.
  */
 import type { StateView } from '../../config/api.ts';
 import { runChild } from '../child-jobs.ts';
@@ -40,10 +41,14 @@ export const groupEvacuate: Opcode<EvacuateParams> = {
       const there = ctx.state
         .list('nodes')
         .filter((node) => node.group === found.uuid)
-        .flatMap(({ uuid }) => ctx.state.find('instances', `owner ${uuid}`))
-        .filter(({ forthcoming }) => !forthcoming)
+        .flatMap(({ uuid }) => [
+          ...ctx.state.find('instances', `owner ${uuid}`),
+          ...ctx.state
+            .find('disks', `copy ${uuid}`)
+            .flatMap((disk) => ctx.state.get('instances', disk.instance) ?? []),
+        ])
         .sort((a, b) => (a.uuid < b.uuid ? -1 : 1));
-      return { group: found.uuid, instances: there.map((each) => [each.uuid, each.name] as const) };
+      return { group: found.uuid, instances: [...new Map(there.map((each) => [each.uuid, each.name]))] };
     });
     await ctx.log(`${instances.length} instances are to leave group ${given.group_name}`);
     const jobs: (readonly [true, number])[] = [];
@@ -67,6 +72,17 @@ function isIn(state: StateView, instance: string, group: string): boolean {
   return state.get('nodes', state.get('instances', instance)?.owner.node ?? '')?.group === group;
 }
 
+/** Why an instance that runs elsewhere has not left the group; null: it has. */
+function copyLeft(state: StateView, instance: string, group: string): string | null {
+  const holder = (state.get('instances', instance)?.disks ?? [])
+    .flatMap((uuid) => state.get('disks', uuid)?.mirror?.nodes ?? [])
+    .map((uuid) => state.get('nodes', uuid))
+    .find((node) => node?.group === group);
+  return holder
+    ? `its second copy is on node ${holder.name}: skein instance replace-disks --new-secondary NODE`
+    : null;
+}
+
 /** To the job that did it, or to why it was not done; null: it has left meanwhile. */
 async function move(
   ctx: RunContext,
@@ -76,7 +92,8 @@ async function move(
 ): Promise<number | string | null> {
   const plan = await ctx.learn(`plan-${instance}`, async () => {
     try {
-      return isIn(ctx.state, instance, group) ? await planChangeOfGroup(ctx, { ...given, instance }) : null;
+      if (!isIn(ctx.state, instance, group)) return copyLeft(ctx.state, instance, group);
+      return await planChangeOfGroup(ctx, { ...given, instance });
     } catch (error) {
       if (error instanceof OpError) return error.message;
       throw error;

@@ -74,7 +74,7 @@ export async function planChangeOfGroup(ctx: RunContext, given: ChangeGroupParam
   const from = needNode(state, instance.owner.node);
   const own = needGroup(state, from.group);
   const mirrored = instance.disk_template === mirror_template;
-  if (mirrored && instance.admin_state !== 'up')
+  if (mirrored && instance.admin_state !== 'up' && !instance.forthcoming)
     throw new OpError(
       'OpPrereqError',
       `instance ${instance.name} is ${instance.admin_state} and has disk template mirror, whose copies are made while it runs: start it first: skein instance startup ${instance.name}`,
@@ -100,7 +100,7 @@ export function targetGroups(
   if (wanted === null || wanted.length === 0) {
     const others = state.list('groups').filter(({ uuid }) => uuid !== own.uuid);
     if (others.length > 0) return others;
-    throw new OpError('OpPrereqError', `there is no node group but ${own.name}`, 'wrong_state');
+    throw wrongInput(`there is no node group but ${own.name}`);
   }
   const groups = wanted.map((ref) => needGroup(state, ref));
   if (groups.some(({ uuid }) => uuid === own.uuid))
@@ -146,9 +146,10 @@ async function chooseNodes(
   );
 }
 
-/** One that is down, with disks that are its node's own, is moved with them; everything else as by an evacuation. */
+/** A reservation is moved, and so is one that is down with disks that are its node's own; everything else as by an evacuation. */
 function opFor(how: HowItMoves, instance: Instance, target: Node): OpInput {
-  if (how === 'migrates' || instance.disk_template !== 'file') return moveOp(instance, target, how, true);
+  if (!instance.forthcoming && (how === 'migrates' || instance.disk_template !== 'file'))
+    return moveOp(instance, target, how, true);
   const { name: instance_name, uuid: instance_uuid } = instance;
   return {
     ...{ OP_ID: 'OP_INSTANCE_MOVE', instance_name, instance_uuid },
@@ -164,6 +165,7 @@ function opsFor(how: HowItMoves, instance: Instance, target: Node, second: Node)
     ...{ OP_ID: 'OP_INSTANCE_REPLACE_DISKS', ...named, mode: 'replace_new_secondary' },
     ...{ remote_node: node.name, remote_node_uuid: node.uuid },
   });
+  if (instance.forthcoming) return [opFor(how, instance, target), copyTo(second)];
   return [
     copyTo(target),
     { OP_ID: 'OP_INSTANCE_AWAIT_SYNC', ...named },

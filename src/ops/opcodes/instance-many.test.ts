@@ -143,6 +143,26 @@ test('out of a group goes what can, by failover if that is asked for; the job fa
   assert.equal(world.state.get('instances', 'inst-web')!.owner.node, node_uuid(3));
 });
 
+test('reservations leave a group, too, and a second copy that stays is a failure', async () => {
+  const world = createFakeWorld(4);
+  world.addInstance('split', { template: 'mirror' });
+  lead(world, 1);
+  const run = async (OP_ID: string, more: object) => JSON.stringify(await runOp(world, { OP_ID, ...more }));
+  const reserved = { ...one, mode: 'create', forthcoming: true, pnode: 'n2' };
+  await run('OP_INSTANCE_CREATE', reserved);
+  const mirrored = { disk_template: 'mirror', disks: [{ size: 1_024 }], snode: 'n3' };
+  await run('OP_INSTANCE_CREATE', { ...reserved, ...mirrored, instance_name: 'both' });
+  await run('OP_GROUP_ADD', { group_name: 'old', ipolicy: {} });
+  await run('OP_GROUP_ASSIGN_NODES', { group_name: 'old', nodes: ['n2', 'n3'], force: true });
+  assert.match(await run('OP_GROUP_EVACUATE', { group_name: 'old' }), /1 of 3 instances have not left/);
+  assert.match(JSON.stringify(world.job(5).ops[0]!.log), /instance split: its second copy is on node n2/);
+  const held = (node: number) => [
+    ...world.state.find('instances', `owner ${node_uuid(node)}`).map(({ name }) => name),
+    ...world.state.find('disks', `copy ${node_uuid(node)}`).map(({ uuid }) => uuid),
+  ];
+  assert.deepEqual([held(2), held(3)], [['disk-split'], []]);
+});
+
 test('a disk that is there is never made anew', async () => {
   const world = led(['web', { template: 'file', up: false }], ['both', { template: 'mirror', up: false }]);
   const recreate = (more: Record<string, unknown> = {}) =>
