@@ -460,7 +460,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       case 'node.look-up': {
         // Names say what is found of them.
         const full_name = `${args.name === 'alias' ? 'other' : args.name}.example.org`;
-        const in_use = args.probe === true && args.name === 'taken';
+        const in_use = args.probe === true && ['taken', '192.0.2.66'].includes(String(args.name));
         return args.name === 'unknown' ? null : { full_name, address: '192.0.2.77', in_use };
       }
       case 'node.storage':

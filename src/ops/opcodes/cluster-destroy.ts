@@ -2,9 +2,9 @@
 
 import { detachedInTheWay } from '../../config/apply-detached.ts';
 import type { RunContext } from '../op-context.ts';
-import { parser } from '../params.ts';
+import { parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
-import { type Opcode, OpError } from '../types.ts';
+import type { Opcode } from '../types.ts';
 import { clusterOf } from './lookup.ts';
 
 const parse = parser({});
@@ -19,23 +19,21 @@ export const clusterDestroy: Opcode<Record<never, never>> = {
     clusterOf(ctx.state);
     const instances = ctx.state.list('instances').map((instance) => instance.name);
     if (instances.length > 0)
-      throw refused(`the cluster still has ${instances.length} instances: ${some(instances)}`);
+      throw wrongInput(`the cluster still has ${instances.length} instances: ${some(instances)}`);
     const [disk] = ctx.state.list('disks');
-    if (disk !== undefined) throw refused(`the cluster still has ${detachedInTheWay(disk)}`);
+    if (disk !== undefined) throw wrongInput(`the cluster still has ${detachedInTheWay(disk)}`);
     const nodes = ctx.state
       .list('nodes')
       .map((node) => node.name)
       .sort();
     if (nodes.length > 1)
-      throw refused(`the cluster still has ${nodes.length} nodes: ${some(nodes)}; remove all but one first`);
+      throw wrongInput(
+        `the cluster still has ${nodes.length} nodes: ${some(nodes)}; remove all but one first`,
+      );
     await ctx.commit('destroy', [{ type: 'cluster-destroy', time: ctx.wall() }]);
     return null;
   },
 };
-
-function refused(message: string): OpError {
-  return new OpError('OpPrereqError', message, 'wrong_state');
-}
 
 function some(names: readonly string[]): string {
   return names.length > 5 ? `${names.slice(0, 5).join(', ')}, ...` : names.join(', ');

@@ -1,6 +1,7 @@
 /** Changes parameters of the cluster. Parameter sets are merged; the value `default` takes one setting back. */
 
 import type { StateView } from '../../config/api.ts';
+import { detachedInTheWay } from '../../config/apply-detached.ts';
 import type { Command } from '../../config/commands.ts';
 import { shrinking } from '../../config/horizon.ts';
 import { least_domain_secret_chars } from '../../config/limits.ts';
@@ -34,6 +35,7 @@ import { checkDefaults } from './defaults-check.ts';
 import { idle_cluster_params } from './idle-params.ts';
 import { changedClusterIPolicy, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_params, cluster_shared, clusterOf } from './lookup.ts';
+import { readMacPrefix } from './network-spec.ts';
 import { checkNicDefaults } from './nic-check.ts';
 import {
   checkBeParams,
@@ -193,6 +195,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       if (given.admission_loss !== null) needLoss(ctx.state, given.admission_loss);
       for (const field of ['file_storage_dir', 'shared_file_storage_dir'] as const)
         if (given[field] !== null) needNoDisksIn(ctx.state, field, given[field]);
+      if (given.enabled_disk_templates !== null) needNoDetachedBut(ctx.state, given.enabled_disk_templates);
       const ref = given.instance_communication_network;
       const instance_communication_network = ctx.state.get('networks', ref ?? '')?.name ?? ref;
       const wanted = changesOf(clusterOf(ctx.state), { ...given, instance_communication_network });
@@ -279,6 +282,7 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
     changes.instance_communication_network = network;
   if (zeroing_image !== null && zeroing_image !== (cluster.zeroing_image ?? ''))
     changes.zeroing_image = zeroing_image;
+  if (given.mac_prefix !== null) changes.mac_prefix = readMacPrefix(given.mac_prefix);
   if (ha) changes.ha = ha;
   if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);
@@ -332,6 +336,17 @@ function needNoDisksIn(state: StateView, field: keyof typeof disks_in, wanted: s
   );
 }
 
+/** The state looks after the templates of instances, and a detached disk has none. */
+function needNoDetachedBut(state: StateView, enabled: readonly string[]): void {
+  const disk = state.list('disks').find(({ detached, dev_type }) => detached && !enabled.includes(dev_type));
+  if (disk === undefined) return;
+  throw new OpError(
+    'OpPrereqError',
+    `disk template ${disk.dev_type} cannot be disabled: the cluster has ${detachedInTheWay(disk)}`,
+    'wrong_state',
+  );
+}
+
 /** What is there already, or not any more, is no error, as in Ganeti. */
 function changedList(before: readonly string[], changes: readonly OsChange[]): readonly string[] {
   const names = new Set(before);
@@ -343,7 +358,10 @@ function changedList(before: readonly string[], changes: readonly OsChange[]): r
 }
 
 /** The prefix length must fit the address's family; without a master IP it says nothing. */
-function checkNetmask({ master_ip, master_netmask }: Pick<Cluster, 'master_ip' | 'master_netmask'>): void {
+export function checkNetmask({
+  master_ip,
+  master_netmask,
+}: Pick<Cluster, 'master_ip' | 'master_netmask'>): void {
   const most = master_ip.includes(':') ? 128 : 32;
   if (master_ip === '' || (master_netmask >= 1 && master_netmask <= most)) return;
   throw wrongInput(

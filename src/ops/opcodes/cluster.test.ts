@@ -11,6 +11,14 @@ test('the cluster gets another name and another master IP', async () => {
   const rename = { OP_ID: 'OP_CLUSTER_RENAME', name: 'new.example' };
   assert.match(String(await runOp(world, { ...rename, name: old })), /is called .* already/);
   assert.match(String(await runOp(world, { ...rename, master_ip: 'here' })), /parameter master_ip: "?here/);
+  const netmask = (master_netmask: number) =>
+    world.apply({ type: 'cluster-set', time: 1, changes: { master_netmask } });
+  netmask(64);
+  assert.match(String(await runOp(world, { ...rename, master_ip: '192.0.2.9' })), /from 1 to 32/);
+  netmask(24);
+  const { primary_ip } = world.state.get('nodes', 'node-2')!;
+  assert.match(String(await runOp(world, { ...rename, master_ip: primary_ip })), /node n2 has it/);
+  assert.match(String(await runOp(world, { ...rename, master_ip: '192.0.2.66' })), /somebody answers there/);
   assert.equal(await runOp(world, { ...rename, master_ip: '192.0.2.9' }), 'new.example');
   assert.deepEqual([cluster().cluster_name, cluster().master_ip], ['new.example', '192.0.2.9']);
 
@@ -45,14 +53,16 @@ test('settings without a use here are taken as they are anyway, and refused othe
   engine.stop();
 });
 
-test('Ganeti’s spellings take effect: drbd, no_KEY for a text, True', async () => {
+test('Ganeti’s spellings take effect: drbd, no_KEY for a text, True, capitals in a MAC prefix', async () => {
   const world = createFakeWorld();
   const engine = lead(world, 1);
   const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
   await set({ diskparams: { drbd: { 'resync-rate': 100 } } });
   await set({ hvparams: { kvm: { kernel_path: false, acpi: 'False', vhost_net: 'True' } } });
-  const { diskparams, hvparams } = world.state.list('cluster')[0]!;
+  await set({ mac_prefix: 'AA:0:0F' });
+  const { diskparams, hvparams, mac_prefix } = world.state.list('cluster')[0]!;
   engine.stop();
+  assert.equal(mac_prefix, 'aa:00:0f');
   assert.deepEqual(diskparams, { mirror: { 'resync-rate': 100 } });
   assert.deepEqual(hvparams['kvm'], { kernel_path: '', acpi: false, vhost_net: true });
 });
@@ -114,6 +124,7 @@ test('the parts of a verification say whether all is well; disks are looked at g
   world.nodes.get('node-1')!.guests.clear();
   assert.equal(await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY_GROUP', group_name: 'default' }), false);
 
+  await runOp(world, { OP_ID: 'OP_NODE_SET_PARAMS', node_uuid: 'node-3', offline: true });
   const { jobs } = (await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY_DISKS' })) as {
     jobs: [boolean, number][];
   };

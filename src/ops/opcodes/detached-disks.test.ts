@@ -25,11 +25,15 @@ async function setUp(template = 'file') {
   return { world, run };
 }
 
-test('it outlives its instance, and holds its node and the feature level', async () => {
+test('it outlives its instance, and holds its node, its template and the feature level', async () => {
   const { world, run } = await setUp();
   for (const instance_name of ['a', 'b']) await run({ OP_ID: 'OP_INSTANCE_REMOVE', instance_name });
   assert.match(await run({ OP_ID: 'OP_NODE_REMOVE', node_name: 'n2' }), /n2 has the detached disk data/);
   assert.match(await run({ OP_ID: 'OP_CLUSTER_DESTROY' }), /has the detached disk data/);
+  assert.match(
+    await run({ OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_disk_templates: ['diskless'] }),
+    /file cannot be disabled: .*the detached disk data/,
+  );
   assert.throws(
     () => world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 1 } }),
     /no detached disks/,

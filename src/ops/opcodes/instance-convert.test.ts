@@ -24,13 +24,18 @@ async function run(world: FakeWorld, op: OpInput, hooks: Hooks = {}) {
 test('refused, and nothing is touched', async () => {
   const cases: readonly (readonly [string, boolean, Readonly<Record<string, unknown>>, RegExp])[] = [
     ['file', true, { disk_template: 'mirror' }, /web is up: expected it to be down/],
-    ['file', false, { disk_template: 'file' }, /has disk template file already/],
+    ['file', false, { disk_template: 'file' }, /has disk template file already.*wrong_input/],
     ['diskless', false, { disk_template: 'file' }, /template diskless, and no disks/],
     ['file', false, { disk_template: 'diskless' }, /"diskless.*expected one of file, sharedfile, mirror/],
     ['file', false, { disk_template: 'plain' }, /"plain.*expected one of file, sharedfile, mirror/],
     ['mirror', false, { disk_template: 'file', remote_node: 'n2' }, /n2 is given: expected it with/],
     ['file', false, { remote_node: 'n2' }, /n2 is given: expected it with disk_template mirror only/],
-    ['file', false, { disk_template: 'mirror', remote_node: 'n1' }, /is on node n1: expected another/],
+    [
+      'file',
+      false,
+      { disk_template: 'mirror', remote_node: 'n1' },
+      /is on node n1: expected another.*wrong_state/,
+    ],
     ['file', false, { disk_template: 'mirror', remote_node: 'n9' }, /there is no node .*n9/],
     ['file', false, { disk_template: 'mirror', beparams: { vcpus: 2 } }, /expected it alone/],
   ];
@@ -62,7 +67,7 @@ test('a policy and the enabled templates are kept to; a policy can be set aside'
   const world = prepared();
   world.apply({ type: 'cluster-set', time: 1, changes: { enabled_disk_templates: ['file'] } });
   const disabled = await run(world, modify({ disk_template: 'sharedfile' }));
-  assert.match(disabled.result, /sharedfile is not enabled: expected one of file/);
+  assert.match(disabled.result, /sharedfile is not enabled: expected one of file.*wrong_state/);
 });
 
 test('N+1: told, or refused where the cluster says so; a second node without the room is refused', async () => {

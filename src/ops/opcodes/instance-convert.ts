@@ -88,16 +88,21 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   const refuse = (what: string): never => {
     throw new OpError('OpPrereqError', `instance ${facts.name} ${what}`, 'wrong_state');
   };
-  if (facts.disk_template === disk_template) refuse(`has disk template ${disk_template} already`);
+  if (facts.disk_template === disk_template)
+    throw wrongInput(`instance ${facts.name} has disk template ${disk_template} already`);
   if (facts.disks.length === 0)
-    refuse(`has disk template ${facts.disk_template}, and no disks to be converted`);
+    throw wrongInput(
+      `instance ${facts.name} has disk template ${facts.disk_template}, and no disks to be converted`,
+    );
   if (facts.admin_state === 'up')
     refuse(
       `is up: expected it to be down while its disks are converted (skein instance shutdown ${facts.name})`,
     );
   const enabled = clusterOf(state).enabled_disk_templates;
   if (!enabled.includes(disk_template))
-    throw wrongInput(`disk template ${disk_template} is not enabled: expected one of ${enabled.join(', ')}`);
+    refuse(
+      `cannot be converted: disk template ${disk_template} is not enabled: expected one of ${enabled.join(', ')}`,
+    );
   const instance = needInstance(state, facts.uuid);
   const sound = soundNodeIn(state, instance);
   if (sound !== null)
@@ -133,7 +138,11 @@ async function secondFor(ctx: RunContext, instance: Instance, wanted: string | n
   if (wanted === null) return await pickSecond(ctx, instance, [node]);
   const named = needUsableNode(needNode(ctx.state, wanted));
   if (named.uuid !== node) return named;
-  throw wrongInput(`instance ${instance.name} is on node ${named.name}: expected another one for its copy`);
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${instance.name} is on node ${named.name}: expected another one for its copy`,
+    'wrong_state',
+  );
 }
 
 /** Only what the conversion breaks counts: the rest was so before. */

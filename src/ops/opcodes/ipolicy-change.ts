@@ -8,11 +8,14 @@ import { isObject, type Param, wrongInput } from '../params.ts';
 
 export type IPolicyChange = { readonly [key: string]: unknown };
 
-/** Only the outer shape: what is in it is checked when it is merged, with an error that names the part. */
-export const ipolicyChange: Param<IPolicyChange> = {
+/** Only the outer shape: what is in it is checked when it is merged, with an error that names the part. An empty one is none. */
+export const ipolicyChange: Param<IPolicyChange | null> = {
   expected: 'an object with parts of an instance policy',
   required: true,
-  read: (value) => (isObject(value) && Object.keys(value).length > 0 ? value : undefined),
+  read: (value) => {
+    if (!isObject(value)) return undefined;
+    return Object.keys(value).length > 0 ? value : null;
+  },
 };
 
 /** What the cluster says of its policy after a change. Throws naming the part that is wrong. */

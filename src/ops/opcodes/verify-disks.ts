@@ -45,8 +45,9 @@ export const groupVerifyDisks: Opcode<ReturnType<typeof parseGroup>> = {
     const reports = await askNodes(ctx, () => needGroup(ctx.state, given.group_name).uuid);
     const silent: Record<string, string> = {};
     const missing: Record<string, (readonly [string, string])[]> = {};
-    for (const { name: node, report, problem } of reports) {
-      if (report === null) silent[node] = problem;
+    for (const { uuid, name: node, report, problem } of reports) {
+      // Of one that is marked offline no answer is expected.
+      if (report === null && !ctx.state.get('nodes', uuid)?.offline) silent[node] = problem;
       for (const { instance, disk } of report?.missing_disks ?? [])
         missing[instance] = [...(missing[instance] ?? []), [node, disk]];
     }
