@@ -40,6 +40,8 @@ export const differences: readonly (readonly [pattern: RegExp, why: string])[] =
     'no LVM: it is known before there is a job',
   ],
   [/^PUT \/2\/instances\/web1\/modify \{\} \| /, 'nothing to change: the same'],
+  [/\/web2\/modify \{"disk_template":"diskless"\} \| /, 'nothing is converted to that: the same'],
+  [/"ndparams":\{"nosuch":1\}.* \| /, 'no such node parameter: the same'],
   [/"gateway":"10\.90\.0\.1".* \| /, 'a gateway outside of its network: the same'],
   [
     /"name":"new",.*"ip":"auto".* \| (status: "200", ours "400"|job: missing)/,
@@ -64,6 +66,7 @@ export const differences: readonly (readonly [pattern: RegExp, why: string])[] =
   [/^gnt-\S+ .*\| exit: "1", ours "2"|^gnt-instance \| exit: "1", ours "2"/, 'wrong usage is always 2'],
   [/^gnt-(instance remove app1|cluster destroy) \| exit: "1", ours "13"/, 'nobody there to ask: declined'],
   [/^gnt-(node|job) info \w+ \| exit: "0", ours "1"/, 'what was named is not there'],
+  [/^gnt-group evacuate spare \| exit: "1", ours "0"/, 'it is empty: nothing to do'],
   [/^gnt-group list .* \| output: /, 'tags as everywhere, not as Python has them'],
   [/^gnt-network info lan \| output\./, 'groups and instances on one line'],
   [/^gnt-cluster queue info \| output: /, 'says how many jobs there are, too'],
