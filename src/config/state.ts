@@ -14,7 +14,7 @@ import { checkCommand } from './command-schemas.ts';
 import type { ApplyResult, Command } from './commands.ts';
 import { Draft, later_tables, type TableSet, table_names } from './draft.ts';
 import { isFinal } from './job-status.ts';
-import type { TableName, Tables } from './model.ts';
+import type { Disk, TableName, Tables } from './model.ts';
 import { plainData } from './plain-data.ts';
 import { Refused } from './refused.ts';
 import { Table } from './table.ts';
@@ -163,14 +163,17 @@ class ClusterState implements State {
 
   #write(table: TableName, key: string, value: Tables[TableName] | null): void {
     const target = this.#tables[table] as Table<Tables[TableName]>;
+    const before = target.get(key);
     if (value === null) {
-      if (target.get(key) === undefined) return;
+      if (before === undefined) return;
       target.delete(key);
     } else {
       // Written back as it was: no change, and nobody need hear of it.
-      if (sameData(target.get(key), value)) return;
+      if (sameData(before, value)) return;
       target.put(key, value);
     }
+    if (table === 'disks')
+      for (const disk of [before, value]) if (disk) this.#tables.instances.touch((disk as Disk).instance);
     this.#hash = null;
     this.#note({ table, key, value });
   }

@@ -14,6 +14,7 @@ import { type Ranked, Ranking } from './ranking.ts';
 
 const modulus = 1n << 256n;
 const digest_hex_digits = 64;
+const none: readonly never[] = Object.freeze([]);
 
 /** The summand of one object. Lengths are written first, so that no two (table, key, value) share a text. */
 export function objectDigest(table: string, key: string, value: unknown): bigint {
@@ -53,6 +54,8 @@ export class Table<T> {
   readonly #termsOf: (object: T) => readonly string[];
   /** The keys of each term, sorted: an answer must not depend on the order in which a replica got its objects. */
   readonly #by_term = new Map<string, string[]>();
+  /** What {@link Table.find} gave out, of terms whose objects have not changed since. */
+  readonly #found = new Map<string, readonly T[]>();
   /** null: it has no place among {@link Table.oldest}. */
   readonly rankOf: (object: T) => number | null;
   readonly #ranking = new Ranking();
@@ -91,9 +94,19 @@ export class Table<T> {
     return this.#values;
   }
 
-  /** Those that have a term, in key order. */
+  /** Those that have a term, in key order. The array is shared until one of them changes, comes or goes. */
   find(term: string): readonly T[] {
-    return this.keysOf(term).map((key) => this.#objects.get(key)!);
+    const keys = this.#by_term.get(term);
+    if (keys === undefined) return none;
+    const found = this.#found.get(term) ?? Object.freeze(keys.map((key) => this.#objects.get(key)!));
+    this.#found.set(term, found);
+    return found;
+  }
+
+  /** Something that belongs to the object has changed: it is found in new arrays, as if it had itself. */
+  touch(key: string): void {
+    const object = this.#objects.get(key);
+    if (object !== undefined) for (const term of this.#termsOf(object)) this.#found.delete(term);
   }
 
   keysOf(term: string): readonly string[] {
@@ -142,6 +155,7 @@ export class Table<T> {
     this.#ranking.move(key, before === undefined ? null : this.rankOf(before), rank);
     const had = before === undefined ? [] : this.#termsOf(before);
     for (const term of [...had, ...terms]) {
+      this.#found.delete(term);
       if (had.includes(term) && terms.includes(term)) continue;
       const keys = this.#by_term.get(term) ?? [];
       const at = position(keys, key);

@@ -106,3 +106,19 @@ test('what is found follows renames, removals and snapshots', () => {
   state.load(state.index, snapshot);
   assert.deepEqual(found(), ['w.a,w.b', 'w.b', 'w.b']);
 });
+
+test('what a term finds is the same array until one of those instances changes, or a disk of one', () => {
+  const state = stateWith(init, instanceAdd('web', 'sharedfile'), instanceAdd('db', 'sharedfile'));
+  const terms = ['name web', 'name db', 'owner node-1'] as const;
+  function renewedBy(command: Command): string {
+    const before = terms.map((term) => state.find('instances', term));
+    accept(state, command);
+    return terms.filter((term, at) => state.find('instances', term) !== before[at]).join();
+  }
+  const web = { time: now, uuid: 'instance-web', if_epoch: 1 };
+  const disk = state.get('instances', web.uuid)!.disks[0]!;
+  assert.equal(renewedBy(networks[0]!), '');
+  assert.equal(renewedBy(instanceAdd('mail', 'sharedfile')), 'owner node-1');
+  assert.equal(renewedBy({ type: 'disk-grow', ...web, disk, size: 1_000_000 }), 'name web,owner node-1');
+  assert.equal(renewedBy({ type: 'instance-remove', ...web }), 'name web,owner node-1');
+});

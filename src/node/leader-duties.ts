@@ -160,7 +160,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     mesh,
     term,
     placement: deps.placement,
-    live: (uuid) => granter.live().get(uuid),
+    live: (uuid) => granter.liveOf(uuid),
     evidence: (uuid, instance) => ha.evidence(uuid, instance),
     barLease: (uuid) => granter.bar(uuid),
     memberRemoved: deps.memberRemoved,

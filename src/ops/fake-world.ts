@@ -5,6 +5,7 @@
  */
 
 import type { State } from '../config/api.ts';
+import { sameData } from '../config/canonical.ts';
 import type { Command } from '../config/commands.ts';
 import { default_ha } from '../config/defaults.ts';
 import { loose_ipolicy } from '../config/ipolicy.ts';
@@ -476,9 +477,18 @@ export function createFakeWorld(node_count = 3): FakeWorld {
     }
   }
 
+  /** As with a real leader, the same guests are the same array. */
+  const reported = new Map<string, LiveNode['guests']>();
   function live(uuid: string): LiveNode | undefined {
     const node = nodes.get(uuid);
     if (!node || silent.has(uuid) || evidence.has(uuid)) return undefined;
+    const guests = [...node.guests].map(([name, epoch]) => ({
+      name,
+      uuid: state.find('instances', `name ${name}`)[0]?.uuid ?? name,
+      epoch,
+      ...{ state: 'running', memory_mib: 0, vcpus: 1 },
+    }));
+    if (!sameData(reported.get(uuid), guests)) reported.set(uuid, guests);
     return {
       boot: state.get('nodes', uuid)?.boot ?? 1,
       total_memory_mib: 8192,
@@ -486,12 +496,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       cpus: 4,
       total_disk_mib: 100_000,
       free_disk_mib: 50_000,
-      guests: [...node.guests].map(([name, epoch]) => ({
-        name,
-        uuid: state.find('instances', `name ${name}`)[0]?.uuid ?? name,
-        epoch,
-        ...{ state: 'running', memory_mib: 0, vcpus: 1 },
-      })),
+      guests: reported.get(uuid)!,
       os: ['noop'],
       levels: known_levels,
       backups: [...node.backups.keys()],

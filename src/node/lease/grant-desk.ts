@@ -5,6 +5,7 @@
  * term's memory only (7, 9); a renewal of an older boot counts for nothing (8). Every refusal says why.
  */
 
+import { sameData } from '../../config/canonical.ts';
 import { horizonMs } from '../../config/horizon.ts';
 import type { HaParams } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
@@ -97,6 +98,9 @@ export class GrantDesk {
     const reported = holdUntil(now_ms, ha, renewal.lease_ms, renewal.guard_slack_ms);
     const granted = holdUntil(now_ms, ha, ha.lease_ms, ha.guard_slack_ms);
     const earlier = known?.held.filter((held) => held.until_ms > now_ms) ?? [];
+    // The same array while they are the same: repair and placement then keep what they have made of it.
+    const { guests } =
+      known !== undefined && sameData(known.live.guests, renewal.live.guests) ? known.live : renewal.live;
     const moved =
       known === undefined ||
       known.boot !== renewal.boot ||
@@ -107,7 +111,7 @@ export class GrantDesk {
       boot: renewal.boot,
       sent_at_ms: renewal.sent_at_ms,
       held: withoutRepeats([...earlier, reported, granted]),
-      live: renewal.live,
+      live: { ...renewal.live, guests },
       applied: renewal.applied,
       progressed_at_ms: moved ? now_ms : known.progressed_at_ms,
     };
@@ -171,12 +175,12 @@ export class GrantDesk {
   }
 
   live(now_ms: number): ReadonlyMap<string, LiveNode> {
-    return new Map(
-      [...this.#known].map(([uuid, known]) => [
-        uuid,
-        { ...known.live, boot: known.boot, age_ms: now_ms - known.heard_at_ms },
-      ]),
-    );
+    return new Map([...this.#known].map(([uuid, known]) => [uuid, liveNode(known, now_ms)]));
+  }
+
+  liveOf(node: string, now_ms: number): LiveNode | undefined {
+    const known = this.#known.get(node);
+    return known && liveNode(known, now_ms);
   }
 
   /** The lead is lost: nobody is answered with a grant any more, and nothing is remembered. */
@@ -189,6 +193,10 @@ export class GrantDesk {
     this.#known.clear();
     this.#bars.clear();
   }
+}
+
+function liveNode({ live, boot, heard_at_ms }: Known, now_ms: number): LiveNode {
+  return { ...live, boot, age_ms: now_ms - heard_at_ms };
 }
 
 /** Beyond L + K + 2 W on the slowest clock a value is in force nowhere. */

@@ -202,3 +202,15 @@ test('a node whose replica stands still for T is granted nothing and not counted
   rounds[1]!.resolve({ index: 1, term: 1 });
   await better;
 });
+
+test('guests that are reported as before are the same array as before', () => {
+  const { granter } = setUp();
+  function reported(state: string) {
+    const guests = [{ name: 'web', uuid: 'web', epoch: 1, state, memory_mib: 1, vcpus: 1 }];
+    granter.renew(renewal({ live: { ...live, guests } })).catch(refused(/a newer renewal came/));
+    assert.deepEqual(granter.liveOf('a'), granter.live().get('a'));
+    return granter.liveOf('a')?.guests;
+  }
+  assert.equal(reported('running'), reported('running'));
+  assert.equal(reported('shutdown')?.[0]?.state, 'shutdown');
+});

@@ -44,6 +44,7 @@ export interface LeaseGranter {
   bar(node_uuid: string): () => void;
   heard(): ReadonlyMap<string, HeardNode>;
   live(): ReadonlyMap<string, LiveNode>;
+  liveOf(node_uuid: string): LiveNode | undefined;
   stop(): void;
 }
 
@@ -121,6 +122,7 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
     bar: (node_uuid) => desk.bar(node_uuid),
     heard: () => desk.heard(),
     live: () => desk.live(ports.now_ms()),
+    liveOf: (node_uuid) => desk.liveOf(node_uuid, ports.now_ms()),
     stop,
   };
 }
