@@ -24,13 +24,14 @@ import {
 } from './ha/decide.ts';
 import type { EvidenceView } from './ha/evidence.ts';
 import { heldText } from './ha/held.ts';
-import { createJobWatch } from './ha/job-watch.ts';
+import { createJobWatch, forgetRemoved } from './ha/job-watch.ts';
 import { lossesToLift } from './ha/lift-brake.ts';
 import { awaitedPeers } from './ha/lone-voter.ts';
 import { createNodeNotes } from './ha/node-notes.ts';
 import { createPowerOff, unfreeable } from './ha/power-off.ts';
 import { createPowerWatch, type SilentNode } from './ha/power-watch.ts';
 import { type CopyAttempts, copiesToReplace, tendCopyAttempts } from './ha/second-copies.ts';
+import { createUnrest } from './ha/unrest.ts';
 import type { HaAction, HeardNode } from './ha-types.ts';
 import type { LeaseGranter } from './lease/lease-granter.ts';
 import type { Machine } from './machine.ts';
@@ -97,6 +98,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   /** Of nodes heard: the word that was given of each, '' for none, and since when this leader knows it. */
   const words = new Map<string, { readonly key: string; readonly since_ms: number }>();
   const jobs = createJobWatch(state);
+  const unrest = createUnrest(state);
   const power = createPowerWatch({ now_ms: env.now_ms, log: env.log, isPowered: deps.isPowered });
 
   const power_off = createPowerOff({
@@ -144,17 +146,14 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   }
 
   function view(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'> {
-    const seen = sight(cluster);
+    const seen = { ...sight(cluster), live: granter.live(), busy: jobs.busy() };
     return {
       ...seen,
       wall_s: env.wall_s(),
       cluster,
       groups: state.list('groups'),
-      instances: state.list('instances'),
-      disks: state.list('disks'),
-      live: granter.live(),
+      ...unrest(seen, [...seen.busy, ...attempts.keys(), ...copies.keys()]),
       clocks_off: deps.clocksOff(),
-      busy: jobs.busy(),
       job_ended_at_ms: jobs.look(seen.now_ms),
       job: (id) => state.get('jobs', jobKey(id)),
     };
@@ -234,7 +233,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
   }
 
   async function tendReturned(seen: HaWorld): Promise<void> {
-    back_since_ms = backSince(back_since_ms, seen, () => state.list('jobs'));
+    back_since_ms = backSince(back_since_ms, seen, () => state.find('jobs', 'open'));
     for (const { node, request_id } of backHome(seen, back_since_ms)) {
       if (stopped || state.get('requests', request_id) !== undefined) continue;
       if (node.returns === 'drained') {
@@ -417,7 +416,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       const wait_ms = retryDelayMs(count);
       env.log('warn', 'a repair did not last', { instance: nameOf(uuid), job, count, wait_ms });
     }
-    for (const uuid of submitted.keys()) if (!state.get('instances', uuid)) submitted.delete(uuid);
+    forgetRemoved(state, submitted);
   }
 
   async function once(): Promise<void> {

@@ -20,7 +20,15 @@ interface Names {
   readonly of_jobs: WeakMap<Job, readonly string[]>;
 }
 
-export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get' | 'find'>): JobWatch {
+/** Bounds what is noted by uuids of instances: those that are gone are looked for only once they must be most of them. */
+export function forgetRemoved(state: Pick<StateView, 'get' | 'count'>, noted: Map<string, number>): void {
+  if (noted.size <= 2 * state.count('instances')) return;
+  for (const uuid of noted.keys()) if (!state.get('instances', uuid)) noted.delete(uuid);
+}
+
+export function createJobWatch(
+  state: Pick<StateView, 'index' | 'list' | 'get' | 'find' | 'count'>,
+): JobWatch {
   const ended_at_ms = new Map<string, number>();
   let were_busy: ReadonlySet<string> = new Set();
   let highest_job = 0;
@@ -69,7 +77,7 @@ export function createJobWatch(state: Pick<StateView, 'index' | 'list' | 'get' |
     const ended = fresh.filter((job) => job.end_timestamp !== null);
     for (const job of ended) for (const uuid of uuidsOf(job)) ended_at_ms.set(uuid, now_ms);
     for (const job of fresh) highest_job = Math.max(highest_job, job.id);
-    for (const uuid of ended_at_ms.keys()) if (!state.get('instances', uuid)) ended_at_ms.delete(uuid);
+    forgetRemoved(state, ended_at_ms);
     were_busy = are_busy;
     return ended_at_ms;
   }

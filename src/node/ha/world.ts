@@ -11,6 +11,7 @@ export interface HaWorld extends HaView {
   readonly wall_s: number;
   readonly cluster: Cluster;
   readonly groups: readonly NodeGroup[];
+  /** Those of `instances`, at least. */
   readonly disks: readonly Disk[];
   /** From {@link observe}, called before every decision. Without it the storm brake sees only this moment. */
   readonly memory?: HaMemory;
