@@ -1,30 +1,46 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld } from '../ops/fake-world.ts';
+import type { Choice } from '../ops/choices.ts';
+import { createFakeWorld, node_uuid } from '../ops/fake-world.ts';
 import { createPlacementViewer } from '../ops/placement-view.ts';
 import { lead, runOp } from '../ops/test-harness.ts';
+import { aReport } from '../ops/test-placement-state.ts';
 import { createMirror, createMirrorSender } from './placement-mirror.ts';
 
-test('the thread is sent the rows that changed, and has what a view made anew would', async () => {
+test('the thread is sent the instances of nodes where something changed, and has what a view made anew would', async () => {
   const world = createFakeWorld();
-  for (const name of ['a', 'b', 'c']) world.addInstance(name, { up: false });
+  for (const [at, name] of ['a', 'b', 'c'].entries())
+    world.addInstance(name, { up: false, node: node_uuid(at + 1) });
   lead(world, 1);
   const [viewer, sender, mirror] = [createPlacementViewer(world.state), createMirrorSender(), createMirror()];
-  const silent = () => undefined;
-  function sent(): string {
-    const diff = sender.diff(viewer.view(silent, []));
-    assert.deepEqual(mirror.take(structuredClone(diff)), createPlacementViewer(world.state).view(silent, []));
-    return diff.instances.rows
-      .map(({ name }) => name)
+  const reports = new Map([[node_uuid(1), aReport()]]);
+  const live = (uuid: string) => reports.get(uuid);
+  function sent(choices: readonly Choice[] = [], scope?: ReadonlySet<string>): string {
+    const diff = sender.diff(viewer.parts(live, structuredClone(choices), scope));
+    const anew = createPlacementViewer(world.state).parts(live, choices, scope);
+    assert.deepEqual(mirror.take(structuredClone(diff)), anew);
+    return diff.on_nodes
+      .flatMap((rows) => (rows === null || rows === 'same' ? [] : rows.map(({ name }) => name)))
       .sort()
       .join();
   }
-  assert.deepEqual([sent(), sent()], ['a,b,c', '']);
+  assert.deepEqual([sent([], new Set([node_uuid(2)])), sent(), sent()], ['b', 'a,c', '']);
+  assert.deepEqual([sent([], new Set([node_uuid(1)])), sent()], ['', ''], 'other nodes are not forgotten');
+  reports.set(node_uuid(1), aReport({}, [['stray', 64]]));
+  assert.equal(sent(), 'a');
+
+  const move: Choice = { kind: 'move', job: 1, op: 0, instance: 'inst-b', node: node_uuid(3) };
+  const grow = { OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'b', disk: 0, amount: 64 };
+  assert.deepEqual([sent([move]), sent([move])], ['b,c', '']);
+  await runOp(world, grow);
+  assert.deepEqual([sent([move]), sent([{ ...move, node: node_uuid(1) }]), sent()], ['b,c', 'a,b,c', 'a,b']);
+
   for (const [op, rows] of [
-    [{ OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'b', disk: 0, amount: 64 }, 'b'],
+    [grow, 'b'],
     [{ OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'a' }, ''],
     [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'c' }, 'c'],
     [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', beparams: { vcpus: 2 } }, 'b,c'],
+    [{ OP_ID: 'OP_GROUP_ADD', group_name: 'aside' }, ''],
   ] as const) {
     await runOp(world, op);
     assert.equal(sent(), rows, op.OP_ID);

@@ -1,13 +1,17 @@
 /**
- * What a placement worker is sent, and the copy of the cluster that it keeps. A viewer hands out the same row as long as
- * nothing of it has changed (placement-view.ts): only rows that are other objects than those sent last go over. Pure.
+ * What a placement worker is sent, and the copy of the cluster that it keeps. A viewer hands out the same row, and the
+ * same list of a node's instances, as long as nothing of it has changed (placement-view.ts): only what is another object than
+ * that sent last goes over. Pure.
  *
  * Whoever lost the copy begins anew with {@link createMirrorSender}.
  */
 
-import type { PlacementCluster } from '../placement/cluster.ts';
+import type { PlacementCluster, PlacementInstance } from '../placement/cluster.ts';
 import type { PlacementAnswer, PlacementAsk, PlacementView, Refusal } from '../placement/placement-ask.ts';
 import type { Report, ReportResults } from '../placement/reports.ts';
+import type { ViewInParts } from '../placement/view-parts.ts';
+
+type Rows = readonly PlacementInstance[];
 
 /** A list, told by the one before it. */
 export interface ListDiff<T> {
@@ -20,17 +24,20 @@ export interface ListDiff<T> {
 export interface ViewDiff {
   readonly groups: ListDiff<PlacementCluster['groups'][number]>;
   readonly nodes: ListDiff<PlacementCluster['nodes'][number]>;
-  readonly instances: ListDiff<PlacementCluster['instances'][number]>;
+  /** `same`: as they were last sent for that place, however many questions about other nodes came since. */
+  readonly on_nodes: readonly (Rows | 'same' | null)[];
+  readonly unowned: Rows;
   readonly refusals: readonly (Refusal | null)[];
   readonly tags: readonly string[];
   readonly policy: PlacementCluster['policy'];
 }
 
-export interface WorkerRequest {
-  readonly id: number;
-  readonly view: ViewDiff;
-  readonly ask: PlacementAsk | { readonly type: 'report'; readonly report: Report };
-}
+/** A report has a thread of its own, which has no copy yet. */
+export type WorkerQuestion =
+  | { readonly diff: ViewDiff; readonly ask: PlacementAsk }
+  | { readonly view: PlacementView; readonly report: Report };
+
+export type WorkerRequest = WorkerQuestion & { readonly id: number };
 
 export type WorkerAnswer = PlacementAnswer | ReportResults[keyof ReportResults];
 
@@ -39,22 +46,27 @@ export type WorkerResponse =
   | { readonly id: number; readonly error: string };
 
 export interface MirrorSender {
-  diff(view: PlacementView): ViewDiff;
+  diff(view: ViewInParts): ViewDiff;
 }
 
 export function createMirrorSender(): MirrorSender {
   const groups = createListSender<PlacementCluster['groups'][number]>();
   const nodes = createListSender<PlacementCluster['nodes'][number]>();
-  const instances = createListSender<PlacementCluster['instances'][number]>();
+  let sent: readonly (Rows | undefined)[] = [];
   return {
-    diff: ({ cluster, refusals }) => ({
-      groups: groups(cluster.groups),
-      nodes: nodes(cluster.nodes),
-      instances: instances(cluster.instances),
-      refusals,
-      tags: cluster.tags,
-      policy: cluster.policy,
-    }),
+    diff({ cluster, refusals, on_nodes, unowned }) {
+      const before = sent;
+      sent = on_nodes.map((rows, at) => rows ?? before[at]);
+      return {
+        groups: groups(cluster.groups),
+        nodes: nodes(cluster.nodes),
+        on_nodes: on_nodes.map((rows, at) => (rows === before[at] ? 'same' : rows)),
+        unowned,
+        refusals,
+        tags: cluster.tags,
+        policy: cluster.policy,
+      };
+    },
   };
 }
 
@@ -74,24 +86,21 @@ function createListSender<T>(): (list: readonly T[]) => ListDiff<T> {
 }
 
 export interface Mirror {
-  take(diff: ViewDiff): PlacementView;
+  take(diff: ViewDiff): ViewInParts;
 }
 
 export function createMirror(): Mirror {
   const groups = createListCopy<PlacementCluster['groups'][number]>();
   const nodes = createListCopy<PlacementCluster['nodes'][number]>();
-  const instances = createListCopy<PlacementCluster['instances'][number]>();
+  let kept: readonly (Rows | undefined)[] = [];
   return {
-    take: (diff) => ({
-      cluster: {
-        groups: groups(diff.groups),
-        nodes: nodes(diff.nodes),
-        instances: instances(diff.instances),
-        tags: diff.tags,
-        policy: diff.policy,
-      },
-      refusals: diff.refusals,
-    }),
+    take(diff) {
+      const { tags, policy, refusals, unowned } = diff;
+      const on_nodes = diff.on_nodes.map((rows, at) => (rows === 'same' ? kept[at]! : rows));
+      kept = on_nodes.map((rows, at) => rows ?? kept[at]);
+      const cluster = { groups: groups(diff.groups), nodes: nodes(diff.nodes), tags, policy };
+      return { cluster, refusals, on_nodes, unowned };
+    },
   };
 }
 

@@ -2,6 +2,7 @@
 import { parentPort } from 'node:worker_threads';
 import { answerAsk } from '../placement/answer-ask.ts';
 import { makeReport } from '../placement/reports.ts';
+import { joinView } from '../placement/view-parts.ts';
 import {
   createMirror,
   type WorkerAnswer,
@@ -11,9 +12,9 @@ import {
 
 const mirror = createMirror();
 
-function answerTo({ view: diff, ask }: WorkerRequest): WorkerAnswer {
-  const view = mirror.take(diff);
-  return ask.type === 'report' ? makeReport(view, ask.report) : answerAsk(view, ask);
+function answerTo(request: WorkerRequest): WorkerAnswer {
+  if ('report' in request) return makeReport(request.view, request.report);
+  return answerAsk(joinView(mirror.take(request.diff)), request.ask);
 }
 
 parentPort?.on('message', (request: WorkerRequest) => {

@@ -4,8 +4,9 @@ import { afterEach, describe, it } from 'node:test';
 import { answerAsk } from '../placement/answer-ask.ts';
 import type { PlacementCluster, PlacementInstance } from '../placement/cluster.ts';
 import { one_node } from '../placement/loss.ts';
-import type { AllocateAsk, PlacementAnswer, PlacementView } from '../placement/placement-ask.ts';
+import type { AllocateAsk, PlacementAnswer } from '../placement/placement-ask.ts';
 import { cluster, instance, node } from '../placement/test-allocation.ts';
+import { joinView, type ViewInParts } from '../placement/view-parts.ts';
 import type { PlacementService } from './placement-service.ts';
 import { createPlacementWorker } from './placement-worker.ts';
 
@@ -23,7 +24,12 @@ const program = (source: string) =>
     `data:text/javascript,${encodeURIComponent(`import { parentPort } from 'node:worker_threads';${source}`)}`,
   );
 
-const viewOf = (of: PlacementCluster): PlacementView => ({ cluster: of, refusals: of.nodes.map(() => null) });
+const viewOf = ({ instances, ...rest }: PlacementCluster): ViewInParts => ({
+  cluster: rest,
+  refusals: rest.nodes.map(() => null),
+  on_nodes: rest.nodes.map((_, at) => instances.filter(({ primary }) => primary === at)),
+  unowned: [],
+});
 
 function large(nodes: number, instances: number): PlacementCluster {
   const hosts = Array.from({ length: nodes }, (_, at) =>
@@ -72,7 +78,7 @@ describe('placement worker', () => {
       const began_ms = performance.now();
       const answer: PlacementAnswer = await worker.answer(view, ask(`new${turn}`));
       t.diagnostic(`question ${turn}: ${(performance.now() - began_ms).toFixed(1)} ms`);
-      assert.deepEqual(answer, answerAsk(view, ask(`new${turn}`)));
+      assert.deepEqual(answer, answerAsk(joinView(view), ask(`new${turn}`)));
       assert.equal(answer.nodes?.length, 1);
       // One comes, one changes, one goes; the rest are the same objects.
       const chosen = now.nodes.findIndex(({ uuid }) => uuid === answer.nodes?.[0]?.node);
@@ -88,7 +94,8 @@ describe('placement worker', () => {
 
   it('reports on a thread of its own, one at a time', async () => {
     worker = createPlacementWorker({ env });
-    const view = viewOf(large(3, 6));
+    const parts = viewOf(large(3, 6));
+    const view = joinView(parts);
     const report = worker.report(view, {
       type: 'capacity',
       template: 'sharedfile',
@@ -110,7 +117,7 @@ describe('placement worker', () => {
     const refused = (await Promise.allSettled(more)).filter(({ status }) => status === 'rejected');
     assert.equal(refused.length, 14, 'eight may wait');
     assert.deepEqual((await after).groups, []);
-    assert.equal((await worker.answer(view, ask('new'))).nodes?.length, 1);
+    assert.equal((await worker.answer(parts, ask('new'))).nodes?.length, 1);
     const { groups, losses } = await report;
     assert.ok(groups[0]!.standard.count > 0);
     assert.deepEqual(

@@ -13,6 +13,7 @@ import {
   createMirrorSender,
   type MirrorSender,
   type WorkerAnswer,
+  type WorkerQuestion,
   type WorkerRequest,
   type WorkerResponse,
 } from './placement-mirror.ts';
@@ -109,11 +110,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
     env.log('error', 'placement', { error: why, pause_ms });
   }
 
-  function send(
-    thread: Thread,
-    request: Omit<WorkerRequest, 'id'>,
-    timeout_ms: number,
-  ): Promise<WorkerAnswer> {
+  function send(thread: Thread, request: WorkerQuestion, timeout_ms: number): Promise<WorkerAnswer> {
     return new Promise((resolve, reject) => {
       const id = next_id++;
       const cancel = env.after(timeout_ms, () => end(thread, `no answer within ${timeout_ms} ms`));
@@ -144,7 +141,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
   return {
     async answer(view, ask) {
       const thread = chooser();
-      const request = { view: thread.mirror.diff(view), ask };
+      const request = { diff: thread.mirror.diff(view), ask };
       return (await send(thread, request, options.timeout_ms ?? answer_timeout_ms)) as PlacementAnswer;
     },
     report(view, ask) {
@@ -155,8 +152,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
         if (closed) throw new Error('the agent is ending');
         const thread = start();
         try {
-          const request = { view: thread.mirror.diff(view), ask: { type: 'report' as const, report: ask } };
-          return (await send(thread, request, report_timeout_ms)) as never;
+          return (await send(thread, { view, report: ask }, report_timeout_ms)) as never;
         } finally {
           end(thread, 'done');
         }

@@ -2,35 +2,49 @@
 
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
+import { default_ha } from '../config/defaults.ts';
 import { jobKey } from '../config/keys.ts';
 import { limits } from '../config/limits.ts';
 import type { OpInput } from '../config/model.ts';
 import { Table } from '../config/table.ts';
 import { accept, init, stateWith, submit } from '../config/test-fixtures.ts';
 import { createFakeWorld, node_uuid } from '../ops/fake-world.ts';
-import { ended, lead, settle } from '../ops/test-harness.ts';
+import { ended, lead, runOp, settle } from '../ops/test-harness.ts';
+import { createHaLoop } from './ha-loop.ts';
 import { isKnownDisk } from './leftovers.ts';
 import { resources } from './query/resources.ts';
 import type { QueryFilter, QueryKind } from './query/types.ts';
 import { type Bearer, permitOp } from './rapi/token-ops.ts';
+import { createTestEnv, settled } from './test-env.ts';
+
+let count = 0;
+
+function counted(row: unknown): unknown {
+  if (row instanceof Object && ('owner_log' in row || 'logical_id' in row || 'request_id' in row)) count += 1;
+  return row;
+}
+
+/** The same for the same list: that it is the same tells its readers that nothing has changed. */
+const counting = new WeakMap<object, readonly unknown[]>();
+
+function countingList(list: readonly unknown[]): readonly unknown[] {
+  if (!counting.has(list))
+    counting.set(list, new Proxy(list, { get: (rows, at) => counted(Reflect.get(rows, at)) }));
+  return counting.get(list)!;
+}
 
 /** How often a table hands out an instance, a disk, a job or a request meanwhile, to whomever: of a list, those that are looked at. */
 async function rowsRead(work: () => unknown): Promise<number> {
-  let count = 0;
-  const counted = (row: unknown): unknown => {
-    if (row instanceof Object && ('owner_log' in row || 'logical_id' in row || 'request_id' in row))
-      count += 1;
-    return row;
-  };
+  count = 0;
   const { get, find, list } = Table.prototype;
   mock.method(Table.prototype, 'get', function (this: Table<unknown>, key: string) {
     return counted(get.call(this, key));
   });
   mock.method(Table.prototype, 'find', function (this: Table<unknown>, term: string) {
-    return find.call(this, term).map(counted);
+    return countingList(find.call(this, term));
   });
   mock.method(Table.prototype, 'list', function (this: Table<unknown>) {
-    return new Proxy(list.call(this), { get: (rows, at) => counted(Reflect.get(rows, at)) });
+    return countingList(list.call(this));
   });
   try {
     await work();
@@ -40,14 +54,27 @@ async function rowsRead(work: () => unknown): Promise<number> {
   }
 }
 
-/** By operation. @param others instances, with a disk each, on a node that nothing is done to; and as many old jobs */
-async function costs(others: number): Promise<ReadonlyMap<string, number>> {
+/** Of those that read more in a larger cluster: how many rows for each instance more. */
+async function growth(
+  costsOf: (others: number) => Promise<ReadonlyMap<string, number>>,
+): Promise<Record<string, number>> {
+  const [small, large] = [await costsOf(10), await costsOf(110)];
+  const per_instance = [...large].map(([what, rows]) => [what, (rows - small.get(what)!) / 100] as const);
+  return Object.fromEntries(per_instance.filter(([, rows]) => rows !== 0));
+}
+
+/**
+ * By operation.
+ * @param others instances, with a disk each, on a node that nothing is done to; and as many old jobs
+ * @param apart that node is in a group of its own
+ */
+async function costs(others: number, apart: boolean): Promise<ReadonlyMap<string, number>> {
   const world = createFakeWorld(4);
   const { state } = world;
   for (let at = 0; at < others; at++) world.addInstance(`other${at}`, { node: node_uuid(3), up: false });
   for (let at = 0; at < others; at++)
     accept(state, { type: 'job-cancel', time: 1, job: world.submit([{ OP_ID: 'OP_TEST_DELAY' }])[0]! });
-  const [first = '', second, , spare] = state.list('nodes').map(({ name }) => name);
+  const [first = '', second, third, spare] = state.list('nodes').map(({ name }) => name);
   const engine = lead(world, 1);
   const found = new Map<string, number>();
   const note = async (what: string, work: () => unknown) => found.set(what, await rowsRead(work));
@@ -74,6 +101,10 @@ async function costs(others: number): Promise<ReadonlyMap<string, number>> {
   const lan = { network_name: 'lan', group_name: 'default' };
   const token = { name: 'one', rights: ['instance:*:web'] };
 
+  if (apart) {
+    await runOp(world, { OP_ID: 'OP_GROUP_ADD', group_name: 'far' });
+    await runOp(world, { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'far', nodes: [third] });
+  }
   await run({ OP_ID: 'OP_NETWORK_ADD', network_name: 'lan', network: '10.0.0.0/24' });
   await run({ OP_ID: 'OP_NETWORK_CONNECT', ...lan, network_mode: 'bridged', network_link: 'br0' });
   await onWeb('CREATE', {
@@ -115,15 +146,66 @@ async function costs(others: number): Promise<ReadonlyMap<string, number>> {
   return found;
 }
 
-test('only what judges a whole group reads instances that it is not about, and each of them once', async () => {
-  const [small, large] = [await costs(10), await costs(110)];
-  const per_instance = [...large].map(([what, rows]) => [what, (rows - small.get(what)!) / 100] as const);
-  assert.deepEqual(Object.fromEntries(per_instance.filter(([, rows]) => rows !== 0)), {
-    // N+1: the instance and its disk.
-    OP_INSTANCE_CREATE: 2,
-    OP_INSTANCE_MIGRATE: 2,
-    OP_INSTANCE_FAILOVER: 2,
+test('nothing reads the instances of another group', async () => {
+  assert.deepEqual(await growth((others) => costs(others, true)), {});
+});
+
+test('in their own group only the first question to placement reads them', async () => {
+  // N+1: the instance and its disk.
+  assert.deepEqual(await growth((others) => costs(others, false)), { OP_INSTANCE_CREATE: 2 });
+});
+
+/** By what the loop of HA looks at. @param others instances that run on a node where nothing happens, and have each had a job */
+async function looks(others: number): Promise<ReadonlyMap<string, number>> {
+  const world = createFakeWorld(4);
+  const { state } = world;
+  const names = Array.from({ length: others }, (_, at) => `other${at}`);
+  for (const name of names) world.addInstance(name, { node: node_uuid(3), template: 'mirror' });
+  for (const instance_name of names)
+    accept(state, {
+      type: 'job-cancel',
+      time: 1,
+      job: world.submit([{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name }])[0]!,
+    });
+  const uuid = world.addInstance('web');
+  const env = createTestEnv();
+  const byNode = <T>(of: (uuid: string) => T) =>
+    new Map([...world.nodes.keys()].map((one) => [one, of(one)]));
+  const { live } = world.ports();
+  const reports = byNode((one) => live(one)!);
+  const proposed: string[] = [];
+  const found = new Map<string, number>();
+  const look = async (what: string) => found.set(what, await rowsRead(() => env.advance(250)));
+  const loop = createHaLoop({
+    ...{ env, machine: { state }, self_member: 1, self_boot: 1, term: 1, since_ms: env.now_ms() },
+    ...{ clocksOff: () => new Map(), votesAlone: () => false },
+    isPowered: () => Promise.reject(new Error('nobody is to ask')),
+    powerOff: () => Promise.reject(new Error('nobody is to be switched off')),
+    granter: {
+      bar: () => () => undefined,
+      heard: () => byNode((one) => ({ ...default_ha, uuid: one, boot: 1, heard_at_ms: env.now_ms() })),
+      live: () => reports,
+    },
+    async propose(command) {
+      proposed.push(command.type);
+      return { value: world.apply(command), index: state.index };
+    },
   });
+  await settled();
+  // What was found before rows were counted is looked for anew.
+  await rowsRead(() => env.advance(250));
+  await look('all is well');
+  accept(state, { type: 'instance-rename', time: 1, uuid, if_epoch: 1, name: 'www' });
+  reports.set(node_uuid(1), { ...reports.get(node_uuid(1))!, guests: [] });
+  await look('one has changed, and has ended');
+  await look('its repair is under way');
+  loop.stop();
+  assert.deepEqual(proposed, ['job-submit']);
+  return found;
+}
+
+test('a look of HA reads no instance, disk or job of nodes where nothing has happened', async () => {
+  assert.deepEqual(await growth(looks), {});
 });
 
 test('room for a request and for an ended job is made without reading those that stay', async () => {

@@ -10,14 +10,16 @@ import { jobKey, stepKey } from '../config/keys.ts';
 import { answerAsk } from '../placement/answer-ask.ts';
 import type { PlacementAnswer, PlacementAsk, PlacementView } from '../placement/placement-ask.ts';
 import { makeReport, type Report, type ReportOf } from '../placement/reports.ts';
+import { joinView, type ViewInParts } from '../placement/view-parts.ts';
 import { type Choice, plan_step, recordedChoices } from './choices.ts';
+import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
 import { type LiveNode, OpError } from './types.ts';
 
 /** Searches; changes nothing. */
 export interface PlacementEngine {
   /** Rejects when there is no answer, with what the matter is. */
-  answer(view: PlacementView, ask: PlacementAsk): Promise<PlacementAnswer>;
+  answer(view: ViewInParts, ask: PlacementAsk): Promise<PlacementAnswer>;
   /** Takes as long as it takes, and holds up no choice meanwhile. */
   report<R extends Report>(view: PlacementView, ask: R): Promise<ReportOf<R>>;
 }
@@ -26,7 +28,7 @@ export interface PlacementEngine {
 export const direct_placement: PlacementEngine = {
   answer: (view, ask) => {
     try {
-      return Promise.resolve(answerAsk(view, ask));
+      return Promise.resolve(answerAsk(joinView(view), ask));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -61,6 +63,7 @@ export const most_waiting = 200;
 
 export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps): PlacementDesk {
   const viewer = createPlacementViewer(state);
+  const scopeOf = createScope(state);
   /** By job: it runs one op at a time. New instances add up; any other choice replaces the one before. */
   const on_their_way = new Map<number, readonly [Choice, ...Choice[]]>();
   let waiting = 0;
@@ -79,7 +82,7 @@ export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps):
       const only = decidingNodes(state, ask);
       // A viewer of its own: the other one and the engine keep their rows of the whole cluster.
       if (only) answer = answerAsk(createPlacementViewer(state).view(live, others, only), ask);
-      else answer = await engine.answer(viewer.view(live, others), ask);
+      else answer = await engine.answer(viewer.parts(live, others, scopeOf(ask, others)), ask);
     } catch (error) {
       throw noAnswer(error);
     }

@@ -232,8 +232,7 @@ it('what has not changed is the same object in the next view', () => {
   reports['a'] = aReport({ age_ms: 900 });
   reports['b'] = aReport({ free_memory_mib: 4_000 });
   const second = viewer.view((uuid) => reports[uuid.slice(2)], []).cluster;
-  const kept = (list: 'groups' | 'nodes' | 'instances') =>
-    second[list].map((row, at) => row === first[list][at]);
+  const kept = (list: 'groups' | 'nodes') => second[list].map((row, at) => row === first[list][at]);
   // Nodes come the last by name first.
-  assert.deepEqual([kept('groups'), kept('nodes'), kept('instances')], [[true], [false, true], [true, true]]);
+  assert.deepEqual([kept('groups'), kept('nodes')], [[true], [false, true]]);
 });

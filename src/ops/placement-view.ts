@@ -6,11 +6,12 @@
  * there and do not yet, what they will take is taken off. Without that a burst of placements would all see the same free
  * memory and choose the same node.
  *
- * A viewer keeps the rows that it made: as long as what a row is made of has not changed, the next view has the same
- * object, so that whoever holds a copy need only be sent the others.
+ * A viewer keeps what it made, the instances node by node: as long as what that is made of has not changed it is not read
+ * again, and the next view has the same object, so that whoever holds a copy need only be sent the others.
  */
 import { ailingNodes } from '../config/ailing.ts';
 import type { StateView } from '../config/api.ts';
+import { type Kept, keep } from '../config/kept.ts';
 import { cluster_key } from '../config/keys.ts';
 import type { Cluster, Disk, Instance, Node, NodeGroup } from '../config/model.ts';
 import { fillBeParams, fillNdParams } from '../config/params.ts';
@@ -22,193 +23,250 @@ import type {
   RunStatus,
 } from '../placement/cluster.ts';
 import type { PlacementView, Refusal, WantedInstance } from '../placement/placement-ask.ts';
+import { joinView, type ViewInParts } from '../placement/view-parts.ts';
 import { canMigrate } from './can-migrate.ts';
-import type { Choice, ChosenInstance } from './choices.ts';
+import type { Choice, ChosenInstance, MakingChoice, NewChoice } from './choices.ts';
 import { instancePolicy } from './placement-policy.ts';
 import type { LiveNode } from './types.ts';
 
+type Live = (node_uuid: string) => LiveNode | undefined;
+
 export interface PlacementViewer {
   /** @param only uuids: as if there were no other nodes, and without a look at the instances of others */
-  view(
-    live: (node_uuid: string) => LiveNode | undefined,
-    choices: readonly Choice[],
-    only?: ReadonlySet<string>,
-  ): PlacementView;
+  view(live: Live, choices: readonly Choice[], only?: ReadonlySet<string>): PlacementView;
+  /** @param scope uuids of the only nodes whose instances are looked at; absent: all */
+  parts(live: Live, choices: readonly Choice[], scope?: ReadonlySet<string>): ViewInParts;
 }
 
 /** Templates whose data is on the primary node, and of mirrored ones on the secondary as well. */
 const local_templates: ReadonlySet<string> = new Set(['file', 'plain', 'mirror']);
 
-type SizedDisks = readonly Pick<Disk, 'size' | 'mirror'>[];
-
-interface InstanceEntry {
+/** What all rows depend on. */
+interface Frame {
   readonly cluster: Cluster;
-  readonly disks: SizedDisks;
-  /** The table of disks when they were last looked up. */
-  all_disks: readonly Disk[];
-  readonly row: PlacementInstance;
+  /** Places in the view, by uuid. */
+  readonly node_at: ReadonlyMap<string, number>;
 }
 
+/** An instance on its nodes, and what it will take there beyond what they report. */
+interface Placed {
+  readonly row: PlacementInstance;
+  readonly promised_mib: number;
+  /** On each of its nodes. */
+  readonly promised_disk_mib: number;
+}
+
+/** The instances of one node. */
+interface Load {
+  readonly rows: readonly PlacementInstance[];
+  readonly guests_mib: number;
+  readonly promised_mib: number;
+  /** Those with disks that are still to be made. */
+  readonly unmade: readonly Placed[];
+}
+
+/** Of an instance that is in the state. */
+type OwnedChoice = Exclude<Choice, NewChoice>;
+
 export function createPlacementViewer(state: StateView): PlacementViewer {
-  let groups = new Map<string, { readonly made_of: readonly unknown[]; readonly row: PlacementGroup }>();
+  let groups = new Map<string, Kept<PlacementGroup>>();
+  let order: Kept<Frame['node_at']> | undefined;
   let nodes = new Map<string, PlacementNode>();
-  const instances = new WeakMap<ChosenInstance, InstanceEntry>();
+  const loads = new WeakMap<Node, Kept<Load>>();
+  const ownedBy = (node_uuid: string) => state.find('instances', `owner ${node_uuid}`);
 
-  return {
-    view(live, choices, only) {
-      const cluster = state.get('cluster', cluster_key);
-      if (cluster === undefined) throw new Error('there is no cluster');
-      const moves = new Map<string, string>();
-      const making = new Map<string, { readonly starts: boolean; readonly disk_mib: number }>();
-      const grown = new Map<string, ChosenInstance>();
-      const fresh: Extract<Choice, { kind: 'new' }>[] = [];
-      for (const choice of choices) {
-        if (choice.kind === 'move') moves.set(choice.instance, choice.node);
-        else if (choice.kind === 'making') making.set(choice.instance, choice);
-        else if (choice.kind === 'grow') grown.set(choice.instance.uuid, choice.instance);
-        else fresh.push(choice);
-      }
+  function keptLoad(frame: Frame, node: Node, report: LiveNode | undefined, chosen: readonly Chosen[]): Load {
+    const made_of = [
+      ...[frame.cluster, frame.node_at, report?.guests, ownedBy(node.uuid)],
+      // Choices are other objects each time; one that comes here is among the instances of its owner.
+      ...chosen.flatMap(({ choice, instance }) => [JSON.stringify(choice), ownedBy(instance.owner.node)]),
+    ];
+    const load = keep(loads.get(node), made_of, () =>
+      loadOf(state, frame, node.uuid, report?.guests ?? [], chosen),
+    );
+    loads.set(node, load);
+    return load.value;
+  }
 
-      const group_list = state.list('groups');
-      const group_at = new Map(group_list.map((group, at) => [group.uuid, at]));
-      const next_groups: typeof groups = new Map();
-      const group_rows = group_list.map((group) => {
-        const before = groups.get(group.uuid);
-        const made_of = [group, cluster];
-        const entry =
-          before && sameParts(before.made_of, made_of) ? before : { made_of, row: groupRow(cluster, group) };
-        next_groups.set(group.uuid, entry);
-        return entry.row;
-      });
+  function parts(
+    live: Live,
+    choices: readonly Choice[],
+    scope?: ReadonlySet<string>,
+    only?: ReadonlySet<string>,
+  ): ViewInParts {
+    const cluster = state.get('cluster', cluster_key);
+    if (cluster === undefined) throw new Error('there is no cluster');
+    const group_list = state.list('groups');
+    const group_at = new Map(group_list.map((group, at) => [group.uuid, at]));
+    groups = new Map(
+      group_list.map((group) => [
+        group.uuid,
+        keep(groups.get(group.uuid), [group, cluster], () => groupRow(cluster, group)),
+      ]),
+    );
 
-      const all_nodes = state.list('nodes').filter((node) => group_at.has(node.group));
-      // Of nodes that are equally good the last wins: the first by name, then.
-      const node_list = all_nodes
-        .filter(({ uuid }) => only?.has(uuid) ?? true)
-        .sort((a, b) => (a.name < b.name ? 1 : -1));
-      const node_at = new Map(node_list.map((node, at) => [node.uuid, at]));
-      const reports = node_list.map((node) => live(node.uuid));
-      const guests = reports.map(
-        (report) => new Map(report?.guests.map((guest) => [guest.uuid, guest.memory_mib])),
-      );
-      const promised_mib = node_list.map(() => 0);
-      const promised_disk_mib = node_list.map(() => 0);
+    const all_nodes = state.list('nodes').filter((node) => group_at.has(node.group));
+    // Of nodes that are equally good the last wins: the first by name, then.
+    const node_list = all_nodes
+      .filter(({ uuid }) => only?.has(uuid) ?? true)
+      .sort((a, b) => (a.name < b.name ? 1 : -1));
+    const uuids = node_list.map(({ uuid }) => uuid);
+    order = keep(order, uuids, () => new Map(uuids.map((uuid, at) => [uuid, at])));
+    const frame = { cluster, node_at: order.value };
+    const reports = uuids.map((uuid) => live(uuid));
+    const chosen = choicesByNode(state, choices);
+    const node_loads = node_list.map((node, at) =>
+      scope?.has(node.uuid) === false
+        ? null
+        : keptLoad(frame, node, reports[at], chosen.get(node.uuid) ?? []),
+    );
+    const unowned = choices.flatMap((choice) => {
+      if (choice.kind !== 'new' || !frame.node_at.has(choice.node)) return [];
+      const { guests = [] } = reports[frame.node_at.get(choice.node)!] ?? {};
+      const used_mib = guests.find(({ uuid }) => uuid === choice.instance.uuid)?.memory_mib;
+      return placed(frame, choice, used_mib, sizeOf(choice.disks));
+    });
 
-      const all_disks = state.list('disks');
-      const instance_rows: PlacementInstance[] = [];
-      const add = (
-        instance: ChosenInstance,
-        disks: SizedDisks,
-        node: string,
-        starts: boolean,
-        unmade_mib: number,
-        second: string | undefined,
-      ): void => {
-        const primary = node_at.get(node);
-        if (primary === undefined) return;
-        const secondary = (second === undefined ? undefined : node_at.get(second)) ?? -1;
-        const used_mib = guests[primary]!.get(instance.uuid);
-        const status = statusOf(instance, used_mib !== undefined, starts);
-        let entry = instances.get(instance);
-        if (
-          entry?.cluster !== cluster ||
-          entry.row.primary !== primary ||
-          entry.row.secondary !== secondary ||
-          entry.row.status !== status ||
-          !sameParts(entry.disks, disks)
-        ) {
-          const row = { ...wantedInstance(cluster, instance, disks, status), primary, secondary };
-          entry = { cluster, disks, all_disks, row };
-          instances.set(instance, entry);
-        }
-        entry.all_disks = all_disks;
-        instance_rows.push(entry.row);
-        if (status === 'running')
-          promised_mib[primary]! += Math.max(0, entry.row.memory_mib - (used_mib ?? 0));
-        // Placement takes off what is reserved by itself.
-        if (instance.forthcoming || !local_templates.has(instance.disk_template)) return;
-        promised_disk_mib[primary]! += unmade_mib;
-        if (secondary >= 0) promised_disk_mib[secondary]! += unmade_mib;
-      };
-      /** Until it is gone from there it may stay after all, or come to its end in both places. */
-      const keepRoom = (instance: Instance): void => {
-        const at = node_at.get(instance.owner.node);
-        if (at === undefined || instance.admin_state !== 'up') return;
-        const used_mib = guests[at]!.get(instance.uuid) ?? 0;
-        promised_mib[at]! += Math.max(0, fillBeParams(cluster, instance).maxmem - used_mib);
-      };
-      for (const instance of only ? instancesOn(state, only, moves) : state.list('instances')) {
-        const known = instances.get(instance);
-        const disks: SizedDisks =
-          known?.all_disks === all_disks
-            ? known.disks
-            : instance.disks.map((uuid) => state.get('disks', uuid)).filter((disk) => disk !== undefined);
-        const made = making.get(instance.uuid);
-        const node = moves.get(instance.uuid) ?? instance.owner.node;
-        const copies = disks[0]?.mirror?.nodes;
-        const there = node === instance.owner.node || copies?.includes(node) === true;
-        const unmade_mib = there ? (made?.disk_mib ?? 0) : sizeOf(disks);
-        const second = copies?.find((other) => other !== node);
-        add(grown.get(instance.uuid) ?? instance, disks, node, made?.starts ?? false, unmade_mib, second);
-        if (node !== instance.owner.node) keepRoom(instance);
-      }
-      for (const { instance, disks, node, second, starts } of fresh) {
-        add(instance, disks, node, starts, sizeOf(disks), second);
-      }
+    const promised_mib = node_loads.map((load) => load?.promised_mib ?? 0);
+    for (const one of unowned) promised_mib[one.row.primary]! += one.promised_mib;
+    const promised_disk_mib = node_list.map(() => 0);
+    for (const one of [...node_loads.flatMap((load) => load?.unmade ?? []), ...unowned]) {
+      promised_disk_mib[one.row.primary]! += one.promised_disk_mib;
+      if (one.row.secondary >= 0) promised_disk_mib[one.row.secondary]! += one.promised_disk_mib;
+    }
 
-      const ailing = ailingNodes(all_nodes);
-      const next_nodes: typeof nodes = new Map();
-      const node_refusals: (Refusal | null)[] = [];
-      const node_rows = node_list.map((node, at) => {
-        const report = reports[at];
-        const refusal = standingRefusal(node, ailing, report, cluster.ha.lease_ms);
-        node_refusals.push(refusal);
-        const at_group = group_at.get(node.group)!;
-        const row = nodeRow(cluster, group_list[at_group]!, node, report, {
-          group: at_group,
-          offline: refusal !== null,
+    const ailing = ailingNodes(all_nodes);
+    const refusals = node_list.map((node, at) =>
+      standingRefusal(node, ailing, reports[at], cluster.ha.lease_ms),
+    );
+    nodes = new Map(
+      node_list.map((node, at) => {
+        const group = group_at.get(node.group)!;
+        const row = nodeRow(cluster, group_list[group]!, node, reports[at], {
+          group,
+          offline: refusals[at] !== null,
+          guests_mib: node_loads[at]?.guests_mib ?? 0,
           promised_mib: promised_mib[at]!,
           promised_disk_mib: promised_disk_mib[at]!,
         });
-        const kept = same(nodes.get(node.uuid), row);
-        next_nodes.set(node.uuid, kept);
-        return kept;
-      });
+        return [node.uuid, same(nodes.get(node.uuid), row)];
+      }),
+    );
+    return {
+      cluster: {
+        groups: [...groups.values()].map(({ value }) => value),
+        nodes: [...nodes.values()],
+        tags: cluster.tags,
+        policy: instancePolicy(cluster, null),
+      },
+      refusals,
+      on_nodes: node_loads.map((load) => load?.rows ?? null),
+      unowned: unowned.map(({ row }) => row),
+    };
+  }
 
-      groups = next_groups;
-      nodes = next_nodes;
-      return {
-        cluster: {
-          groups: group_rows,
-          nodes: node_rows,
-          instances: instance_rows,
-          tags: cluster.tags,
-          policy: instancePolicy(cluster, null),
-        },
-        refusals: node_refusals,
-      };
-    },
+  return { parts, view: (live, choices, only) => joinView(parts(live, choices, undefined, only), true) };
+}
+
+interface Chosen {
+  readonly choice: OwnedChoice;
+  /** As it is in the state. */
+  readonly instance: Instance;
+}
+
+/** By uuid: all choices of the instances that a node owns, or that go there by one of them; in their order. */
+function choicesByNode(state: StateView, choices: readonly Choice[]): ReadonlyMap<string, readonly Chosen[]> {
+  const all = choices.flatMap((choice) => {
+    if (choice.kind === 'new') return [];
+    const instance = state.get('instances', choice.kind === 'grow' ? choice.instance.uuid : choice.instance);
+    return instance === undefined ? [] : [{ choice, instance }];
+  });
+  const by_node = new Map<string, readonly Chosen[]>();
+  for (const [{ owner }, own] of Map.groupBy(all, ({ instance }) => instance)) {
+    const targets = own.flatMap(({ choice }) => (choice.kind === 'move' ? [choice.node] : []));
+    for (const node of new Set([owner.node, ...targets]))
+      by_node.set(node, [...(by_node.get(node) ?? []), ...own]);
+  }
+  return by_node;
+}
+
+/** Those that a node owns and that stay, and those on their way there. Of several choices of a kind the last counts. */
+function loadOf(
+  state: StateView,
+  frame: Frame,
+  node: string,
+  guests: LiveNode['guests'],
+  chosen: readonly Chosen[],
+): Load {
+  const moves = new Map<string, string>();
+  const making = new Map<string, MakingChoice>();
+  const grown = new Map<string, ChosenInstance>();
+  for (const { choice } of chosen) {
+    if (choice.kind === 'move') moves.set(choice.instance, choice.node);
+    else if (choice.kind === 'making') making.set(choice.instance, choice);
+    else grown.set(choice.instance.uuid, choice.instance);
+  }
+  const used = new Map(guests.map(({ uuid, memory_mib }) => [uuid, memory_mib]));
+  const here: Placed[] = [];
+  let kept_mib = 0;
+  const owned = state.find('instances', `owner ${node}`);
+  for (const instance of new Set([...owned, ...chosen.map((one) => one.instance)])) {
+    const { uuid, owner } = instance;
+    if ((moves.get(uuid) ?? owner.node) !== node) {
+      // Until it is gone from here it may stay after all, or come to its end in both places.
+      if (owner.node === node && instance.admin_state === 'up')
+        kept_mib += Math.max(0, fillBeParams(frame.cluster, instance).maxmem - (used.get(uuid) ?? 0));
+      continue;
+    }
+    const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
+    const made = making.get(uuid);
+    const copies = disks[0]?.mirror?.nodes;
+    const there = node === owner.node || copies?.includes(node) === true;
+    const second = copies?.find((other) => other !== node);
+    const where = {
+      instance: grown.get(uuid) ?? instance,
+      disks,
+      node,
+      second,
+      starts: made?.starts ?? false,
+    };
+    here.push(placed(frame, where, used.get(uuid), there ? (made?.disk_mib ?? 0) : sizeOf(disks)));
+  }
+  return {
+    rows: here.map(({ row }) => row).sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),
+    guests_mib: guests.reduce((sum, { memory_mib }) => sum + memory_mib, 0),
+    promised_mib: here.reduce((sum, { promised_mib }) => sum + promised_mib, kept_mib),
+    unmade: here.filter(({ promised_disk_mib }) => promised_disk_mib > 0),
   };
 }
 
-/** Those that the nodes own, and those on their way there. @param moves uuids of nodes, by those of instances */
-function instancesOn(
-  state: StateView,
-  nodes: ReadonlySet<string>,
-  moves: ReadonlyMap<string, string>,
-): Iterable<Instance> {
-  return new Set([
-    ...[...nodes].flatMap((node) => state.find('instances', `owner ${node}`)),
-    ...[...moves].flatMap(([uuid, node]) => (nodes.has(node) ? (state.get('instances', uuid) ?? []) : [])),
-  ]);
+interface Where extends Pick<NewChoice, 'instance' | 'disks' | 'node' | 'starts'> {
+  readonly second?: string | undefined;
+}
+
+/** @param used_mib of its guest on that node; undefined: there is none */
+function placed(
+  { cluster, node_at }: Frame,
+  { instance, disks, node, second, starts }: Where,
+  used_mib: number | undefined,
+  unmade_mib: number,
+): Placed {
+  const status = statusOf(instance, used_mib !== undefined, starts);
+  const row = {
+    ...wantedInstance(cluster, instance, disks, status),
+    primary: node_at.get(node)!,
+    secondary: node_at.get(second ?? '') ?? -1,
+  };
+  return {
+    row,
+    promised_mib: status === 'running' ? Math.max(0, row.memory_mib - (used_mib ?? 0)) : 0,
+    // Placement takes off what is reserved by itself.
+    promised_disk_mib: instance.forthcoming || !local_templates.has(instance.disk_template) ? 0 : unmade_mib,
+  };
 }
 
 function sizeOf(disks: readonly Pick<Disk, 'size'>[]): number {
   return disks.reduce((sum, { size }) => sum + size, 0);
-}
-
-function sameParts(a: readonly unknown[], b: readonly unknown[]): boolean {
-  return a === b || (a.length === b.length && a.every((part, at) => part === b[at]));
 }
 
 /** The first of the two if all their fields are the same. */
@@ -251,6 +309,7 @@ function standingRefusal(
 interface NodePlace {
   readonly group: number;
   readonly offline: boolean;
+  readonly guests_mib: number;
   /** Of instances that are to run there and do not yet. */
   readonly promised_mib: number;
   /** Of disks that are to be made there. */
@@ -270,14 +329,13 @@ function nodeRow(
   const spindles = Number(nd['spindle_count'] ?? 1);
   const total_memory_mib = report?.total_memory_mib ?? 0;
   const reported_mib = report?.free_memory_mib ?? 0;
-  const guests_mib = report?.guests.reduce((sum, { memory_mib }) => sum + memory_mib, 0) ?? 0;
   return {
     name: node.name,
     uuid: node.uuid,
     group: place.group,
     total_memory_mib,
     // What is neither free nor a guest's.
-    node_memory_mib: Math.max(0, total_memory_mib - reported_mib - guests_mib),
+    node_memory_mib: Math.max(0, total_memory_mib - reported_mib - place.guests_mib),
     free_memory_mib: reported_mib - place.promised_mib,
     total_disk_mib: report?.total_disk_mib ?? 0,
     free_disk_mib: (report?.free_disk_mib ?? 0) - place.promised_disk_mib,

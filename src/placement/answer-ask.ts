@@ -49,6 +49,9 @@ import {
 } from './table.ts';
 import { soundRules } from './table-rules.ts';
 
+/** How a cluster that lives is judged; a question about one group may then be asked without the instances of others. */
+const living = { only_online: true, by_group: true };
+
 export function answerAsk(view: PlacementView, ask: PlacementAsk): PlacementAnswer {
   switch (ask.type) {
     case 'allocate':
@@ -169,7 +172,7 @@ function search(asked: Search): PlacementAnswer {
   const { placing, wanted, admission, loss } = asked;
   const judges = admission !== 'off';
   const ignored_groups = judges ? unsafeGroups(placing, loss) : new Set<number>();
-  const redundancy: RedundancyOptions = { only_online: true, loss, ignored_groups, known_safe: judges };
+  const redundancy: RedundancyOptions = { ...living, loss, ignored_groups, known_safe: judges };
   const attempt = (capacity_checks: boolean, force: boolean, without: ReadonlySet<number> = new Set()) =>
     find(asked, { capacity_checks, force, redundancy }, without);
   let forced = false;
@@ -235,7 +238,7 @@ function answerAdmit(view: PlacementView, ask: AdmitAsk): PlacementAnswer {
   const placing = openPlacing(table);
   // What it is now goes, and before that its group is judged.
   const loss = ask.loss ?? one_node;
-  const redundancy = { only_online: true, loss, ignored_groups: allBut(cluster, cluster.nodes[node]!.group) };
+  const redundancy = { ...living, loss, ignored_groups: allBut(cluster, cluster.nodes[node]!.group) };
   const safe = ask.admission !== 'off' && isRedundant(judged(placing, redundancy));
   const kept = index === -1 ? -1 : table.secondary[index]!;
   const primary = index === -1 ? -1 : table.primary[index]!;
@@ -339,8 +342,7 @@ function unsafeGroups(placing: Placing, loss: Loss): ReadonlySet<number> {
   const { cluster } = placing.table;
   return new Set(
     [...cluster.groups.keys()].filter(
-      (group) =>
-        !isRedundant(judged(placing, { only_online: true, loss, ignored_groups: allBut(cluster, group) })),
+      (group) => !isRedundant(judged(placing, { ...living, loss, ignored_groups: allBut(cluster, group) })),
     ),
   );
 }

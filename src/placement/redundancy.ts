@@ -56,6 +56,7 @@ export interface Redundancy {
   readonly any_exclusive: boolean;
   /** Nodes that are offline take nothing. */
   readonly only_online: boolean;
+  readonly by_group: boolean;
   /** What is lost at once. */
   readonly loss: Loss;
   readonly known_safe: boolean;
@@ -66,6 +67,8 @@ export interface RedundancyOptions {
   readonly skip_offline?: boolean;
   /** Nodes that are offline (or drained) take nothing that has to go elsewhere. The htools have them take it. */
   readonly only_online?: boolean;
+  /** What is made anew goes by the score of its group, so that other groups have no say. The htools take that of all nodes. */
+  readonly by_group?: boolean;
   /** Groups that are not judged, by index. */
   readonly ignored_groups?: ReadonlySet<number>;
   /** Absent: one node. */
@@ -94,6 +97,7 @@ export function openRedundancy(
     group_nodes,
     any_exclusive: nodes.some((node) => table.exclusive[node] === 1),
     only_online: options.only_online === true,
+    by_group: options.by_group === true,
     loss: options.loss ?? one_node,
     known_safe: options.known_safe === true,
   };
@@ -251,8 +255,8 @@ function newOnes(
     .reverse()
     .sort((a, b) => b.demand.memory - a.demand.memory);
   if (made_anew.length === 0) return true;
-  const { table, nodes } = redundancy;
-  const score = openScore(table, nodes);
+  const { table, nodes, group_nodes, by_group } = redundancy;
+  const score = openScore(table, by_group ? group_nodes[groupOf(table, node)]! : nodes);
   const others = takersOf(redundancy, node, gone);
   for (const resident of made_anew) {
     const targets = others.filter((other) => allowedOn(table, other, resident.instance));

@@ -169,6 +169,14 @@ export function readRuleTag(tag: string, on: TaggedObject): ReadTag | null {
   return rule === null ? { wrong: family.grammar } : { rule };
 }
 
+/** Whether a rule between instances can concern it. */
+export function hasLabel({ tags }: { readonly tags: readonly string[] }): boolean {
+  return tags.some((tag) => {
+    const read = readRuleTag(tag, 'instance');
+    return read !== null && 'rule' in read && 'label' in read.rule;
+  });
+}
+
 /** What an instance with these tags has to itself of its host's CPUs; a whole NUMA node has its cores with it. */
 export function exclusiveCpus(tags: readonly string[]): 'cpu' | 'numa' | null {
   const asked = tags.flatMap((tag) => {
