@@ -8,7 +8,7 @@ import { aReport } from '../ops/test-placement-state.ts';
 import { createMirror, createMirrorSender } from './placement-mirror.ts';
 
 test('the thread is sent the instances of nodes where something changed, and has what a view made anew would', async () => {
-  const world = createFakeWorld();
+  const world = createFakeWorld(4);
   for (const [at, name] of ['a', 'b', 'c'].entries())
     world.addInstance(name, { up: false, node: node_uuid(at + 1) });
   lead(world, 1);
@@ -35,12 +35,16 @@ test('the thread is sent the instances of nodes where something changed, and has
   await runOp(world, grow);
   assert.deepEqual([sent([move]), sent([{ ...move, node: node_uuid(1) }]), sent()], ['b,c', 'a,b,c', 'a,b']);
 
+  const making: Choice = { kind: 'making', job: 1, op: 0, instance: 'inst-a', starts: false, disk_mib: 0 };
+  assert.deepEqual([sent([making]), sent([{ ...making, starts: true }]), sent()], ['a', 'a', 'a']);
+
   for (const [op, rows] of [
     [grow, 'b'],
     [{ OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'a' }, ''],
     [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'c' }, 'c'],
     [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', beparams: { vcpus: 2 } }, 'b,c'],
     [{ OP_ID: 'OP_GROUP_ADD', group_name: 'aside' }, ''],
+    [{ OP_ID: 'OP_NODE_REMOVE', node_name: node_uuid(4) }, 'b,c'],
   ] as const) {
     await runOp(world, op);
     assert.equal(sent(), rows, op.OP_ID);

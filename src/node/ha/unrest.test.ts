@@ -27,7 +27,7 @@ const vms = Array.from({ length: 24 }, (_, at) => `vm${at}`);
 const ha = { ...default_ha, power_off: 'yes', autorepair: 'reinstall' } as const;
 const cluster = aCluster({ ha, feature_level: 2, enabled_user_shutdown: true });
 
-/** Mostly well. Each step draws one thing anew, and leaves all else the same objects. */
+/** Mostly well. Each step draws a thing anew, and leaves all else the same objects. */
 function drawn(seed: number) {
   const random = randomFrom(seed);
   const pick = <T>(...of: readonly T[]): T => of[Math.floor(random() * of.length)]!;
@@ -54,6 +54,11 @@ function drawn(seed: number) {
     const boot = seldom() ? 2 : nodes.get(name)!.boot;
     heard.set(uuid, { ...ha, uuid, heard_at_ms, boot });
     live.set(uuid, { ...(live.get(uuid) ?? aReport()), boot });
+  }
+  /** A new boot is logged within the look that hears of it. */
+  function drawBoth(name: string): void {
+    drawNode(name);
+    drawHeard(name);
   }
   function drawReport(name: string): void {
     const owned = tables.instances.find(`owner u-${name}`);
@@ -102,7 +107,7 @@ function drawn(seed: number) {
 
   const some = <T>(value: () => T) => new Map(vms.filter(() => seldom()).map((vm) => [`i-${vm}`, value()]));
   function step() {
-    if (seldom(0.5)) pick(drawNode, drawHeard, drawReport, drawReport)(pick(...names));
+    if (seldom(0.5)) pick(drawNode, drawHeard, drawBoth, drawReport, drawReport)(pick(...names));
     else pick(drawInstance, drawDisk)(pick(...vms));
     const at_ms = () => now_ms - pick(10, 100_000);
     const attempts = some(
