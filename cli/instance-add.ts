@@ -94,8 +94,16 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   set('group_name', options.nodeGroup);
   set('os_type', options.osType);
   if (!options.install) op.no_install = true;
-  else if (options.osType === undefined && !options.forthcoming && !options.commit)
-    throw usageError('no operating system was given', '-o OS (skein os list), or --no-install');
+  else if (
+    options.osType === undefined &&
+    !osParametersOf(options).osparams?.['os-image'] &&
+    !options.forthcoming &&
+    !options.commit
+  )
+    throw usageError(
+      'no operating system was given',
+      '-o OS (skein os list), -O os-image=PATH, or --no-install',
+    );
   if (options.backendParameters !== undefined) op.beparams = parseBackendParams(options.backendParameters);
   if (options.hypervisorParameters !== undefined) {
     const { hypervisor, values } = parseHypervisorParams(options.hypervisorParameters, '-H');

@@ -19,7 +19,7 @@ export interface RemakeView {
 /** Why not, after `instance NAME `; null: it may. `time` in seconds, for suspensions that end. */
 export function remakeProblem(
   { cluster, groups, nodes, disks: all }: RemakeView,
-  instance: Pick<Instance, 'tags' | 'os' | 'disk_template' | 'disks' | 'owner'>,
+  instance: Pick<Instance, 'tags' | 'os' | 'osparams' | 'disk_template' | 'disks' | 'owner'>,
   time: number,
 ): string | null {
   const disks = instance.disks.flatMap((uuid) => byUuid(all, uuid) ?? []);
@@ -30,7 +30,8 @@ export function remakeProblem(
   const group = groups.find(({ uuid }) => uuid === node?.group) ?? null;
   if (!permitsReinstall(autorepairPolicy(cluster, group, instance, time, node)))
     return 'is not to be made anew: the autorepair policy, of a tag or of the cluster, is not reinstall';
-  if (instance.os === '') return 'has no OS definition to be made anew from';
+  if (instance.os === '' && !instance.osparams['os-image'])
+    return 'has no OS definition to be made anew from';
   if (isDataLost(instance, disks, nodeOf)) return null;
   const holders = new Set([instance.owner.node, ...disks.flatMap(({ mirror }) => mirror?.nodes ?? [])]);
   const names = [...holders].map((uuid) => nodeOf(uuid)?.name ?? uuid);

@@ -680,7 +680,20 @@ export interface FoundName {
   readonly in_use: boolean;
 }
 
+/** The OS parameter that names an image for the first disk; no definition needs to list it. */
+export const os_image_param = 'os-image';
+
+/** A part of a disk image. */
+export interface ImagePiece {
+  readonly offset: number;
+  readonly bytes: Buffer;
+  /** Of the whole image; null: not known before it has ended. */
+  readonly size_bytes: number | null;
+}
+
 export interface OsDriver {
+  /** A raw image, by path or URL, in order. Fails when it stalls, and for one of more than `most_bytes`: at once, if that is known. */
+  readImage(image: string, most_bytes: number, signal: AbortSignal): AsyncIterable<ImagePiece>;
   list(): Promise<readonly OsDefinition[]>;
   /** Runs `create`; rejects with the last lines of its log. `onLine` sees its output as it comes. */
   create(run: OsRun, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;

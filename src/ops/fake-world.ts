@@ -454,6 +454,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         const fails = failing_hooks.has(`${String(args.hook)}-${String(args.phase)}`);
         return { scripts: [{ script: 'check', problem: fails ? 'no room' : '' }] };
       }
+      case 'os.image':
       case 'os.create':
       case 'os.rename':
         if (instance && node.guests.has(instance.name)) throw new Error(`${instance.name} uses its disks`);

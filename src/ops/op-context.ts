@@ -38,6 +38,7 @@ const abortable: ReadonlySet<string> = new Set<VerbName>([
   'backup.restore',
   'transfer.send',
   'transfer.receive',
+  'os.image',
   'os.create',
   'helper.run',
   'instance.send',

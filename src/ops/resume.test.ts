@@ -191,6 +191,18 @@ const scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual([web(w)?.os, w.calls.at(-1)?.verb], ['plain', 'os.create']),
   },
   {
+    name: 'reinstall from an image',
+    op: {
+      OP_ID: 'OP_INSTANCE_REINSTALL',
+      instance_name: 'web',
+      os_type: 'plain',
+      osparams: { 'os-image': '/raw' },
+    },
+    prepare: withWeb({ up: false }),
+    check: (w) =>
+      assert.deepEqual([...new Set(w.calls.map(({ verb }) => verb))].slice(-2), ['os.image', 'os.create']),
+  },
+  {
     name: 'query data',
     op: { OP_ID: 'OP_INSTANCE_QUERY_DATA' },
     prepare: withWeb(),
@@ -757,6 +769,20 @@ const scenarios: readonly Scenario[] = [
       assert.deepEqual([...w.nodes.get(owner.node)!.disks], disks);
       // Somebody may still get at it there.
       assert.deepEqual([...w.nodes.get(node_uuid(1))!.disks], ['disk-web']);
+    },
+  },
+  {
+    name: 'reinstall from its image of an instance whose node is given up',
+    op: { OP_ID: 'OP_INSTANCE_REMAKE', instance_name: 'web', skein_repair: true },
+    prepare: (w) => {
+      giveUpNode1(w);
+      const changes = { os: '', osparams: { 'os-image': '/raw' } };
+      w.apply({ type: 'instance-set', time: 1, uuid: web(w)!.uuid, if_epoch: null, changes });
+    },
+    check: (w) => {
+      const last = w.calls.findLast(({ verb }) => verb.startsWith('os.'));
+      assert.deepEqual([last?.verb, last?.node], ['os.image', web(w)!.owner.node]);
+      assert.ok(JSON.stringify(last?.args).includes(web(w)!.disks[0]!));
     },
   },
   {

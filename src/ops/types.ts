@@ -44,6 +44,8 @@ export interface NodeVerbs {
     };
     result: null;
   };
+  /** Writes an image, by path or URL, to its first disk, or to `disk` in the place of that. */
+  'os.image': { args: { instance: string; image: string; disk?: PlacedDisk }; result: null };
   /** Tells what is installed that its instance has another name now. */
   'os.rename': { args: { instance: string; old_name: string }; result: null };
   /** Writes a backup of an instance whose guest does not run, from the disks of the node `from`. */

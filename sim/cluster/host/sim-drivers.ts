@@ -188,6 +188,7 @@ function createSimOs(
     reason: '',
   };
   return {
+    readImage: () => ({ [Symbol.asyncIterator]: () => ({ next: none }) }),
     list: () => proc.answer(1, () => [definition]),
     create: (run, onLine, signal) =>
       asProgram(run, signal, async (work) => {

@@ -68,6 +68,13 @@ test('rename runs its own script, which is told both names', async (t) => {
   assert.deepEqual(lines, [`former is ${rig.run().guest.name}`]);
 });
 
+test('no definition needs to list os-image', async (t) => {
+  const rig = await setUp(t, 'echo "$OSP_OS_IMAGE"');
+  const lines: string[] = [];
+  await rig.driver.create(rig.run({ osparams: { 'os-image': '/raw' } }), (line) => lines.push(line), idle);
+  assert.deepEqual(lines, ['/raw']);
+});
+
 test('the environment is complete and clean, the directory the definition, standard input empty', async (t) => {
   const rig = await setUp(t, 'echo "pwd=$(pwd) input=$(cat)"; env | sort');
   process.env['SKEIN_LEAK'] = 'secret';

@@ -8,9 +8,10 @@ import { mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { containedArgv } from '../process/contained-argv.ts';
 import { runCommand } from '../process/run-command.ts';
-import { DriverError, type OsDefinition, type OsDriver, type OsRun } from '../types.ts';
+import { DriverError, type OsDefinition, type OsDriver, type OsRun, os_image_param } from '../types.ts';
 import { commonApiVersion, listOsDefinitions } from './os-definition.ts';
 import { createEnvironment, splitOsName, verifyEnvironment } from './os-environment.ts';
+import { readOsImage } from './os-image.ts';
 
 export interface OsDriverOptions {
   /** Directories of definitions; the first that has a name wins. */
@@ -57,7 +58,7 @@ function checkRun(
   }
   const expected = parameters.map((one) => one.name);
   for (const key of Object.keys(run.osparams)) {
-    if (expected.includes(key.toLowerCase())) continue;
+    if (key === os_image_param || expected.includes(key.toLowerCase())) continue;
     throw new DriverError(
       'invalid',
       `OS parameter ${key}: unknown to ${name}, expected ${expected.length === 0 ? 'none' : `one of ${expected.join(', ')}`}`,
@@ -174,6 +175,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
   }
 
   return {
+    readImage: readOsImage,
     list: () => listOsDefinitions(options.paths),
     create: (run, onLine, signal) => runWithLog({ name: 'create', env: {} }, run, onLine, signal),
     rename: (run, old_name, onLine, signal) =>

@@ -11,6 +11,7 @@ import { KeeperHarness, until } from '../keeper/keeper-harness.ts';
 import { createTestEnv } from '../test-env.ts';
 import { restoreBackup } from './backup.ts';
 import { copyDisk } from './disk.ts';
+import { writeOsImage } from './os-image.ts';
 import { receiveImport } from './transfer.ts';
 import type { ActionWorld } from './types.ts';
 
@@ -24,16 +25,25 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
   await storage.create(spec);
   const rows = {
     disks: { ...spec, dev_type: 'sharedfile', instance: 'web' },
-    instances: { name: 'web', disk_template: 'sharedfile', disks: [spec.uuid] },
+    instances: { name: 'web', hypervisor: 'fake', disk_template: 'sharedfile', disks: [spec.uuid] },
   };
   const noneKept = () => until('no writer is left', async () => (await client.list()).length === 0);
   let source: () => Promise<Buffer>;
   const receive = async (_id: string, [to]: readonly TransferDisk[]) =>
     to!.storage.write(to!.disk, 0, await source());
+  async function* readImage() {
+    yield { offset: 0, bytes: await source(), size_bytes: null };
+  }
+  const hypervisors = new Map([['fake', { list: async () => [] }]]);
   const world = {
     env: createTestEnv(),
     state: { get: (table: keyof typeof rows) => rows[table] },
-    drivers: { storage: new Map([['sharedfile', storage]]), transfer: { receive } },
+    drivers: {
+      storage: new Map([['sharedfile', storage]]),
+      transfer: { receive },
+      os: { readImage },
+      hypervisors,
+    },
     mayStart: () => null,
     adopt: (pid: number) => client.adopt(pid),
     ask: async (_node: string, _method: string, { offset, length }: ReadAsk) =>
@@ -42,7 +52,8 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
   const ctx = { signal: t.signal, progress: () => undefined };
   const args = { disk: spec.uuid, from: 'n2', name: 'web', image: 'disk0', instance: 'web', compress: false };
 
-  for (const step of [copyDisk, restoreBackup, receiveImport]) {
+  const install = () => writeOsImage(world, { instance: 'web', image: '/raw' }, ctx);
+  for (const step of [copyDisk, restoreBackup, receiveImport, install]) {
     const bytes = randomBytes(spec.size << 20);
     source = async () => bytes;
     await assert.rejects(step(world, args, ctx), /lease/);

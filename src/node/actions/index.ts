@@ -42,6 +42,7 @@ import {
   unreceiveInstance,
 } from './migration.ts';
 import { checkNode, delay, storageOfNode, verifyNode } from './node.ts';
+import { writeOsImage } from './os-image.ts';
 import { rebootNode, runOutOfBand, testFence } from './power.ts';
 import { runRestricted } from './restricted.ts';
 import { createRunningActs } from './running-acts.ts';
@@ -74,6 +75,7 @@ const actions: Actions = {
   'transfer.listen': listenForImport,
   'transfer.receive': receiveImport,
   'transfer.close': closeImport,
+  'os.image': writeOsImage,
   'os.create': createOs,
   'os.rename': renameOs,
   'instance.state': stateOfInstance,
@@ -123,6 +125,7 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
   'backup.restore',
   'transfer.send',
   'transfer.receive',
+  'os.image',
   'os.create',
   'os.rename',
   'instance.start',
@@ -136,6 +139,7 @@ const writers: ReadonlySet<VerbName> = new Set([
   'backup.restore',
   'transfer.send',
   'transfer.receive',
+  'os.image',
   'os.create',
   'os.rename',
   'helper.run',

@@ -171,7 +171,8 @@ export const testSecrets: Actions['test.secrets'] = async (world, { secrets }) =
 
 type WritableDisk = GuestDisk & { readonly size_mib: number };
 
-async function ownDisks(world: ActionWorld, instance: Instance): Promise<readonly WritableDisk[]> {
+/** Its disks, made ready to be written by a step: of mirrored ones only this host's copies count from here on. */
+export async function ownDisks(world: ActionWorld, instance: Instance): Promise<readonly WritableDisk[]> {
   const paths = await diskPaths(world, instance);
   await prepareMirrors(world, instance.uuid, () => void instanceOf(world, instance.uuid));
   return diskSpecs(world.state, instance).map((spec, at) => writable(spec, paths[at]!));

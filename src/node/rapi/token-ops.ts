@@ -5,6 +5,7 @@
 import type { StateView } from '../../config/api.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
 import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
+import { os_image_param } from '../../drivers/types.ts';
 import { findNamed, findNamedInstance } from '../../ops/full-names.ts';
 import { findDetached } from '../../ops/opcodes/detached-disks.ts';
 import { disk_changes } from '../../ops/opcodes/instance-devices.ts';
@@ -208,6 +209,9 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   const key = `${kind}_name`;
   needParams(who, op, [key, ...params.split(' ')]);
   needNics(who, op['nics']);
+  // Root on a host would read any file or URL for it, into a disk that it can read.
+  if (isDict(op['osparams']) && op['osparams'][os_image_param])
+    needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
   // Or it would come under other rights of this token.
   if ('new_name' in op) {
     pinned(who, kind, 'remove', op[key]);

@@ -94,6 +94,18 @@ test('a query as a job needs the right to read, besides that to submit it', () =
   }
 });
 
+test('a token for instances has no host read a file or fetch a URL as an image', () => {
+  const state = stateWith(init, instanceAdd('web'));
+  const osparams = { 'os-image': '/etc/shadow' };
+  const one = (op: string) => ({ OP_ID: `OP_INSTANCE_${op}`, instance_name: 'web', osparams });
+  const many = { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances: [one('CREATE')] };
+  for (const op of [one('CREATE'), one('REINSTALL'), one('SET_PARAMS'), many]) {
+    const submit = (...rights: string[]) => permitOp({ token: { name: 'a', rights } as never, state }, op);
+    assert.throws(() => submit('instance:*'), /lacks cluster:modify for the OS parameter os-image/);
+    assert.deepEqual(submit('instance:*', 'cluster:modify'), op);
+  }
+});
+
 test('metrics are a text, of what the token may read', async (t) => {
   const { send, grant } = await start(t);
   const answer = await send(grant('shop', 'node:read', 'instance:read:*.shop').text, 'GET /skein/v1/metrics');

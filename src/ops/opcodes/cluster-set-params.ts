@@ -37,6 +37,7 @@ import { changedClusterIPolicy, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_params, cluster_shared, clusterOf } from './lookup.ts';
 import { readMacPrefix } from './network-spec.ts';
 import { checkNicDefaults } from './nic-check.ts';
+import { image_source } from './os-image.ts';
 import {
   checkBeParams,
   checkDiskParamSets,
@@ -90,12 +91,6 @@ const netdev: Param<string> = {
   read: (value) => (typeof value === 'string' && /^[A-Za-z0-9_.:-]{1,15}$/.test(value) ? value : undefined),
 };
 
-const imagePath: Param<string> = {
-  expected: 'the absolute path of a raw disk image on the nodes, or "" for none',
-  required: true,
-  read: (value) => (typeof value === 'string' && checkDirectory(value) === null ? value : undefined),
-};
-
 const parse = parser({
   force: optional(flag, false),
   enabled_hypervisors: nullable(listOf(oneOf(...known_hypervisors), 16)),
@@ -130,7 +125,7 @@ const parse = parser({
   add_uids: nullable(uid_ranges),
   remove_uids: nullable(uid_ranges),
   instance_communication_network: nullable(text),
-  zeroing_image: nullable(imagePath),
+  zeroing_image: nullable(image_source),
   ...state_params,
   ...idle_cluster_params,
 }); // prettier-ignore

@@ -26,6 +26,7 @@ import {
 } from './lookup.ts';
 import { type NewDisk, planNewDisks } from './new-disks.ts';
 import { osParamTexts } from './os-check.ts';
+import { osImageIn } from './os-image.ts';
 import { checkHvParams } from './param-check.ts';
 import { admitReserved, needUsableNode } from './pick-node.ts';
 import { diskHomeOf } from './sub-directory.ts';
@@ -50,9 +51,10 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   const second = had[0]?.mirror?.nodes[1] ?? null;
   if (second !== null) needUsableNode(needNode(state, second));
   const os = given.os_type ?? found.os;
-  if (os === '' && given.install && had.length > 0)
+  const osparams = { ...found.osparams, ...given.osparams };
+  if (os === '' && osImageIn(osparams) === '' && given.install && had.length > 0)
     throw wrongInput(
-      `instance ${found.name} was reserved without an OS: expected os_type (-o), or no_install`,
+      `instance ${found.name} was reserved without an OS: expected os_type (-o), the OS parameter os-image, or no_install`,
     );
   refuseBlacklisted(cluster, os);
   const disks = planNewDisks(ctx, found, found.disk_template, node.uuid, second);
@@ -61,7 +63,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   const instance = {
     ...entered,
     os,
-    osparams: { ...found.osparams, ...given.osparams },
+    osparams,
     ...(Object.keys(osparams_private).length > 0 && { osparams_private }),
     disks: disks.map(({ uuid }) => uuid),
   };

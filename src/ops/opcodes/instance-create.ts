@@ -72,6 +72,7 @@ import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { checkNics } from './nic-check.ts';
 import { candidateLocks, checkOpportunistic, nodesNotHeld } from './opportunistic.ts';
 import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
+import { osImageIn, osImageOf, writeOsImage } from './os-image.ts';
 import {
   checkBeParams,
   checkCpuMask,
@@ -231,9 +232,10 @@ export const instanceCreate: Opcode<CreateParams> = {
       );
     const is_new = !imports && sender === null && !(no_install ?? false);
     const install = is_new && !diskless;
-    if (install && rest.os_type === null && !rest.forthcoming && !rest.commit)
+    const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
+    if (install && rest.os_type === null && image === '' && !rest.forthcoming && !rest.commit)
       throw wrongInput(
-        'OP_INSTANCE_CREATE: parameter os_type is missing: expected the name of an OS definition, or no_install',
+        'OP_INSTANCE_CREATE: parameter os_type is missing: expected the name of an OS definition, the OS parameter os-image, or no_install',
       );
     const where = { pnode: pnode_uuid ?? pnode, snode: snode_uuid ?? snode };
     checkOpportunistic('OP_INSTANCE_CREATE', rest.opportunistic_locking, where.pnode);
@@ -270,10 +272,10 @@ export const instanceCreate: Opcode<CreateParams> = {
   async run(ctx: RunContext, asked) {
     const found = asked.source === null ? null : await findBackup(ctx, asked.source);
     const given = found === null ? asked : await ctx.learn('as-it-was', () => asItWas(ctx, asked, found));
-    const plan = await ctx.learn('plan', async (): Promise<Plan> => {
+    const plan = await ctx.learn('plan', async () => {
       const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given));
       const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
-      return { ...made, instance: { ...made.instance, nics } };
+      return { ...made, instance: { ...made.instance, nics }, image: imageFor(ctx, made, given) };
     });
     const { instance, disks } = plan;
     ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
@@ -315,7 +317,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     }
     if (found !== null) await restore(ctx, plan, found, given.compress);
     if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
-    if (given.install && !(given.commit && disks.length === 0)) {
+    await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
+    if (given.install && instance.os !== '' && disks.length > 0) {
       const osparams = osParamTexts(instance.osparams);
       const sealed = sealedOsParams(given.osparams_secret);
       const forced = given.force_variant ? ({ force_variant: true } as const) : {};
@@ -343,6 +346,15 @@ export const instanceCreate: Opcode<CreateParams> = {
     return [plan.node_name];
   },
 };
+
+/** '': none is written. As in Ganeti, `no_install` is about scripts only, and an import has its data already. */
+function imageFor(ctx: RunContext, { instance, disks }: Plan, given: CreateParams): string {
+  if (given.source !== null || given.sender !== null) return '';
+  const image = osImageOf(clusterOf(ctx.state), instance);
+  if (disks.length > 0) return image;
+  if (osImageIn(instance.osparams) === '') return '';
+  throw wrongInput(`instance ${instance.name} has no disks: expected one for the OS parameter os-image`);
+}
 
 /** What was not asked for is as the backup has it. */
 function asItWas(ctx: RunContext, asked: CreateParams, { backup }: FoundBackup): CreateParams {

@@ -1,5 +1,5 @@
 /**
- * Runs the create script of an OS definition on the disks that a stopped instance has: what was on them is lost. The
+ * Writes the image of a stopped instance and runs the create script of its OS definition: what was on its disks is lost. The
  * parameters given are for this installation only; those of the instance stay as they are.
  */
 import type { RunContext } from '../op-context.ts';
@@ -17,6 +17,7 @@ import {
 } from './lookup.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
+import { osImageIn, osImageOf, writeOsImage } from './os-image.ts';
 import { checkHvConflicts } from './param-check.ts';
 
 const parse = parser({
@@ -39,17 +40,18 @@ interface ReinstallParams {
 
 export const instanceReinstall: Opcode<ReinstallParams> = {
   id: 'OP_INSTANCE_REINSTALL',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, os_type, force_variant, osparams, ...hidden } = parse(input);
     const instance = refOf('instance_name', instance_name, instance_uuid);
+    osImageIn(osparams, hidden.osparams_private, hidden.osparams_secret);
     const sealed = sealedOsParams(hidden.osparams_private, hidden.osparams_secret);
     return { instance, os_type, force_variant, osparams: osParamTexts(osparams ?? {}), sealed };
   },
   summary: (given) => summary('OP_INSTANCE_REINSTALL', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { os, changes_os, ...facts } = await ctx.learn('facts', () => {
+    const { os, changes_os, image, ...facts } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
       refuseUnlessDown(found);
       if (found.admin_state === 'offline')
@@ -58,7 +60,8 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
           `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
           'wrong_state',
         );
-      const had = needInstance(ctx.state, found.uuid).os;
+      const instance = needInstance(ctx.state, found.uuid);
+      const had = instance.os;
       const wanted = given.os_type ?? had;
       if (found.disks.length === 0)
         throw new OpError(
@@ -66,17 +69,23 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
           `instance ${found.name} has no disks: expected one to install on`,
           'wrong_input',
         );
-      if (wanted === '')
-        throw wrongInput(`instance ${found.name} has no OS definition: expected one in os_type`);
+      const osparams = { ...instance.osparams, ...given.osparams };
+      const image = osImageOf(clusterOf(ctx.state), { ...instance, os: wanted, osparams });
+      if (wanted === '' && image === '')
+        throw wrongInput(
+          `instance ${found.name} has no OS definition: expected one in os_type, or the OS parameter os-image`,
+        );
       if (wanted !== had) {
         refuseBlacklisted(clusterOf(ctx.state), wanted);
-        checkHvConflicts(clusterOf(ctx.state), { ...needInstance(ctx.state, found.uuid), os: wanted });
+        checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });
       }
-      return { ...found, os: wanted, changes_os: wanted !== had };
+      return { ...found, os: wanted, changes_os: wanted !== had, image };
     });
     await awaitDown(ctx, facts);
     await checkOs(ctx, facts, neededOs(os, given.force_variant));
     const { uuid, owner } = facts;
+    await writeOsImage(ctx, owner.node, { instance: uuid, image });
+    if (os === '') return null;
     // It stays: from here on its disks hold this one, or a part of it.
     if (changes_os)
       await ctx.commit('os', [

@@ -28,6 +28,7 @@ import {
 } from './lookup.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
 import { osRefused } from './os-check.ts';
+import { osImageOf, writeOsImage } from './os-image.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from './pick-node.ts';
 
 const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true), unused: true } });
@@ -36,6 +37,8 @@ const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true),
 export interface NewPlace {
   readonly facts: InstanceFacts;
   readonly os: string;
+  /** For its first disk. Absent: none. */
+  readonly image?: string;
   readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
   /** uuid of the node of the second copies; null: there are none. */
   readonly second: string | null;
@@ -49,7 +52,7 @@ export interface NewPlace {
 
 export const instanceRemake: Opcode<{ readonly instance: string }> = {
   id: 'OP_INSTANCE_REMAKE',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid) };
@@ -61,7 +64,7 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
     const { facts, target, os } = plan;
     const owner = await makeThere(ctx, plan, true);
     await ctx.log(
-      `instance ${facts.name} was made anew from ${os} on node ${target.name}, epoch ${owner.epoch}; what node ${facts.node_name} has of its former disks is left there`,
+      `instance ${facts.name} was made anew from ${os || plan.image} on node ${target.name}, epoch ${owner.epoch}; what node ${facts.node_name} has of its former disks is left there`,
       'warning',
     );
     if (facts.admin_state === 'up')
@@ -78,7 +81,9 @@ export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolea
   await checkTarget(ctx, install ? plan : { ...plan, os: '' });
   const made = placed(facts.name, disks);
   await makeNewDisks(ctx, facts, made, target.uuid, second, null);
-  if (install)
+  if (install && plan.image)
+    await writeOsImage(ctx, target.uuid, { instance: facts.uuid, image: plan.image, disk: made[0]! });
+  if (install && plan.os !== '')
     await ctx.step('install', target.uuid, 'os.create', {
       instance: facts.uuid,
       reinstall: true,
@@ -105,7 +110,8 @@ async function makePlan(ctx: RunContext, ref: string): Promise<NewPlace> {
   const problem = remakeProblem(remakeView(clusterOf(state), state), instance, ctx.wall());
   if (problem !== null)
     throw new OpError('OpPrereqError', `instance ${instance.name} ${problem}`, 'wrong_state');
-  return planPlace(ctx, instance, []);
+  const image = osImageOf(clusterOf(state), instance);
+  return { ...(await planPlace(ctx, instance, [])), ...(image !== '' && { image }) };
 }
 
 /** For use inside `learn`. @param nodes names or uuids: where its disks are to be, the first ones first; none: they are chosen */

@@ -49,6 +49,7 @@ import {
 } from './lookup.ts';
 import { changePrimary } from './new-primary.ts';
 import { neededOs } from './os-check.ts';
+import { osImageIn } from './os-image.ts';
 import {
   changedParams,
   checkBeParams,
@@ -123,6 +124,7 @@ export const instanceSetParams: Opcode<SetParams> = {
   version: 4,
   parse(input) {
     const { instance_name, instance_uuid, osparams, osparams_private, ...others } = parse(input);
+    osImageIn(mergeParams({}, osparams ?? {}), osparams_private);
     const {
       disk_template,
       remote_node,

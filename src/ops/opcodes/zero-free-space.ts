@@ -2,6 +2,7 @@
  * Before an export, the instance is booted once from the cluster's `zeroing_image`, which fills what is free on its disks with
  * zeros. That helper is the instance's guest, under its epoch and guard: for fencing and mirrors it is a start like any other.
  */
+import { fillHvParams } from '../../config/params.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, nullable, optional, type Param, wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
@@ -65,6 +66,9 @@ export async function planZeroing(
       'wrong_state',
     );
   const instance = needInstance(ctx.state, uuid);
+  // Each new connection needs the host's resolver and authorities.
+  if (!image.startsWith('/') && fillHvParams(clusterOf(ctx.state), instance)['use_chroot'] === true)
+    throw wrongInput(`instance ${name} has use_chroot: expected a path as zeroing_image, not a URL`);
   if (admin_state === 'down') await admitStart(ctx, instance);
   const size_mib = instance.disks.reduce((sum, disk) => sum + ctx.state.get('disks', disk)!.size, 0);
   const timeout_s =

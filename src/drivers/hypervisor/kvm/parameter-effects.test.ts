@@ -106,7 +106,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     await waitFor('boot', 20_000, async () => (await readFile(files.console_log, 'utf8')).includes('FLOPPY'));
   });
 
-  test('a guest boots from a URL; disks and CD-ROMs pass for each other', async (t) => {
+  test('a guest boots from a URL, as does a helper; disks and CD-ROMs pass for each other', async (t) => {
     const { start, driver, info, image, files } = await host(t);
     const bytes = Buffer.concat([bootSector('REMOTE.', 'tick')], 1 << 20);
     const server = createServer(({ headers: { range } }, answer) => {
@@ -126,6 +126,14 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     assert.match(await info('qtree'), /dev: scsi-cd, id ..dev-disk0/);
     await driver.resume(name);
     await waitFor('boot', 20_000, async () => (await readFile(files.console_log, 'utf8')).includes('REMOTE'));
+
+    await driver.stop(name, 0);
+    await writeFile(files.console_log, '');
+    await start({}, { helper: { id: 'h', image: cdrom_image_path } });
+    await driver.resume(name);
+    await waitFor('helper', 20_000, async () =>
+      (await readFile(files.console_log, 'utf8')).includes('REMOTE'),
+    );
   });
 
   test('each sound card', async (t) => {

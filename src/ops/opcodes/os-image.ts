@@ -1,0 +1,51 @@
+/** The OS parameter `os-image`: a raw image that is written to the first disk, before the scripts of an OS definition run. */
+import type { Cluster, Instance, Params } from '../../config/model.ts';
+import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
+import { checkDirectory } from '../../config/validate.ts';
+import { os_image_param } from '../../drivers/types.ts';
+import type { RunContext } from '../op-context.ts';
+import { type Param, shorten, wrongInput } from '../params.ts';
+import type { NodeVerbs } from '../types.ts';
+
+/** Without a password: whoever may read the configuration reads it. */
+const isUrl = (text: string): boolean => /^https?:\/\/[^\s/@]+(\/\S*)?$/.test(text) && URL.canParse(text);
+
+/** Where a raw disk image is, for the node that needs it. */
+export const image_source: Param<string> = {
+  expected:
+    'the absolute path of a raw disk image on the node, its URL (http, https) without user and password, or "" for none',
+  required: true,
+  read: (value) =>
+    typeof value === 'string' && (isUrl(value) || checkDirectory(value) === null) ? value : undefined,
+};
+
+/** The image that OS parameters name; '': none. @throws OpError for what is no image, and for one among the `sealed` */
+export function osImageIn(open: Params | null, ...sealed: readonly (Params | null | undefined)[]): string {
+  if (sealed.some((set) => (set?.[os_image_param] ?? null) !== null))
+    throw wrongInput(
+      `${os_image_param} is a private or secret OS parameter: expected it among the open ones (-O)`,
+    );
+  const value = open?.[os_image_param] ?? '';
+  const image = image_source.read(value);
+  if (image !== undefined) return image;
+  throw wrongInput(`OS parameter ${os_image_param} is ${shorten(value)}: expected ${image_source.expected}`);
+}
+
+/** As {@link osImageIn}, of an instance: its own, or that of its OS definition. */
+export function osImageOf(
+  cluster: Cluster,
+  instance: Pick<Instance, 'os' | 'osparams' | 'osparams_private'>,
+): string {
+  return osImageIn(fillOsParams(cluster, instance), fillPrivateOsParams(cluster, instance));
+}
+
+/** Does nothing for the image ''. */
+export async function writeOsImage(
+  ctx: RunContext,
+  node: string,
+  args: NodeVerbs['os.image']['args'],
+): Promise<void> {
+  if (args.image === '') return;
+  await ctx.log(`writing image ${args.image} to disk 0`);
+  await ctx.step('image', node, 'os.image', args);
+}
