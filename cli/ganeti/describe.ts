@@ -163,6 +163,7 @@ export function describeCluster(info: Dict): Dict {
       'primary ip version': info.primary_ip_version,
       'preallocation wipe disks': info.prealloc_wipe_disks,
       'enabled disk templates': info.enabled_disk_templates,
+      'install image': info.install_image,
       'instance communication network': info.instance_communication_network,
       'enabled user shutdown': info.enabled_user_shutdown,
     },

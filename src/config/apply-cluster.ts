@@ -51,18 +51,21 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
     rapi_pem,
     uid_pool = [],
     zeroing_image,
+    install_image,
     instance_communication_network: network = '',
     ...rest
   } = { ...before, ...changes };
   // Absent when empty: a lower feature level knows none of them.
   const later = {
     ...(rapi_pem && { rapi_pem }),
+    ...(install_image && { install_image }),
     ...(zeroing_image && { zeroing_image }),
     ...(uid_pool.length > 0 && { uid_pool }),
     ...(network !== '' && { instance_communication_network: network }),
   };
   const after: Cluster = touched({ ...rest, ...later, ha: { ...before.ha, ...ha } }, command.time);
   if (changes.zeroing_image !== undefined) checkLevel('a zeroing image', after.feature_level);
+  if (changes.install_image !== undefined) checkLevel('an install image', after.feature_level);
   if (changes.uid_pool !== undefined) checkLevel('a uid pool', after.feature_level);
   if (network !== '' && ![...draft.values('networks')].some(({ name }) => name === network))
     refuse('not-found', `there is no network ${network}`);

@@ -29,6 +29,7 @@ type Feature =
   | 'a forthcoming instance'
   | 'a given certificate'
   | 'a zeroing image'
+  | 'an install image'
   | 'a uid pool';
 
 /** What the first level did not have. */
@@ -47,6 +48,7 @@ const since: { readonly [type in Feature]?: number } = {
   'a given certificate': 2,
   'a uid pool': 2,
   'a zeroing image': 2,
+  'an install image': 2,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -58,6 +60,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['cluster', 2, 'certificates of renew-crypto --rapi-certificate', 'rapi_pem'],
   ['cluster', 2, 'uids in a pool', 'uid_pool'],
   ['cluster', 2, 'zeroing images', 'zeroing_image'],
+  ['cluster', 2, 'install images', 'install_image'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

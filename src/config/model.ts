@@ -126,7 +126,9 @@ export interface Cluster extends Item, Tagged, StaticState {
   readonly blacklisted_os?: readonly string[];
   /** Instances with the parameter `user_shutdown` that shut themselves down stay down. Absent: no. */
   readonly enabled_user_shutdown?: boolean;
-  /** Path on the nodes of what an instance boots for `zero_free_space` of an export. */
+  /** Path on the nodes, or URL, of what a new instance boots to run `create_untrusted` of its OS definition. */
+  readonly install_image?: string;
+  /** Path on the nodes, or URL, of what an instance boots for `zero_free_space` of an export. */
   readonly zeroing_image?: string;
   /** Users that guests with `security_model=pool` run as, in ranges. Absent: none. */
   readonly uid_pool?: readonly (readonly [first: number, last: number])[];

@@ -171,6 +171,7 @@ export const cluster_extras = {
   ...static_state,
   ipolicy: z.exactOptional(clusterIPolicy),
   enabled_user_shutdown: z.exactOptional(z.boolean()),
+  install_image: z.exactOptional(z.string().max(limits.text_chars)),
   zeroing_image: z.exactOptional(z.string().max(limits.text_chars)),
   uid_pool: z.exactOptional(z.array(z.tuple([z.int().min(1), z.int().min(1)])).max(limits.uid_ranges)),
   instance_communication_network: z.exactOptional(z.string().max(255)),

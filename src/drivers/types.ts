@@ -649,6 +649,8 @@ export interface OsDefinition {
   readonly api_versions: readonly number[];
   readonly variants: readonly string[];
   readonly parameters: readonly { readonly name: string; readonly description: string }[];
+  /** It has `create_untrusted`, which only a helper guest runs. */
+  readonly untrusted?: true;
   readonly valid: boolean;
   /** Why it is not valid. */
   readonly reason: string;
@@ -691,7 +693,24 @@ export interface ImagePiece {
   readonly size_bytes: number | null;
 }
 
+/** An installation by a helper guest. */
+export interface HelperRun extends OsRun {
+  /** Those of `osparams` that are not public. */
+  readonly hidden: Readonly<Record<string, 'private' | 'secret'>>;
+  /** uuid of the NIC that it is served on. */
+  readonly nic: string;
+}
+
+/** What the metadata service has for one helper guest. */
+export interface Installation {
+  /** Whether it has been sent what it is to run. @throws DriverError when it cannot be served */
+  isFetched(): boolean;
+  close(): void;
+}
+
 export interface OsDriver {
+  /** Has the parameters verified here, then serves them and the definition to the helper guest of `run`, until that is closed. */
+  offer(run: HelperRun, signal: AbortSignal): Promise<Installation>;
   /** A raw image, by path or URL, in order. Fails when it stalls, and for one of more than `most_bytes`: at once, if that is known. */
   readImage(image: string, most_bytes: number, signal: AbortSignal): AsyncIterable<ImagePiece>;
   list(): Promise<readonly OsDefinition[]>;

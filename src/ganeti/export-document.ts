@@ -134,6 +134,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     shared_file_storage_dir: cluster.shared_file_storage_dir,
     hidden_os: cluster.hidden_os ?? [],
     blacklisted_os: cluster.blacklisted_os ?? [],
+    install_image: cluster.install_image ?? '',
     zeroing_image: cluster.zeroing_image ?? '',
     uid_pool: cluster.uid_pool ?? [],
     instance_communication_network: cluster.instance_communication_network ?? '',
@@ -161,7 +162,6 @@ const fixed_settings = {
   maintain_node_health: false,
   prealloc_wipe_disks: false,
   candidate_certs: {},
-  install_image: '',
   compression_tools: ['gzip', 'gzip-fast', 'gzip-slow'],
   data_collectors: Object.fromEntries(
     ['cpu-avg-load', 'xen-cpu-avg-load', 'diskstats', 'drbd', 'inst-status-xen', 'lv'].map((name) => [

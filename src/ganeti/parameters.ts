@@ -127,7 +127,7 @@ const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[
   ['prealloc_wipe_disks', [false], 'new disks are empty files: there is nothing to wipe'],
   ['default_iallocator', ['hail', ''], 'placement is built in'],
   ['default_iallocator_params', [{}], 'placement is built in'],
-  ['install_image', [''], 'there are no installations by a helper guest'],
+  ['install_image', [''], 'set it anew, to a raw image that boots from virtio'],
   ['zeroing_image', [''], 'set it anew, to a raw image that boots from virtio'],
   [
     'instance_communication_network',

@@ -16,6 +16,8 @@ export interface EndedGuest {
 export interface EndedGuests {
   /** Somebody here is about to end it, well or not. */
   stopping(uuid: string): void;
+  /** Until the answer is called its end is told to `onEnd` alone, and whether it has powered off. */
+  watch(uuid: string, onEnd: (powered_off: boolean) => void): () => void;
   exited(exit: Exit): void;
   /**
    * Before guests are listed; what it returns is told the uuids of those that were. What was known of them before is over, but not
@@ -31,13 +33,19 @@ const by_signal = /terminating on signal/;
 export function createEndedGuests(): EndedGuests {
   const asked = new Set<string>();
   const ended = new Map<string, EndedGuest>();
+  const watchers = new Map<string, (powered_off: boolean) => void>();
   return {
+    watch(uuid, onEnd) {
+      watchers.set(uuid, onEnd);
+      return () => void watchers.delete(uuid);
+    },
     stopping: (uuid) => void asked.add(uuid),
     exited({ name, tag, code, log_tail }) {
       if (!name.startsWith(guest_prefix)) return;
       const [uuid = '', epoch] = tag.split(':');
       const by_itself = !asked.delete(uuid) && code === 0 && !by_signal.test(log_tail);
-      if (by_itself) ended.set(uuid, { uuid, epoch: Number(epoch) });
+      watchers.get(uuid)?.(by_itself);
+      if (by_itself && !watchers.has(uuid)) ended.set(uuid, { uuid, epoch: Number(epoch) });
       else ended.delete(uuid);
     },
     look() {

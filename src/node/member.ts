@@ -343,6 +343,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     fenceTest: () => keeper.fenceTest(),
     adopt: (pid) => keeper.adopt(pid),
     stopping: ended_guests.stopping,
+    watchEnd: ended_guests.watch,
     unseal: secrets.unseal,
     certificate: deps.certificate ?? (async () => null),
     async ask(uuid, method, params) {

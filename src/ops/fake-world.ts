@@ -391,7 +391,11 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         node.flushed = state.get('cluster', 'cluster')?.feature_level ?? 0;
         return true;
       case 'node.check':
-        return { problems: node.problems ?? [], free_memory_mib: 4096 };
+        return {
+          problems: node.problems ?? [],
+          free_memory_mib: 4096,
+          ...(args.os === 'untrusted' && { os_untrusted: true }),
+        };
       case 'node.verify':
         return {
           guests: [...node.guests].map(([name, epoch]) => ({

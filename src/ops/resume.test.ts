@@ -10,6 +10,8 @@ import {
   node_uuid,
   type ProposalFate,
 } from './fake-world.ts';
+import type { RunContext } from './op-context.ts';
+import { networkCommands } from './opcodes/communication.ts';
 import { opcodes } from './opcodes/registry.ts';
 import { config_scenarios, type Scenario } from './test-config-scenarios.ts';
 import { ended, lead, settle } from './test-harness.ts';
@@ -446,6 +448,27 @@ const scenarios: readonly Scenario[] = [
       assert.deepEqual(runsOn(w), [node_uuid(3)]);
       assert.equal(web(w)?.owner_log.at(-1)?.evidence.kind, 'stopped');
       assert.equal(web(w)?.owner.epoch, 2);
+    },
+  },
+  {
+    name: 'create by a helper',
+    op: { ...create, hypervisor: 'kvm', os_type: 'untrusted', instance_communication: true },
+    prepare: (w) => {
+      const changes = {
+        install_image: '/helper',
+        enabled_hypervisors: ['fake', 'kvm'],
+        instance_communication_network: 'talk',
+      };
+      const made = { state: w.state, wall: () => 1, draw: { uuid: () => 'network-1' } };
+      for (const command of networkCommands(made as unknown as RunContext, 'talk')) w.apply(command);
+      w.apply({ type: 'cluster-set', time: 1, changes });
+    },
+    check: (w) => {
+      assert.deepEqual([...new Set(w.calls.map(({ verb }) => verb))].slice(-2), [
+        'helper.run',
+        'instance.start',
+      ]);
+      assert.deepEqual(runsOn(w), [node_uuid(2)]);
     },
   },
   {

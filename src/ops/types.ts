@@ -154,6 +154,13 @@ export interface NodeVerbs {
       helper: import('../drivers/types.ts').Helper;
       timeout_ms: number;
       shutdown_ms: number;
+      /** It has its NICs, and is served its OS definition on `nic`. It fails unless it fetches that in `startup_ms`, and then powers off in time. */
+      install?: {
+        nic: string;
+        startup_ms: number;
+        force_variant?: true;
+        secrets?: Readonly<Record<string, string>>;
+      };
     };
     result: { in_time: boolean };
   };
@@ -244,8 +251,8 @@ export interface NodeVerbs {
       /** Disks that are to be made here, and so must not be here yet. */
       new_disks?: readonly { template: string; spec: import('../drivers/types.ts').DiskSpec }[];
     };
-    /** `os_problem`: why the OS definition cannot be installed there. Absent: it can. */
-    result: { problems: string[]; os_problem?: string; free_memory_mib: number };
+    /** `os_problem`: why the OS definition cannot be installed there. Absent: it can; `os_untrusted`: by a helper guest only. */
+    result: { problems: string[]; os_problem?: string; os_untrusted?: true; free_memory_mib: number };
   };
   /** What a host name is there; null: nothing. `probe`: also whether its address is in use. */
   'node.look-up': {

@@ -188,6 +188,7 @@ function createSimOs(
     reason: '',
   };
   return {
+    offer: none,
     readImage: () => ({ [Symbol.asyncIterator]: () => ({ next: none }) }),
     list: () => proc.answer(1, () => [definition]),
     create: (run, onLine, signal) =>

@@ -74,11 +74,7 @@ const table: readonly (readonly [string, Readonly<Record<string, string | undefi
     { ganeti_api_version: '15', 'variants.list': '# none\n' },
     /at least one variant/,
   ],
-  [
-    'only create_untrusted',
-    { create: undefined, create_untrusted: '#!/bin/sh' },
-    /create_untrusted.*not supported yet/,
-  ],
+  ['no create script of either kind', { create: undefined }, /"create" is missing/],
 ];
 for (const [what, changes, reason] of table) {
   test(`not valid: ${what}`, async () => {

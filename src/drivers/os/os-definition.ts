@@ -102,11 +102,9 @@ export async function readOsDefinition(path: string, name: string): Promise<OsDe
       found.parameters = lines.map(parameterOf);
       await requireScript(path, 'verify');
     }
-    const untrusted = await statOrNull(join(path, 'create_untrusted'));
-    const create = await statOrNull(join(path, 'create'));
-    if (create === null && untrusted !== null)
-      throw new Invalid('it has only "create_untrusted", which is not supported yet');
-    for (const script of ['create', 'import', 'export', 'rename']) await requireScript(path, script);
+    if ((await statOrNull(join(path, 'create_untrusted'))) !== null) found.untrusted = true;
+    const create = found.untrusted ? 'create_untrusted' : 'create';
+    for (const script of [create, 'import', 'export', 'rename']) await requireScript(path, script);
     found.valid = true;
   } catch (error) {
     if (!(error instanceof Invalid)) throw error;

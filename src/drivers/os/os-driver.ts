@@ -6,9 +6,20 @@
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { tapName } from '../network/tap.ts';
 import { containedArgv } from '../process/contained-argv.ts';
 import { runCommand } from '../process/run-command.ts';
-import { DriverError, type OsDefinition, type OsDriver, type OsRun, os_image_param } from '../types.ts';
+import {
+  DriverError,
+  type HelperRun,
+  type Installation,
+  type OsDefinition,
+  type OsDriver,
+  type OsRun,
+  os_image_param,
+} from '../types.ts';
+import { installAnswers, work_paths } from './install-package.ts';
+import { createMetadataService } from './metadata-service.ts';
 import { commonApiVersion, listOsDefinitions } from './os-definition.ts';
 import { createEnvironment, splitOsName, verifyEnvironment } from './os-environment.ts';
 import { readOsImage } from './os-image.ts';
@@ -25,7 +36,8 @@ const tail_lines = 10;
 const verify_timeout_ms = 60_000;
 
 interface Script {
-  readonly name: 'create' | 'rename';
+  /** `verify`: no other than that. */
+  readonly name: 'create' | 'rename' | 'verify';
   /** Besides what all scripts get. */
   readonly env: Readonly<Record<string, string>>;
 }
@@ -123,6 +135,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
         signal,
       });
     }
+    if (script.name === 'verify') return;
     const block_devices = await Promise.all(
       run.guest.disks.map(async ({ path }) => (await stat(path)).isBlockDevice()),
     );
@@ -142,11 +155,16 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     run: OsRun,
     onLine: (line: string) => void,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<OsDefinition> {
     const known = await listOsDefinitions(options.paths);
     const { name } = splitOsName(run.os);
     const definition = known.find((one) => one.name === name);
     checkRun(run, definition, known);
+    if (definition.untrusted && script.name === 'create')
+      throw new DriverError(
+        'unsupported',
+        `OS "${name}" has create_untrusted: it installs nothing on a host`,
+      );
     const log_file =
       run.log_file === ''
         ? join(options.log_dir, `${script.name}-${name}-${run.guest.name}.log`)
@@ -155,6 +173,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     const log = new Log(log_file);
     try {
       await runScript(script, run, definition, log, onLine, signal);
+      return definition;
     } catch (error) {
       const code = error instanceof DriverError ? error.code : 'failed';
       const said = log.tail.length === 0 ? (error as Error).message : log.tail.join('\n');
@@ -174,11 +193,27 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     }
   }
 
+  const serve = createMetadataService();
+
+  async function offer(run: HelperRun, signal: AbortSignal): Promise<Installation> {
+    const ip = run.guest.nics.find(({ uuid }) => uuid === run.nic)?.ip;
+    if (!ip)
+      throw new DriverError('invalid', `NIC ${run.nic} of ${run.guest.name}: expected one with an address`);
+    const definition = await runWithLog({ name: 'verify', env: {} }, run, () => undefined, signal);
+    const answers = await installAnswers(run, definition, signal);
+    const { sent, close } = serve({ ip, tap: tapName(run.nic), answers });
+    return { isFetched: () => work_paths.some((path) => sent().has(path)), close };
+  }
+
   return {
     readImage: readOsImage,
     list: () => listOsDefinitions(options.paths),
-    create: (run, onLine, signal) => runWithLog({ name: 'create', env: {} }, run, onLine, signal),
-    rename: (run, old_name, onLine, signal) =>
-      runWithLog({ name: 'rename', env: { OLD_INSTANCE_NAME: old_name } }, run, onLine, signal),
+    offer,
+    async create(run, onLine, signal) {
+      await runWithLog({ name: 'create', env: {} }, run, onLine, signal);
+    },
+    async rename(run, old_name, onLine, signal) {
+      await runWithLog({ name: 'rename', env: { OLD_INSTANCE_NAME: old_name } }, run, onLine, signal);
+    },
   };
 }

@@ -3,6 +3,7 @@
  * died, is ended by the step's undo, or when the job is over (leftovers.ts).
  */
 import { hypervisorOf } from '../drivers.ts';
+import { installByHelper } from './helper-install.ts';
 import { bootInstance, stateOfInstance } from './instance.ts';
 import { type Actions, instanceOf } from './types.ts';
 
@@ -12,7 +13,11 @@ const canceled_shutdown_ms = 10_000;
 
 /** After a restart of the agent it finds its helper or starts it again, and the time begins anew. */
 export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
-  const { instance, epoch, helper, shutdown_ms } = args;
+  const { instance, epoch, helper, shutdown_ms, install } = args;
+  if (install !== undefined) {
+    await installByHelper(world, { ...args, install }, ctx);
+    return { in_time: true };
+  }
   const { name, hypervisor } = instanceOf(world, instance);
   await bootInstance(world, { instance, epoch, hvparams: {}, paused: false }, helper);
   // That it powers off is not the wish of the instance's user.

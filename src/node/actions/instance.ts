@@ -68,11 +68,12 @@ async function mirrorsForStart(
 
 export const startInstance: Actions['instance.start'] = (world, args) => bootInstance(world, args);
 
-/** @param helper what it boots in place of its own system, without NICs */
+/** @param helper what it boots in place of its own system, without NICs unless `with_nics` */
 export async function bootInstance(
   world: ActionWorld,
   args: NodeVerbs['instance.start']['args'],
   helper?: Helper,
+  with_nics = false,
 ): Promise<null> {
   const instance = instanceOf(world, args.instance);
   checkOwner(world, instance, args.epoch);
@@ -90,7 +91,7 @@ export async function bootInstance(
   // The configuration may have moved on while the disks were looked up.
   check();
   // If it has ended since, another would run without its second copies, which the log believes in.
-  await driver.start(helper ? { ...spec, helper, nics: [] } : spec, {
+  await driver.start(helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec, {
     paused: args.paused,
     here: mirrors === null,
   });
@@ -216,6 +217,36 @@ export async function needNoGuest(
   else if (guest !== undefined) throw new Error(`${name} runs on this host: expected it to be shut down`);
 }
 
+/** What a script of its OS definition is told, with the private and secret parameters opened. */
+export function osRunOf(
+  world: ActionWorld,
+  args: NodeVerbs['os.create']['args'],
+  disks: readonly WritableDisk[],
+  script: 'create' | 'rename',
+): OsRun {
+  const instance = instanceOf(world, args.instance);
+  const cluster = world.state.get('cluster', 'cluster');
+  if (!cluster) throw new Error('this host has no cluster configuration');
+  return {
+    guest: { ...guestSpec(world.state, { ...instance, disks: [] }, {}, []), disks },
+    os: instance.os,
+    osparams: {
+      ...asText(fillOsParams(cluster, instance)),
+      ...unsealed(world, asText(fillPrivateOsParams(cluster, instance))),
+      ...args.osparams,
+      ...unsealed(world, args.secrets ?? {}),
+    },
+    hypervisor: instance.hypervisor,
+    disk_sizes_mib: disks.map(({ size_mib }) => size_mib),
+    beparams: { ...fillBeParams(cluster, instance) },
+    primary_node: world.state.get('nodes', world.node_uuid)?.name ?? '',
+    reinstall: args.reinstall,
+    force_variant: args.force_variant === true,
+    log_file: join(world.log_dir, `os-${script}-${instance.os}-${instance.name}.log`),
+    timeout_ms: os_create_timeout_ms,
+  };
+}
+
 /** A script that writes to the instance's disks: never while its guest is here. */
 async function runOs(
   world: ActionWorld,
@@ -226,30 +257,13 @@ async function runOs(
 ): Promise<null> {
   const instance = instanceOf(world, args.instance);
   await needNoGuest(world, instance);
-  const cluster = world.state.get('cluster', 'cluster');
-  if (!cluster) throw new Error('this host has no cluster configuration');
   const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
   // No other host can be given a `file` disk: that is not worth a reset.
   const is_fenced = disks.length > 0 && instance.disk_template !== 'file';
   let lines = 0;
   await act(
     {
-      guest: { ...guestSpec(world.state, { ...instance, disks: [] }, {}, []), disks },
-      os: instance.os,
-      osparams: {
-        ...asText(fillOsParams(cluster, instance)),
-        ...unsealed(world, asText(fillPrivateOsParams(cluster, instance))),
-        ...args.osparams,
-        ...unsealed(world, args.secrets ?? {}),
-      },
-      hypervisor: instance.hypervisor,
-      disk_sizes_mib: disks.map(({ size_mib }) => size_mib),
-      beparams: { ...fillBeParams(cluster, instance) },
-      primary_node: world.state.get('nodes', world.node_uuid)?.name ?? '',
-      reinstall: args.reinstall,
-      force_variant: args.force_variant === true,
-      log_file: join(world.log_dir, `os-${script}-${instance.os}-${instance.name}.log`),
-      timeout_ms: os_create_timeout_ms,
+      ...osRunOf(world, args, disks, script),
       admit: is_fenced ? (pid) => fenceProgram(world, pid, ctx.signal) : undefined,
     },
     (line) => {

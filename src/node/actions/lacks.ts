@@ -31,6 +31,12 @@ export async function osProblem({ drivers }: ActionWorld, os: string): Promise<s
   return `OS "${name}" has no variant "${variant}"; it has: ${definition.variants.join(', ') || 'none'}`;
 }
 
+/** Whether that OS definition is installed by a helper guest. */
+export async function isUntrusted({ drivers }: ActionWorld, os: string): Promise<boolean> {
+  const [wanted] = os.split('+');
+  return (await drivers.os.list()).some(({ name, untrusted }) => name === wanted && untrusted);
+}
+
 /** Of all instances of its group, since a failover may bring them here; each link once. */
 async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
   const { state } = world;

@@ -7,7 +7,7 @@ import { known_levels } from '../../config/levels.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
-import { checkLink, lacksOf, osProblem } from './lacks.ts';
+import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
 import type { Actions, ActionWorld } from './types.ts';
 
 /** Everything that would make a creation fail later, found before anything is changed. */
@@ -33,6 +33,7 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     if (!able.available) problems.push(`disk template ${args.disk_template}: ${able.reason}`);
   });
   const os_problem = args.os === '' ? null : await osProblem(world, args.os);
+  const untrusted = args.os !== '' && (await isUntrusted(world, args.os));
   for (const nic of args.nics) await attempt(() => checkLink(world, args.hypervisor, nic));
   for (const { template, spec } of args.new_disks ?? []) {
     await attempt(async () => {
@@ -44,7 +45,12 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   }
   const free = world.measures.memory().free;
   if (free < args.memory_mib) problems.push(`needs ${args.memory_mib} MiB of memory, ${free} MiB are free`);
-  return { problems, ...(os_problem === null ? {} : { os_problem }), free_memory_mib: free };
+  return {
+    problems,
+    ...(os_problem === null ? {} : { os_problem }),
+    ...(untrusted && { os_untrusted: true as const }),
+    free_memory_mib: free,
+  };
 };
 
 export async function verifyReport(world: ActionWorld): ReturnType<Actions['node.verify']> {

@@ -40,6 +40,7 @@ const stored: readonly (readonly [name: keyof Cluster, title: string, kind: Fiel
   ['shared_file_storage_dir', 'SharedFileStorageDir', 'text', 'For sharedfile disks'],
   ['enabled_user_shutdown', 'UserShutdown', 'bool', 'Whether instances may shut themselves down'],
   ['zeroing_image', 'ZeroingImage', 'text', 'What instances boot to zero their free space'],
+  ['install_image', 'InstallImage', 'text', 'What new instances boot to run create_untrusted'],
   ['uid_pool', 'UidPool', 'other', 'Users of guests with security_model=pool'],
   [
     'instance_communication_network',

@@ -73,7 +73,7 @@ function nodeStatus({ context: { definitions }, name }: OsRow): unknown {
     os.variants,
     parametersOf(os),
     os.api_versions,
-    true,
+    !os.untrusted,
   ];
   return Object.fromEntries(
     [...definitions].map(([uuid, all]) => [uuid, all.filter((os) => os.name === name).map(entry)]),
@@ -131,7 +131,13 @@ export const os_fields: readonly Field<OsRow>[] = [
     'Operating system specific parameters',
     ({ context, name }) => context.cluster.osparams[name] ?? {},
   ),
-  field('trusted', 'Trusted', 'bool', 'Whether this OS is trusted', () => true),
+  field(
+    'trusted',
+    'Trusted',
+    'bool',
+    'Whether this OS is trusted',
+    (row) => common(row, ({ untrusted }) => (untrusted ? [] : [true]))?.length !== 0,
+  ),
   // Not Ganeti's.
   field(
     'osparams_private',

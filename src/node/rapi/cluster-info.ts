@@ -18,7 +18,6 @@ const fixed = {
   ...{ volume_group_name: null, vg_name: null, drbd_usermode_helper: null, drbd_helper: null },
   ...{ gluster_storage_dir: '', maintain_node_health: false, reserved_lvs: [] },
   ...{ default_iallocator: 'hail', default_iallocator_params: {}, prealloc_wipe_disks: false },
-  install_image: '',
   ...{ compression_tools: [], enabled_data_collectors: {}, data_collector_interval: {} },
   ...{ modify_ssh_setup: false, ssh_key_type: 'rsa', ssh_key_bits: 2048 },
 };
@@ -69,6 +68,7 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     tags: cluster.tags,
     primary_ip_version: cluster.primary_ip_family === 2 ? 4 : 6,
     enabled_disk_templates: cluster.enabled_disk_templates.map(templateForClients),
+    install_image: cluster.install_image ?? '',
     zeroing_image: cluster.zeroing_image ?? '',
     uid_pool: cluster.uid_pool ?? [],
     instance_communication_network: cluster.instance_communication_network ?? '',

@@ -126,6 +126,7 @@ const parse = parser({
   remove_uids: nullable(uid_ranges),
   instance_communication_network: nullable(text),
   zeroing_image: nullable(image_source),
+  install_image: nullable(image_source),
   ...state_params,
   ...idle_cluster_params,
 }); // prettier-ignore
@@ -248,6 +249,7 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
     remove_uids,
     instance_communication_network: network,
     zeroing_image,
+    install_image,
     ...plain
   } = most;
   const changes: Record<string, unknown> = Object.fromEntries(
@@ -278,6 +280,8 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   if (zeroing_image !== null && zeroing_image !== (cluster.zeroing_image ?? ''))
     changes.zeroing_image = zeroing_image;
   if (given.mac_prefix !== null) changes.mac_prefix = readMacPrefix(given.mac_prefix);
+  if (install_image !== null && install_image !== (cluster.install_image ?? ''))
+    changes.install_image = install_image;
   if (ha) changes.ha = ha;
   if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);

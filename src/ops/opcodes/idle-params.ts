@@ -19,8 +19,6 @@ function allOf(value: unknown, why: string): Param<null> {
 const no_lvm = 'disks are files, and there is no LVM';
 const no_drbd = 'disks are mirrored without DRBD (docs/mirror.md)';
 const no_collectors = 'nodes report by themselves, and nothing is collected';
-/** Why nothing is installed by a guest. */
-export const no_helpers = 'installation by a helper guest is not built';
 
 /** Of a new instance, and of a conversion. */
 export const file_driver = idle('blktap and blktap2 belong to Xen', null, 'loop');
@@ -37,7 +35,6 @@ export const idle_cluster_params = {
   default_iallocator_params: idle('placement is built in', null, {}),
   modify_etc_hosts: idle('agents find one another without /etc/hosts, and leave it alone', null, true, false),
   gluster_storage_dir: idle('there are no gluster disks', null, '', '/var/run/ganeti/gluster'),
-  install_image: idle(no_helpers, null, ''),
   compression_tools: idle('nothing is compressed by a tool', null, [], ['gzip', 'gzip-fast', 'gzip-slow']),
   enabled_data_collectors: allOf(true, no_collectors),
   data_collector_interval: allOf(5_000_000, no_collectors),

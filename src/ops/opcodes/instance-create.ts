@@ -13,7 +13,6 @@ import { withEarlyAddresses } from '../hooks/early-addresses.ts';
 import type { RunContext } from '../op-context.ts';
 import {
   flag,
-  idle,
   integer,
   listOf,
   name,
@@ -31,8 +30,9 @@ import { waitForSync } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { withCommunication } from './communication.ts';
+import { type HelperTimeouts, helper_timeouts, installByHelper, planHelper } from './helper-install.ts';
 import { withoutDefaults } from './identify-defaults.ts';
-import { file_driver, no_helpers } from './idle-params.ts';
+import { file_driver } from './idle-params.ts';
 import { expectDisks, nicFrom, type Sender, senderOf, takeDisks } from './instance-arrival.ts';
 import { intoReserved, planCommit } from './instance-commit.ts';
 import {
@@ -130,12 +130,11 @@ const parse = parser({
   forthcoming: optional(flag, false),
   commit: optional(flag, false),
   instance_communication: optional(flag, false),
-  helper_startup_timeout: idle(no_helpers, null),
-  helper_shutdown_timeout: idle(no_helpers, null),
+  ...helper_timeouts,
 }); // prettier-ignore
 
 /** What is asked for. */
-export interface CreateParams extends NameChecks {
+export interface CreateParams extends NameChecks, HelperTimeouts {
   readonly forthcoming: boolean;
   readonly commit: boolean;
   readonly instance_communication: boolean;
@@ -285,7 +284,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await checkName(ctx, node, instance.name, given);
-    await checkNode(ctx, plan, given);
+    const by_helper = await checkNode(ctx, plan, given);
+    const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
     await checkSecond(ctx, plan);
     const { sender } = given;
     const offer =
@@ -318,7 +318,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     if (found !== null) await restore(ctx, plan, found, given.compress);
     if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
     await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
-    if (given.install && instance.os !== '' && disks.length > 0) {
+    if (helper !== null) await installByHelper(ctx, instance, helper, given);
+    else if (runsScripts(plan, given)) {
       const osparams = osParamTexts(instance.osparams);
       const sealed = sealedOsParams(given.osparams_secret);
       const forced = given.force_variant ? ({ force_variant: true } as const) : {};
@@ -519,9 +520,13 @@ function checkSecondNode(
     throw wrongInput('a disk of mode ro is given: expected rw with the disk template mirror');
 }
 
-async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Promise<void> {
+const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boolean =>
+  given.install && instance.os !== '' && disks.length > 0;
+
+/** Answers whether a helper guest has to install it now. */
+async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Promise<boolean> {
   const { instance, node_name, memory_mib } = plan;
-  const { problems, os_problem, free_memory_mib } = await ctx.step(
+  const { problems, os_problem, os_untrusted, free_memory_mib } = await ctx.step(
     'check',
     instance.primary_node,
     'node.check',
@@ -541,13 +546,15 @@ async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Prom
       `node ${node_name} cannot take instance ${instance.name}: ${problems.join('; ')}`,
       'environment_error',
     );
-  if (given.start && free_memory_mib < memory_mib) {
+  const by_helper = os_untrusted === true && runsScripts(plan, given) && !given.forthcoming;
+  if ((given.start || by_helper) && free_memory_mib < memory_mib) {
     throw new OpError(
       'OpPrereqError',
       `node ${node_name} has ${free_memory_mib} MiB of memory free; instance ${instance.name} needs ${memory_mib} MiB`,
       'insufficient_resources',
     );
   }
+  return by_helper;
 }
 
 /** The node that is to have the second copies must be able to keep them. */

@@ -27,7 +27,7 @@ import {
   refOf,
 } from './lookup.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
-import { osRefused } from './os-check.ts';
+import { onlyAtCreation, osRefused } from './os-check.ts';
 import { osImageOf, writeOsImage } from './os-image.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from './pick-node.ts';
 
@@ -157,7 +157,7 @@ function needsOf(
 
 async function checkTarget(ctx: RunContext, { facts, target, os, ...needs }: NewPlace): Promise<void> {
   const { memory_mib, nics } = needs;
-  const { problems, os_problem } = await ctx.step('check', target.uuid, 'node.check', {
+  const { problems, os_problem, os_untrusted } = await ctx.step('check', target.uuid, 'node.check', {
     hypervisor: facts.hypervisor,
     disk_template: facts.disk_template,
     os,
@@ -166,6 +166,7 @@ async function checkTarget(ctx: RunContext, { facts, target, os, ...needs }: New
     nics,
   });
   if (os_problem) throw osRefused(target.name, os_problem);
+  if (os_untrusted) throw onlyAtCreation(os);
   if (problems.length === 0) return;
   throw new OpError(
     'OpPrereqError',

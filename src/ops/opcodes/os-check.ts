@@ -1,6 +1,7 @@
 /** Whether an OS definition can be installed where an instance is, asked before anything is changed. */
 import type { Params } from '../../config/model.ts';
 import type { RunContext } from '../op-context.ts';
+import { wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
 import type { InstanceFacts } from './lookup.ts';
 
@@ -29,13 +30,21 @@ export function osRefused(node_name: string, problem: string): OpError {
   return new OpError('OpExecError', `node ${node_name}: ${problem}`);
 }
 
-/** @throws OpError unless the node of the instance has it */
+/** Of a reinstallation, where the OS definition has `create_untrusted`. Ganeti has no helper for that either. */
+export function onlyAtCreation(os: string): OpError {
+  return wrongInput(
+    `OS ${os} has create_untrusted, which a helper guest runs for new instances only: expected an OS with create`,
+  );
+}
+
+/** @throws OpError unless the node of the instance has it, and may run it */
 export async function checkOs(ctx: RunContext, facts: InstanceFacts, os: string): Promise<void> {
   const { hypervisor, disk_template, owner, node_name, name } = facts;
-  const { problems, os_problem } = await ctx.step('check', owner.node, 'node.check', {
+  const { problems, os_problem, os_untrusted } = await ctx.step('check', owner.node, 'node.check', {
     ...{ hypervisor, disk_template, os, memory_mib: 0, hvparams: {}, nics: [] },
   });
   if (os_problem) throw osRefused(node_name, os_problem);
+  if (os_untrusted) throw onlyAtCreation(os);
   if (problems.length === 0) return;
   throw new OpError(
     'OpPrereqError',

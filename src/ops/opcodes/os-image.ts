@@ -19,6 +19,12 @@ export const image_source: Param<string> = {
     typeof value === 'string' && (isUrl(value) || checkDirectory(value) === null) ? value : undefined,
 };
 
+/** @throws OpError for a URL that QEMU could not read: each new connection needs the host's resolver and authorities */
+export function checkHelperImage(setting: string, image: string, instance: string, hvparams: Params): void {
+  if (isUrl(image) && hvparams['use_chroot'] === true)
+    throw wrongInput(`instance ${instance} has use_chroot: expected a path as ${setting}, not a URL`);
+}
+
 /** The image that OS parameters name; '': none. @throws OpError for what is no image, and for one among the `sealed` */
 export function osImageIn(open: Params | null, ...sealed: readonly (Params | null | undefined)[]): string {
   if (sealed.some((set) => (set?.[os_image_param] ?? null) !== null))

@@ -8,6 +8,7 @@ import { flag, integer, nullable, optional, type Param, wrongInput } from '../pa
 import { OpError } from '../types.ts';
 import { ownForStart } from './instance-steps.ts';
 import { clusterOf, guardWouldChange, type InstanceFacts, needInstance } from './lookup.ts';
+import { checkHelperImage } from './os-image.ts';
 import { admitStart } from './pick-node.ts';
 
 const default_fixed_s = 300;
@@ -66,9 +67,7 @@ export async function planZeroing(
       'wrong_state',
     );
   const instance = needInstance(ctx.state, uuid);
-  // Each new connection needs the host's resolver and authorities.
-  if (!image.startsWith('/') && fillHvParams(clusterOf(ctx.state), instance)['use_chroot'] === true)
-    throw wrongInput(`instance ${name} has use_chroot: expected a path as zeroing_image, not a URL`);
+  checkHelperImage('zeroing_image', image, name, fillHvParams(clusterOf(ctx.state), instance));
   if (admin_state === 'down') await admitStart(ctx, instance);
   const size_mib = instance.disks.reduce((sum, disk) => sum + ctx.state.get('disks', disk)!.size, 0);
   const timeout_s =

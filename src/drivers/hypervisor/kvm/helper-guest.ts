@@ -1,4 +1,4 @@
-/** A guest that boots a helper's image, and has nothing of the instance to boot from or to be reached by. Pure. */
+/** A guest that boots a helper's image, and has nothing of the instance to boot from. Pure. */
 import type { GuestSpec } from '../../types.ts';
 import { escaped } from './guest-devices.ts';
 

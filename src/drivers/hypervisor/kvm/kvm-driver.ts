@@ -641,8 +641,10 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       if (await isIt()) await powerDown(name, files, timeout_ms, false);
       // In one turn: the instance's own guest may be started at any time after the helper's job.
       await turns.take(name, async () => {
-        if (!(await isIt())) return;
+        const guest = (await readGuestRecord(files))?.guest;
+        if (guest?.helper?.id !== id) return;
         await keeper.kill(`${name_prefix}${name}`, kill_timeout_ms);
+        await nicsDown(guest);
         await removeSockets(files);
       });
     },

@@ -1,0 +1,102 @@
+/** What a helper guest is served to install an instance with, in Ganeti's forms. Nothing private or secret is written to a file. */
+import { mkdtemp, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { requireProgram } from '../process/program-path.ts';
+import { runCommand } from '../process/run-command.ts';
+import { DriverError, type HelperRun, type OsDefinition } from '../types.ts';
+import { commonApiVersion } from './os-definition.ts';
+import { createEnvironment } from './os-environment.ts';
+
+const pack_timeout_ms = 120_000;
+/** It is kept in memory. */
+const max_package_bytes = 64 << 20;
+const script = 'create_untrusted';
+
+/** A helper that has fetched one of these has what it is to run. */
+export const work_paths = [
+  'os/os-install-package',
+  'os/package',
+  `os/scripts/${script}`,
+  'os/scripts/create',
+] as const;
+
+/** Lines `NAME=value`, unquoted. The helper's own image is its first disk. */
+function environmentText(run: HelperRun, definition: OsDefinition): string {
+  const disks = run.guest.disks.map((disk, at) => ({
+    ...disk,
+    path: `/dev/vd${String.fromCharCode(98 + at)}`,
+  }));
+  const osparams = Object.fromEntries(
+    Object.entries(run.osparams).filter(([key]) => !Object.hasOwn(run.hidden, key)),
+  );
+  const inside = { ...run, osparams, guest: { ...run.guest, disks } };
+  const env = createEnvironment(
+    inside,
+    commonApiVersion(definition),
+    disks.map(() => true),
+  );
+  const lines = Object.entries({ ...env, OS_SCRIPT: script }).map(([name, value]) => `${name}=${value}`);
+  const broken = lines.find((line) => line.includes('\n'));
+  if (broken !== undefined) throw new DriverError('invalid', `${JSON.stringify(broken)}: expected one line`);
+  return `${lines.join('\n')}\n`;
+}
+
+/** A gzipped tar of `os/`, the definition, and `environment`. */
+async function pack(definition: OsDefinition, environment: string, signal: AbortSignal): Promise<Buffer> {
+  const dir = await mkdtemp(join(tmpdir(), 'skein-package-'));
+  try {
+    await symlink(resolve(definition.path), join(dir, 'os'));
+    await writeFile(join(dir, 'environment'), environment);
+    const file = join(dir, 'package.tgz');
+    const argv = [
+      await requireProgram('tar'),
+      '--dereference',
+      '-czf',
+      file,
+      '-C',
+      dir,
+      './os',
+      './environment',
+    ];
+    await runCommand(argv, { timeout_ms: pack_timeout_ms, signal });
+    const { size } = await stat(file);
+    if (size > max_package_bytes)
+      throw new DriverError(
+        'invalid',
+        `OS ${definition.name} has ${size} bytes, packed: expected at most ${max_package_bytes}`,
+      );
+    return await readFile(file);
+  } finally {
+    await rm(dir, { recursive: true });
+  }
+}
+
+/** By path, after `/ganeti/latest/`. */
+export async function installAnswers(
+  run: HelperRun,
+  definition: OsDefinition,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, Uint8Array>> {
+  const archive = await pack(definition, environmentText(run, definition), signal);
+  const parameters = Object.entries(run.osparams).map(([key, value]) => [
+    key,
+    [value, Object.hasOwn(run.hidden, key) ? run.hidden[key] : 'public'],
+  ]);
+  const read = (name: string) => readFile(join(definition.path, name));
+  const answers = new Map([
+    ['os/os-install-package', archive],
+    ['os/package', archive],
+    ['os/parameters.json', Buffer.from(JSON.stringify(Object.fromEntries(parameters)))],
+    ['os/scripts/create', await read(script)],
+  ]);
+  for (const name of [
+    script,
+    'export',
+    'import',
+    'rename',
+    ...(commonApiVersion(definition) >= 20 ? ['verify'] : []),
+  ])
+    answers.set(`os/scripts/${name}`, await read(name));
+  return answers;
+}

@@ -1,0 +1,122 @@
+/**
+ * The metadata service, on 169.254.169.254:80 for as long as a guest of this host is being installed by a helper. A guest is
+ * known by its address, and answered only while the route to that is its own tap: who borrows an address hears nothing.
+ */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { listed } from '../network/tap.ts';
+import { communication_address, DriverError } from '../types.ts';
+
+const port = 80;
+/** The address comes with the first tap, which is made just before its guest starts. */
+const bind_again_ms = 50;
+const idle_ms = 30_000;
+const max_connections_each = 8;
+
+/** What one guest is served. */
+export interface Metadata {
+  readonly ip: string;
+  readonly tap: string;
+  /** By path, after `/ganeti/latest/`. */
+  readonly answers: ReadonlyMap<string, Uint8Array>;
+}
+
+/** Of one guest. */
+export interface Serving {
+  /** The paths that it was sent. @throws DriverError when it cannot be served */
+  sent(): ReadonlySet<string>;
+  /** Ends its connections, too. */
+  close(): void;
+}
+
+interface Guest extends Metadata {
+  readonly sent: Set<string>;
+  readonly sockets: Set<Socket>;
+  /** Those with a request that is being judged, which takes a process. */
+  readonly busy: Set<Socket>;
+  failure: Error | null;
+}
+
+async function isBehindItsTap({ ip, tap }: Metadata): Promise<boolean> {
+  const [route] = await listed<{ dev?: string }>('ip', 'route', 'get', ip, 'from', communication_address);
+  return route?.dev === tap;
+}
+
+/** Creates the service of a host. Answers the function that has one more guest served. */
+export function createMetadataService(): (metadata: Metadata) => Serving {
+  const guests = new Map<string, Guest>();
+  let server: Server | null = null;
+  let retry: NodeJS.Timeout | undefined;
+
+  function admit(socket: Socket): void {
+    const guest = guests.get(socket.remoteAddress ?? '');
+    if (guest === undefined || guest.sockets.size >= max_connections_each) return void socket.destroy();
+    guest.sockets.add(socket);
+    socket.once('close', () => guest.sockets.delete(socket));
+  }
+
+  async function answer(
+    guest: Guest,
+    { method, url = '' }: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    const path = url.replace(/^\/ganeti\/latest\//, '');
+    const body = path === url ? undefined : guest.answers.get(path);
+    if (!(await isBehindItsTap(guest))) return void response.writeHead(403).end();
+    if (method !== 'GET' || body === undefined) return void response.writeHead(404).end();
+    response.end(body, () => guest.sent.add(path));
+  }
+
+  function onRequest(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request;
+    const guest = guests.get(socket.remoteAddress ?? '');
+    if (!guest?.sockets.has(socket) || guest.busy.has(socket) || guest.busy.size >= max_connections_each)
+      return void socket.destroy();
+    guest.busy.add(socket);
+    answer(guest, request, response)
+      .catch((error: Error) => {
+        guest.failure = error;
+        socket.destroy();
+      })
+      .finally(() => guest.busy.delete(socket));
+  }
+
+  function listen(): void {
+    const own = createServer(onRequest).on('connection', admit).setTimeout(idle_ms);
+    server = own;
+    own.on('error', (error: NodeJS.ErrnoException) => {
+      if (server !== own) return;
+      if (error.code === 'EADDRNOTAVAIL') retry = setTimeout(listen, bind_again_ms);
+      else {
+        for (const guest of guests.values()) guest.failure = error;
+        stop();
+      }
+    });
+    own.listen(port, communication_address);
+  }
+
+  function stop(): void {
+    clearTimeout(retry);
+    server?.close();
+    server = null;
+  }
+
+  return (metadata) => {
+    if (guests.has(metadata.ip))
+      throw new DriverError('exists', `another guest is being installed at ${metadata.ip}`);
+    const guest: Guest = { ...metadata, sent: new Set(), sockets: new Set(), busy: new Set(), failure: null };
+    guests.set(guest.ip, guest);
+    if (server === null) listen();
+    return {
+      sent() {
+        if (guest.failure === null) return guest.sent;
+        throw new DriverError('failed', `the metadata service: ${guest.failure.message}`);
+      },
+      close() {
+        guests.delete(guest.ip);
+        for (const socket of guest.sockets) socket.destroy();
+        if (guests.size === 0) stop();
+      },
+    };
+  };
+}
