@@ -11,6 +11,7 @@ import {
   parseYesNo,
   unescapeAndSplit,
 } from './key-values.ts';
+import { osParametersOf } from './os-parameters.ts';
 import { parseBackendParams, typeHypervisorParams } from './param-types.ts';
 import { formatSize, parseDuration, parseSize } from './sizes.ts';
 
@@ -201,4 +202,12 @@ test('instance add refuses what does not fit together', () => {
   );
   refuses(() => instanceCreateOp('x', { ...os, diskTemplate: 'diskless', osSize: '1g' }), 'diskless');
   refuses(() => instanceCreateOp('x', { ...plain, osSize: '1g' }), 'operating system');
+});
+
+test('a mistake among private parameters is told without their values', () => {
+  for (const text of ['pin=hunter2,pin=hunter3', '=hunter2'])
+    assert.throws(
+      () => osParametersOf({ osParametersPrivate: text }),
+      (error) => error instanceof CliError && !error.message.includes('hunter'),
+    );
 });

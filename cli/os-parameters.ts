@@ -26,9 +26,18 @@ export function addOsParameterOptions(command: Command, what: string, secret: bo
   return command;
 }
 
+/** What is wrong with it is told without the text: errors end up in logs and mails. */
+function parseQuietly(text: string, option: string): KeyValues {
+  try {
+    return parseKeyValues(text, option);
+  } catch {
+    throw usageError(`${option}: a key is missing, or given twice`, `${option} key=value[,key=value…]`);
+  }
+}
+
 /** Every user of a host sees what commands are called with: values may come from a file. */
 function hiddenValues(text: string, option: string): KeyValues {
-  if (!text.startsWith('@')) return parseKeyValues(text, option);
+  if (!text.startsWith('@')) return parseQuietly(text, option);
   const path = text.slice(1);
   let lines: readonly string[];
   try {

@@ -661,6 +661,8 @@ export interface OsRun {
   /** `name` or `name+variant`. */
   readonly os: string;
   readonly osparams: Readonly<Record<string, string>>;
+  /** Values of private and secret parameters: they are struck from what the scripts say. */
+  readonly hidden?: readonly string[];
   readonly hypervisor: string;
   readonly disk_sizes_mib: readonly number[];
   readonly beparams: Readonly<Record<string, unknown>>;
@@ -696,7 +698,7 @@ export interface ImagePiece {
 /** An installation by a helper guest. */
 export interface HelperRun extends OsRun {
   /** Those of `osparams` that are not public. */
-  readonly hidden: Readonly<Record<string, 'private' | 'secret'>>;
+  readonly visibility: Readonly<Record<string, 'private' | 'secret'>>;
   /** uuid of the NIC that it is served on. */
   readonly nic: string;
 }

@@ -18,6 +18,11 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_INSTANCE_CREATE', { ...create, instance_name: 'no spaces' }, /"no spaces" is no host name/],
   [
     'OP_INSTANCE_CREATE',
+    { ...create, osparams_private: { pin: 'a\0b' } },
+    /osparams_private is not acceptable: expected an object of strings without NUL/,
+  ],
+  [
+    'OP_INSTANCE_CREATE',
     { ...create, mode: 'remote-import' },
     /expected source_instance_name, source_handshake/,
   ],

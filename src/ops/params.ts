@@ -107,7 +107,7 @@ export function listOf<T>(item: Param<T>, most: number): Param<readonly T[]> {
 
 /** A flat object of strings, numbers, booleans and nulls. */
 export const params = required<Params>(
-  'an object of strings, numbers and booleans',
+  'an object of strings without NUL, numbers and booleans',
   (value) =>
     isObject(value) && Object.keys(value).length <= 256 && Object.values(value).every(isScalar)
       ? (value as Params)
@@ -227,7 +227,9 @@ export function isObject(value: unknown): value is Record<string, unknown> {
 function isScalar(value: unknown): boolean {
   return (
     value === null ||
-    ['string', 'boolean'].includes(typeof value) ||
+    typeof value === 'boolean' ||
+    // No argument and no environment holds a NUL, and Node's refusal of one repeats the value.
+    (typeof value === 'string' && !value.includes('\0')) ||
     (typeof value === 'number' && Number.isFinite(value))
   );
 }

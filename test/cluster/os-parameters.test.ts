@@ -10,11 +10,11 @@ import { test } from 'node:test';
 import { withHookedLab } from './jobs-support.ts';
 import { cliOk, killAgent, leaderOf, othersThan, rowOf, rows, submitAndWait, waitUntil } from './support.ts';
 
-/** Its create script writes down the parameters that it is given. */
+/** Its create script writes down the parameters that it is given, and is so careless as to print them. */
 function makeDefinition(dir: string): string {
   const own = join(dir, 'os', 'telling');
   mkdirSync(own, { recursive: true });
-  const create = `env | grep ^OSP_ | sort > ${dir}/told-$INSTANCE_NAME`;
+  const create = `env | grep ^OSP_ | sort | tee ${dir}/told-$INSTANCE_NAME`;
   const scripts = { create, import: 'exit 1', export: 'exit 1', rename: 'exit 1', verify: 'exit 0' };
   for (const [name, text] of Object.entries(scripts)) {
     writeFileSync(join(own, name), `#!/bin/sh\n${text}\n`);

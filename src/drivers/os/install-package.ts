@@ -28,7 +28,7 @@ function environmentText(run: HelperRun, definition: OsDefinition): string {
     path: `/dev/vd${String.fromCharCode(98 + at)}`,
   }));
   const osparams = Object.fromEntries(
-    Object.entries(run.osparams).filter(([key]) => !Object.hasOwn(run.hidden, key)),
+    Object.entries(run.osparams).filter(([key]) => !Object.hasOwn(run.visibility, key)),
   );
   const inside = { ...run, osparams, guest: { ...run.guest, disks } };
   const env = createEnvironment(
@@ -81,7 +81,7 @@ export async function installAnswers(
   const archive = await pack(definition, environmentText(run, definition), signal);
   const parameters = Object.entries(run.osparams).map(([key, value]) => [
     key,
-    [value, Object.hasOwn(run.hidden, key) ? run.hidden[key] : 'public'],
+    [value, Object.hasOwn(run.visibility, key) ? run.visibility[key] : 'public'],
   ]);
   const read = (name: string) => readFile(join(definition.path, name));
   const answers = new Map([

@@ -234,3 +234,17 @@ test("Debian's noop runs unchanged", {
   await driver.create(rig.run({ os: 'noop', osparams: {}, log_file: '' }), quiet, idle);
   assert.ok(existsSync(join(rig.top, 'logs', 'create-noop-web1.example.org.log')));
 });
+
+test('what is private is struck from all that a script says', async (t) => {
+  const { top, driver, run } = await setUp(t, 'set -x; : "$OSP_ROOT_SIZE"; echo "is $OSP_ROOT_SIZE"; exit 1');
+  const value = "hunter'sword\nsecond-line";
+  const heard: string[] = [];
+  const given = run({ osparams: { 'root-size': value }, hidden: [value] });
+  await assert.rejects(
+    driver.create(given, (line) => heard.push(line), idle),
+    (error: Error) => heard.push(error.message) > 0,
+  );
+  const all = [...heard, await readFile(join(top, 'logs', 'create.log'), 'utf8')].join('\n');
+  assert.match(all, /is <redacted>/);
+  assert.doesNotMatch(all, /hunter|sword|second-line/);
+});

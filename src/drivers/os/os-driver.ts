@@ -33,6 +33,8 @@ export interface OsDriverOptions {
 
 const max_log_bytes = 16 << 20;
 const tail_lines = 10;
+/** Striking shorter values would garble the log, and tell them by what is missing. */
+const least_hidden_chars = 4;
 const verify_timeout_ms = 60_000;
 
 interface Script {
@@ -78,6 +80,18 @@ function checkRun(
   }
 }
 
+/**
+ * Takes `values` out of a line, as a script under `set -x` prints them. Each line of a value counts for itself, and the
+ * longest first, since one may be part of another.
+ */
+function striker(values: readonly string[]): (line: string) => string {
+  const parts = values
+    .flatMap((value) => value.split(/[\r\n']/))
+    .filter((part) => part.length >= least_hidden_chars)
+    .sort((a, b) => b.length - a.length);
+  return (line) => parts.reduce((text, part) => text.replaceAll(part, '<redacted>'), line);
+}
+
 class Log {
   readonly #stream: WriteStream;
   readonly tail: string[] = [];
@@ -120,7 +134,9 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     signal: AbortSignal,
   ): Promise<void> {
     const version = commonApiVersion(definition);
-    const hear = (line: string): void => {
+    const strike = striker(run.hidden ?? []);
+    const hear = (said: string): void => {
+      const line = strike(said);
       log.add(line);
       onLine(line);
     };

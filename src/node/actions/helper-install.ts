@@ -21,13 +21,18 @@ async function helperRunOf(world: ActionWorld, { instance: uuid, install }: Args
   const { nic, startup_ms: _, ...given } = install;
   const args = { ...given, instance: uuid, reinstall: false, osparams: {} };
   const run = osRunOf(world, args, await ownDisks(world, instance), 'create');
-  const hidden = Object.fromEntries([
+  const visibility = Object.fromEntries([
     ...Object.keys(fillPrivateOsParams(clusterOf(world.state), instance)).map(
       (key) => [key, 'private'] as const,
     ),
     ...Object.keys(install.secrets ?? {}).map((key) => [key, 'secret'] as const),
   ]);
-  return { ...run, guest: { ...run.guest, hvparams: { ...run.guest.hvparams, ...hvparams } }, hidden, nic };
+  return {
+    ...run,
+    guest: { ...run.guest, hvparams: { ...run.guest.hvparams, ...hvparams } },
+    visibility,
+    nic,
+  };
 }
 
 /** @param poweredOff undefined while it runs @throws unless it has fetched its work and powered off, each in time */

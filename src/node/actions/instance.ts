@@ -227,15 +227,18 @@ export function osRunOf(
   const instance = instanceOf(world, args.instance);
   const cluster = world.state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
+  const kept = unsealed(world, asText(fillPrivateOsParams(cluster, instance)));
+  const secret = unsealed(world, args.secrets ?? {});
   return {
     guest: { ...guestSpec(world.state, { ...instance, disks: [] }, {}, []), disks },
     os: instance.os,
     osparams: {
       ...asText(fillOsParams(cluster, instance)),
-      ...unsealed(world, asText(fillPrivateOsParams(cluster, instance))),
+      ...kept,
       ...args.osparams,
-      ...unsealed(world, args.secrets ?? {}),
+      ...secret,
     },
+    hidden: [kept, secret].flatMap((set) => Object.values(set)),
     hypervisor: instance.hypervisor,
     disk_sizes_mib: disks.map(({ size_mib }) => size_mib),
     beparams: { ...fillBeParams(cluster, instance) },
