@@ -95,6 +95,18 @@ function forgetOldestRequests(draft: Draft): void {
   for (const key of draft.oldest('requests', surplus)) draft.delete('requests', key);
 }
 
+/** For those who look on: the engine goes by its own table. A job that has begun or ended meanwhile stays as it is. Value: null. */
+export function applyJobsWait(draft: Draft, { jobs, waiting }: Of<'jobs-wait'>): null {
+  draft.cluster();
+  const status = waiting ? 'waiting' : 'queued';
+  for (const id of jobs) {
+    const job = draft.get('jobs', jobKey(id));
+    if (job === undefined || !isPending(job.status)) continue;
+    putJob(draft, { ...job, status, ops: job.ops.map((op, at) => (at === 0 ? { ...op, status } : op)) });
+  }
+  return null;
+}
+
 /** Its locks are granted: it runs. Value: null. */
 export function applyJobStart(draft: Draft, command: Of<'job-start'>): null {
   const job = draft.job(command.job);

@@ -35,6 +35,7 @@ import {
   applyJobPriority,
   applyJobStart,
   applyJobSubmit,
+  applyJobsWait,
 } from './apply-job.ts';
 import { applyNodeJoin } from './apply-join.ts';
 import {
@@ -219,6 +220,8 @@ function dispatch(
       return applyQueueDrain(draft, command);
     case 'job-cancel':
       return applyJobCancel(draft, command);
+    case 'jobs-wait':
+      return applyJobsWait(draft, command);
     case 'job-hold':
       return applyJobHold(draft, command);
     case 'job-priority':

@@ -463,6 +463,12 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     job: is.jobId,
     priority: is.priority,
   }),
+  'jobs-wait': z.strictObject({
+    type: z.literal('jobs-wait'),
+    ...at,
+    jobs: z.array(is.jobId).max(limits.pending_jobs),
+    waiting: z.boolean(),
+  }),
   'job-hold': z.strictObject({
     type: z.literal('job-hold'),
     ...at,

@@ -506,6 +506,13 @@ export type Command =
       readonly why?: string;
     }
   | { readonly type: 'job-priority'; readonly time: number; readonly job: number; readonly priority: number }
+  /** Jobs that have not begun are `waiting` (for locks) from now on, or `queued` again. */
+  | {
+      readonly type: 'jobs-wait';
+      readonly time: number;
+      readonly jobs: readonly number[];
+      readonly waiting: boolean;
+    }
   /** Has a job wait at its next place to wait, and says why; null: lets it go on. Only some ops have such places. */
   | { readonly type: 'job-hold'; readonly time: number; readonly job: number; readonly why: string | null }
   | {

@@ -52,12 +52,54 @@ test('at most max_running_jobs run, urgent ones start first, then by id; why say
     },
   });
   await settle(world, () => order.length === 1);
-  assert.match(engine.why(normal) ?? '', new RegExp(`node/${node_uuid(1)} \\(job ${high}\\)`));
+  assert.match(engine.why(normal) ?? '', new RegExp(`node/n1 \\(job ${high}\\)`));
   assert.equal(engine.why(later), `waits for job ${low} to end`);
   assert.equal(engine.why(high), null);
   release();
   await settle(world, () => ended(world, later));
   assert.deepEqual(order, [high, normal, low, later]);
+  engine.stop();
+});
+
+test('a job that lacks only locks is `waiting`; one that waits for another job is `queued`', async () => {
+  const world = createFakeWorld();
+  const delay: OpInput = { OP_ID: 'OP_TEST_DELAY', duration: 0, on_nodes: ['n1'], no_locks: false };
+  const [first, second] = world.submit([delay], [delay, delay]);
+  const later = world.submitWith({ depends: [{ job: first!, states: [] }] }, delay);
+  const hold = Promise.withResolvers<void>();
+  const engine = lead(world, 1, { call: () => hold.promise });
+  await settle(world, () => world.job(second!).status === 'waiting');
+  assert.deepEqual(
+    world.job(second!).ops.map(({ status }) => status),
+    ['waiting', 'queued'],
+  );
+  assert.equal(world.job(later).status, 'queued');
+  hold.resolve();
+  await settle(world, () => ended(world, later));
+  assert.equal(world.job(second!).status, 'success');
+  engine.stop();
+});
+
+test('a tag of a node and a question to its power wait for no instance, and so keep no other waiting', async () => {
+  const world = createFakeWorld();
+  for (const name of ['slow', 'quick']) world.addInstance(name, { up: false });
+  const hold = Promise.withResolvers<void>();
+  const node = world.state.list('instances')[0]!.owner.node;
+  const tag = { kind: 'node', name: node, tags: ['a'] };
+  const [slow, ...others] = world.submit(
+    [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'slow' }],
+    [{ OP_ID: 'OP_TAGS_SET', ...tag }],
+    [{ OP_ID: 'OP_TAGS_DEL', ...tag }],
+    [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'quick' }],
+  );
+  const engine = lead(world, 1, { call: ({ key }) => (key.job === slow ? hold.promise : undefined) });
+  await settle(world, () => others.every((id) => world.job(id).status === 'success'));
+  const [, asks] = world.submit(
+    [{ OP_ID: 'OP_NODE_SET_PARAMS', node_name: node, drained: true }],
+    [{ OP_ID: 'OP_OOB_COMMAND', command: 'power-status', node_names: [node] }],
+  );
+  await settle(world, () => ended(world, asks!));
+  assert.equal(world.job(slow!).status, 'running');
   engine.stop();
 });
 

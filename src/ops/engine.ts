@@ -9,7 +9,9 @@
  * same; an empty entry is then proposed, with back-off, and once it is applied everything before it is decided, so a
  * new session can go on from the state.
  */
+import type { StateView } from '../config/api.ts';
 import { cluster_key, jobKey, meta_key } from '../config/keys.ts';
+import { levelHas } from '../config/levels.ts';
 import type { Job, LockRequest } from '../config/model.ts';
 import { checkOps, dependencyGate, jobLocks } from './job-gate.ts';
 import { hasStarted, isFinal, type JobRunner, runJob } from './job-runner.ts';
@@ -38,6 +40,8 @@ interface Waiting {
   why: string | null;
   priority: number;
   locks: readonly LockWish[];
+  /** Whether the log has, or was asked to have, its status as `waiting`. */
+  shown: boolean;
 }
 
 interface Duty {
@@ -133,7 +137,8 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     const job = ports.state.get('jobs', key);
     if (!job || isFinal(job.status)) return;
     const [repair, priority] = [isRepair(job), priorityOf(job)];
-    mine.waiting.set(id, { id, key, repair, job, place: 'gate', why: null, priority, locks: [] });
+    const shown = job.status === 'waiting';
+    mine.waiting.set(id, { id, key, repair, job, place: 'gate', why: null, priority, locks: [], shown });
   }
 
   /** The jobs at the gate, the most urgent first. Those that have ended meanwhile are forgotten, priorities are those of now. */
@@ -237,11 +242,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
     const most_repairs = cluster?.ha.max_repairs ?? repair_slots;
     for (let again = true; again; ) {
       again = false;
-      const repairs = mine.repairs.size;
-      const free = {
-        ordinary: limit - (mine.running.size - repairs - mine.parents.size),
-        repair: most_repairs - repairs,
-      };
+      const free = { ordinary: limit - ordinaryJobs(mine), repair: most_repairs - mine.repairs.size };
       const apart = (id: number): boolean => mine.waiting.get(id)!.repair;
       for (const id of mine.locks.grant(free.ordinary, apart, free.repair)) {
         const waiting = mine.waiting.get(id)!;
@@ -258,6 +259,28 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
         mine.waiting.delete(id);
         run(mine, job, mine.locks.heldBy(id), null);
       }
+    }
+    if (cluster && levelHas(cluster.feature_level, 'jobs-wait'))
+      showWaiting(mine, ordinaryJobs(mine) < limit);
+  }
+
+  /**
+   * Ganeti's two states before a job runs: `waiting` for locks, `queued` for all else. Who is still in the lock table's queue
+   * although there is `room` for another job lacks only locks. Repairs spend no entry on it.
+   */
+  function showWaiting(mine: Duty, room: boolean): void {
+    const changed = [...mine.waiting.values()].filter(({ shown, place, repair }) =>
+      shown ? place === 'gate' : room && place === 'queue' && !repair,
+    );
+    for (const [waiting, some] of Map.groupBy(changed, ({ shown }) => !shown)) {
+      for (const one of some) one.shown = waiting;
+      const jobs = some.map(({ id }) => id);
+      mine.session
+        .propose({ type: 'jobs-wait', time: ports.wall_s(), jobs, waiting })
+        .catch((error: unknown) => {
+          if (!(error instanceof EngineStopped))
+            ports.log('warn', `the status of jobs ${jobs.join(', ')} is not recorded: ${messageOf(error)}`);
+        });
     }
   }
 
@@ -338,11 +361,26 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
       const blockers = duty.locks.blockers(id);
       if (blockers.length === 0)
         return `waits for one of ${duty.running.size} running jobs to end (max_running_jobs)`;
-      const shown = blockers.slice(0, 5).map(({ job, lock }) => `${lock} (job ${job})`);
+      const shown = blockers
+        .slice(0, 5)
+        .map(({ job, lock }) => `${lockInWords(ports.state, lock)} (job ${job})`);
       const more = blockers.length > shown.length ? ` and ${blockers.length - shown.length} more` : '';
       return `waits for ${shown.join(', ')}${more}`;
     },
   };
+}
+
+/** How many of those that run count for `max_running_jobs`. */
+const ordinaryJobs = ({ running, repairs, parents }: Duty): number =>
+  running.size - repairs.size - parents.size;
+
+/** Nodes, groups and networks are locked by their UUIDs; people know their names. */
+function lockInWords(state: StateView, lock: string): string {
+  const [level = '', uuid = ''] = lock.split('/');
+  const table =
+    level === 'node' ? 'nodes' : level === 'group' ? 'groups' : level === 'network' ? 'networks' : null;
+  const name = table && state.get(table, uuid)?.name;
+  return name ? lock.replace(uuid, name) : lock;
 }
 
 /** Submitted by the repair decider. */

@@ -80,7 +80,7 @@ test('a job that waits for its locks is held by a rule that comes meanwhile; one
   const [first, second] = world.submit([locked], [locked]);
   const engine = lead(world, 1, hooks);
   await settle(world, () => inside.has(first!));
-  assert.match(engine.why(second!) ?? '', /node\/node-1/);
+  assert.match(engine.why(second!) ?? '', /node\/n1/);
   setFilter(world, 'f-pause', { action: 'PAUSE' });
   letGo(first!);
   await settle(world, () => ended(world, first!));

@@ -80,7 +80,7 @@ export const oobCommand: Opcode<OobParams> = {
   summary: ({ command, nodes }) => summary('OP_OOB_COMMAND', [command, ...nodes].join(',')),
   locks: (given, state) => [
     cluster_shared,
-    ...wanted(state, given.nodes).map((uuid) => nodeLock(uuid, !only_asks.has(given.command))),
+    ...(only_asks.has(given.command) ? [] : wanted(state, given.nodes)).map((uuid) => nodeLock(uuid, true)),
   ],
   async run(ctx: RunContext, given) {
     const targets = await ctx.learn('targets', () => findTargets(ctx, given));

@@ -18,6 +18,7 @@ import {
   needNetwork,
   needNode,
   networkLock,
+  nodeLock,
 } from './lookup.ts';
 
 const where = {
@@ -76,8 +77,11 @@ function locks({ kind, name }: TagTarget, state: StateView): readonly LockReques
   switch (kind) {
     case 'cluster':
       return [cluster_shared, cluster_params];
-    case 'node':
-      return [cluster_shared, { name: `node/${findNode(state, name)?.uuid ?? name}`, exclusive: true }];
+    case 'node': {
+      // Every job of an instance shares its node: whoever waited to have that alone would hold them all up.
+      const node = nodeLock(findNode(state, name)?.uuid ?? name, false);
+      return [cluster_shared, node, { name: `${node.name}/tags`, exclusive: true }];
+    }
     case 'instance':
       return [
         cluster_shared,
