@@ -667,6 +667,12 @@ export interface OsRun {
   readonly disk_sizes_mib: readonly number[];
   readonly beparams: Readonly<Record<string, unknown>>;
   readonly primary_node: string;
+  readonly secondary_nodes: readonly string[];
+  /** Of each disk; null: it has none. */
+  readonly disk_names: readonly (string | null)[];
+  /** When the instance was made, and last changed. */
+  readonly ctime: number;
+  readonly mtime: number;
   readonly reinstall: boolean;
   /** The definition need not list the variant. */
   readonly force_variant?: boolean;

@@ -68,10 +68,12 @@ export function createEnvironment(
     ...verifyEnvironment(run, api_version),
     INSTANCE_NAME: guest.name,
     INSTANCE_OS: run.os,
-    OS_NAME: run.os,
+    INSTANCE_UUID: guest.uuid,
+    INSTANCE_CTIME: String(run.ctime),
+    INSTANCE_MTIME: String(run.mtime),
     HYPERVISOR: run.hypervisor,
     INSTANCE_PRIMARY_NODE: run.primary_node,
-    INSTANCE_SECONDARY_NODES: '',
+    INSTANCE_SECONDARY_NODES: run.secondary_nodes.join(' '),
     DISK_COUNT: String(guest.disks.length),
     NIC_COUNT: String(guest.nics.length),
   };
@@ -80,6 +82,8 @@ export function createEnvironment(
     env[`${prefix}PATH`] = disk.path;
     env[`${prefix}ACCESS`] = disk.mode;
     env[`${prefix}UUID`] = disk.uuid;
+    const name = run.disk_names[index];
+    if (name) env[`${prefix}NAME`] = name;
     env[`${prefix}SIZE`] = String(run.disk_sizes_mib[index] ?? 0);
     env[`${prefix}BACKEND_TYPE`] = block_devices[index] === true ? 'block' : 'file:loop';
     const frontend = guest.hvparams.disk_type;

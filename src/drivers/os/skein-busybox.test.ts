@@ -84,6 +84,7 @@ async function setUp(t: TestContext): Promise<Rig> {
           disk_sizes_mib: [disk.size],
           beparams: {},
         },
+        ...{ secondary_nodes: [], disk_names: [], ctime: 1, mtime: 1 },
         ...{ primary_node: 'node1', reinstall: false, log_file: join(dir, 'create.log'), timeout_ms: 60_000 },
         ...given,
       },

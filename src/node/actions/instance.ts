@@ -2,11 +2,13 @@
  * Guest verbs. A start looks at the node's own applied state, not at what it was told: it happens only if the
  * configuration names this node, this boot and the epoch of the call, under a live lease (docs/ha.md, rule 8).
  */
+
 import { join } from 'node:path';
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import type { DiskSpec, GuestDisk, Helper, HypervisorDriver, OsRun } from '../../drivers/types.ts';
+import { disksOf, secondariesOf } from '../../ops/hooks/hook-environment.ts';
 import type { NodeVerbs, PlacedDisk } from '../../ops/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs, guestSpec } from '../guest-spec.ts';
@@ -243,6 +245,12 @@ export function osRunOf(
     disk_sizes_mib: disks.map(({ size_mib }) => size_mib),
     beparams: { ...fillBeParams(cluster, instance) },
     primary_node: world.state.get('nodes', world.node_uuid)?.name ?? '',
+    secondary_nodes: secondariesOf(instance, disksOf(world.state, instance)).map(
+      (uuid) => world.state.get('nodes', uuid)?.name ?? uuid,
+    ),
+    disk_names: disks.map(({ uuid }) => world.state.get('disks', uuid)?.name ?? null),
+    ctime: instance.ctime,
+    mtime: instance.mtime,
     reinstall: args.reinstall,
     force_variant: args.force_variant === true,
     log_file: join(world.log_dir, `os-${script}-${instance.os}-${instance.name}.log`),

@@ -2,6 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Nic, OpInput, Params } from '../../config/model.ts';
 import { findGroup, findInstance, findNetwork, findNode } from '../opcodes/lookup.ts';
+import { networkSetParams } from '../opcodes/network-set-params.ts';
 import type { InstanceBackup } from '../types.ts';
 import {
   disksOf,
@@ -129,6 +130,14 @@ export function network({ state, input, object }: Scene): Subject | null {
   };
   const env = networkEnvironment(found ?? { ...planned, ...input, name: network_name });
   return { uuid: found?.uuid ?? '', name: network_name, env, nodes: nodes.map(({ uuid }) => uuid) };
+}
+
+/** As Ganeti tells of it: gateways and prefixes as they are to be. */
+export function modifiedNetwork(scene: Scene): Subject | null {
+  const subject = network(scene);
+  const now = scene.state.get('networks', subject?.uuid ?? '');
+  if (subject === null || now === undefined || scene.object !== null) return subject;
+  return { ...subject, env: networkEnvironment({ ...now, ...networkSetParams.parse(scene.input).changes }) };
 }
 
 /** Run on the nodes of the group, which may have none yet of the network's. */

@@ -44,7 +44,7 @@ const day = [
     'NETWORK_SET_PARAMS',
     { ...lan, gateway: '10.7.0.1' },
     '1/1',
-    'POST_NETWORK_GATEWAY=10.7.0.1',
+    'NETWORK_GATEWAY=10.7.0.1,POST_NETWORK_GATEWAY=10.7.0.1',
   ],
   [
     'network-connect',

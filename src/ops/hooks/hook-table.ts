@@ -11,6 +11,7 @@ import {
   group,
   instance,
   modifiedInstance,
+  modifiedNetwork,
   network,
   node,
   nodeName,
@@ -152,7 +153,7 @@ export const hooks_by_opcode: Readonly<Record<string, HookSpec>> = {
     env: given({ OLD_NAME: 'group_name', NEW_NAME: 'new_name' }),
   },
   OP_NETWORK_ADD: { ...of_network, hook: 'network-add' },
-  OP_NETWORK_SET_PARAMS: { ...of_network, hook: 'network-modify' },
+  OP_NETWORK_SET_PARAMS: { ...of_network, hook: 'network-modify', subject: modifiedNetwork },
   OP_NETWORK_REMOVE: { ...of_network, hook: 'network-remove' },
   OP_NETWORK_RENAME: {
     ...{ ...of_network, hook: 'network-rename', pre: 'leader-and-nodes', post: 'leader-and-nodes' },
