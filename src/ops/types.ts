@@ -246,6 +246,8 @@ export interface NodeVerbs {
       memory_mib: number;
       hvparams: Record<string, string | number | boolean | null>;
       nics: readonly import('../drivers/types.ts').NicLink[];
+      /** Names of parameters that `os` must take. */
+      os_parameters?: readonly string[];
       /** Hypervisor parameters whose files must be there now. */
       paths_of?: Record<string, string | number | boolean | null>;
       /** Disks that are to be made here, and so must not be here yet. */

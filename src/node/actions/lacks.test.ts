@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { NicLink } from '../../drivers/types.ts';
 import { aGroup, aNode, anInstance, sceneState } from '../../ops/test-placement-state.ts';
-import { lacksOf } from './lacks.ts';
+import { lacksOf, osProblem } from './lacks.ts';
 import type { ActionWorld } from './types.ts';
 
 test('a host names the links of its group, the OS of its instances and the out-of-band programs that it lacks', async () => {
@@ -33,4 +33,11 @@ test('a host names the links of its group, the OS of its instances and the out-o
     os: ['cannot install instances such as a: OS "noop" is not known here; known: none'],
     oob_programs: ['/gone'],
   });
+});
+
+test('a parameter that a definition does not take is named', async () => {
+  const list = async () => [{ name: 'demo', valid: true, variants: [], parameters: [{ name: 'pin' }] }];
+  const world = { drivers: { os: { list } } } as unknown as ActionWorld;
+  assert.equal(await osProblem(world, 'demo', ['PIN']), null);
+  assert.equal(await osProblem(world, 'demo', ['pni']), 'OS "demo" has no parameter "pni"; it has: pin');
 });

@@ -19,14 +19,22 @@ export async function checkLink({ drivers }: ActionWorld, hypervisor: string, ni
   );
 }
 
-/** Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here; null: it can. */
-export async function osProblem({ drivers }: ActionWorld, os: string): Promise<string | null> {
+/** Why that OS definition, `NAME` or `NAME+VARIANT`, cannot be installed here with parameters of these names; null: it can. */
+export async function osProblem(
+  { drivers }: ActionWorld,
+  os: string,
+  parameters: readonly string[] = [],
+): Promise<string | null> {
   const [name = '', variant = ''] = os.split('+');
   const definitions = await drivers.os.list();
   const definition = definitions.find((candidate) => candidate.name === name);
   if (!definition)
     return `OS "${name}" is not known here; known: ${definitions.map((known) => known.name).join(', ') || 'none'}`;
   if (!definition.valid) return `OS "${name}" is not usable: ${definition.reason}`;
+  const taken = definition.parameters.map((one) => one.name);
+  const unknown = parameters.find((key) => !taken.includes(key.toLowerCase()));
+  if (unknown !== undefined)
+    return `OS "${name}" has no parameter "${unknown}"; it has: ${taken.join(', ') || 'none'}`;
   if (variant === '' || definition.variants.includes(variant)) return null;
   return `OS "${name}" has no variant "${variant}"; it has: ${definition.variants.join(', ') || 'none'}`;
 }

@@ -32,8 +32,8 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     const able = await storageOf(world.drivers, args.disk_template).capabilities();
     if (!able.available) problems.push(`disk template ${args.disk_template}: ${able.reason}`);
   });
-  const os_problem = args.os === '' ? null : await osProblem(world, args.os);
   const untrusted = args.os !== '' && (await isUntrusted(world, args.os));
+  const os_problem = args.os === '' ? null : await osProblem(world, args.os, args.os_parameters);
   for (const nic of args.nics) await attempt(() => checkLink(world, args.hypervisor, nic));
   for (const { template, spec } of args.new_disks ?? []) {
     await attempt(async () => {

@@ -178,3 +178,19 @@ test('a new primary has the data, and a new epoch on evidence, whatever is force
   assert.equal(await give('sharedfile'), 'pnode,n3');
   assert.deepEqual(last('sharedfile'), [node_uuid(3), 2, 'power']);
 });
+
+test('its node is asked whether the OS takes the parameters that are set, and all of them for another OS', async () => {
+  const { run, create, asked } = setUp();
+  await create('web', { osparams: { old: 'a' } });
+  const checked = async (more: Dict) => {
+    const before = asked('node.check').length;
+    await run('INSTANCE_SET_PARAMS', 'web', more);
+    return asked('node.check')
+      .slice(before)
+      .map(({ os, os_parameters }) => `${os}:${os_parameters}`);
+  };
+  assert.deepEqual(await checked({ osparams: { a: '1' }, osparams_private: { b: '2' } }), ['noop:a,b']);
+  assert.deepEqual(await checked({ osparams: { a: null } }), []);
+  assert.deepEqual(await checked({ osparams: { c: '1' }, force: true }), []);
+  assert.deepEqual(await checked({ os_name: 'other' }), ['other:old,c,b']);
+});

@@ -232,7 +232,7 @@ export const instanceSetParams: Opcode<SetParams> = {
               ? {}
               : { ...fillHvParams(clusterOf(ctx.state), { ...instance, ...changes }) },
           paths_of: given.force ? {} : mergeParams({}, hvparams),
-          os: given.force ? '' : neededOs(given.os_name ?? '', given.force_variant),
+          ...osToCheck({ ...instance, ...changes }, given),
           nics: devices?.links ?? [],
         },
         up: instance.admin_state === 'up',
@@ -288,6 +288,19 @@ async function withNicChanges(ctx: RunContext, asked: SetParams): Promise<SetPar
   return { ...asked, nics: [...asked.nics, ...more] };
 }
 
+/** A parameter that the definition does not take would fail the next installation, which may be a repair. */
+function osToCheck(
+  after: Pick<Instance, 'os' | 'osparams' | 'osparams_private'>,
+  { force, force_variant, os_name, osparams, osparams_private }: SetParams,
+): { readonly os: string; readonly os_parameters?: readonly string[] } {
+  const os = force ? '' : neededOs(os_name ?? '', force_variant);
+  const os_parameters = Object.keys({ ...after.osparams, ...after.osparams_private }).filter(
+    (key) => os_name !== null || Object.hasOwn(osparams, key) || Object.hasOwn(osparams_private, key),
+  );
+  if (force || os_parameters.length === 0) return { os };
+  return { os: os || neededOs(after.os, true), os_parameters };
+}
+
 /** What its node would refuse at the next start is refused now, while the guest still runs. */
 async function checkStart(
   ctx: RunContext,
@@ -296,7 +309,7 @@ async function checkStart(
     ...start
   }: { readonly node: string } & Pick<
     NodeVerbs['node.check']['args'],
-    'hypervisor' | 'disk_template' | 'hvparams' | 'paths_of' | 'os' | 'nics'
+    'hypervisor' | 'disk_template' | 'hvparams' | 'paths_of' | 'os' | 'os_parameters' | 'nics'
   >,
 ): Promise<void> {
   const problems = await ctx
