@@ -54,10 +54,14 @@ function describeInstance(row: Row): Dict {
     },
     NICs: list(row['nic.macs']).map((mac, at) => {
       const of = (field: string) => list(row[field])[at];
+      const more = String(of('nic.addresses') ?? '')
+        .split('+')
+        .slice(1);
       return {
         [`nic/${at}`]: '',
         MAC: mac,
         IP: of('nic.ips'),
+        ...(more.length > 0 && { 'further IPs': more }),
         mode: of('nic.modes'),
         link: of('nic.links'),
         vlan: of('nic.vlans') ?? '',
@@ -222,8 +226,8 @@ function describeNetwork(row: Row): Dict {
     'IPv6 Subnet': row.network6,
     'IPv6 Gateway': row.gateway6,
     'Mac Prefix': row.mac_prefix,
-    Size: size,
-    Free: `${free} (${((100 * free) / Math.max(1, size)).toFixed(2)}%)`,
+    // Only IPv4 addresses are counted: `Free: 0` would say that an IPv6 network is full.
+    ...(row.network !== null && { Size: size, Free: `${free} (${((100 * free) / size).toFixed(2)}%)` }),
     'Usage map': Object.fromEntries(starts.map((at) => [`from ${at}`, map.slice(at, at + map_width)])),
     'externally reserved IPs': row.external_reservations,
     'connected to node groups': list(row.group_list).map((connection) => {

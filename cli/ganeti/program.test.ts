@@ -247,6 +247,11 @@ test('info of networks, groups and definitions, too', async () => {
   assert.match(out, /^Network name: net1\nUUID: u\n[\s\S]*\nSize: 128\nFree: 32 \(25.00%\)\n/);
   assert.match(out, /\n {2}from 64: X{32}\.{32}\n/);
   assert.match(out, /\nconnected to node groups: default \(mode:bridged link:br0 vlan:\)\n/);
+  serveRows(agent, { network: [{ ...network, network: null, free_count: null, reserved_count: null }] });
+  assert.doesNotMatch((await run('gnt-network info net1')).out, /Size|Free/);
+  const nics = { 'nic.macs': ['m'], 'nic.ips': ['10.0.0.2'], 'nic.addresses': ['10.0.0.2+fd00::2+10.0.0.9'] };
+  serveRows(agent, { instance: [{ name: 'web1', ...nics }] });
+  assert.match((await run('gnt-instance info web1')).out, /IP: 10.0.0.2\n +further IPs: fd00::2, 10.0.0.9\n/);
   resetFakeCluster(agent);
   assert.match((await run('gnt-group info')).out, /^- Node group: default\n {2}Node parameters:/);
   assert.match((await run('gnt-os info noop')).out, /^noop:\n {2}valid: True\n/);

@@ -1,6 +1,7 @@
 /** Fields of instances. */
 
 import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
+import { addressesOf } from '../../config/pool.ts';
 import { redactedParams } from '../../config/secrets.ts';
 import { templateForClients } from '../rapi/field-sets.ts';
 import { silentSince } from './condition.ts';
@@ -209,6 +210,16 @@ const skeins_own: readonly Field<InstanceRow>[] = [
   ),
   field('disk.modes', 'Disk_modes', 'other', 'Of each disk: rw or ro', ({ disks }) =>
     disks.map(({ mode }) => mode),
+  ),
+  field(
+    'nic.addresses',
+    'NIC_addresses',
+    'other',
+    'Of each network interface: all its IP addresses',
+    ({ instance }) => instance.nics.map((nic) => addressesOf(nic).join('+') || null),
+  ),
+  field('addresses', 'Addresses', 'other', 'All IP addresses of all its network interfaces', ({ instance }) =>
+    instance.nics.flatMap(addressesOf),
   ),
   field('disk.paths', 'Disk_paths', 'other', 'Where its disks are on its node', ({ disks }) =>
     disks.map(({ logical_id }) => logical_id[1] ?? null),

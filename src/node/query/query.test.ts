@@ -289,3 +289,21 @@ test('a filter that names objects finds what a pass through all finds', () => {
   }
   assert.throws(() => prepareQuery('job', ['id'], any('id', '77'), []).run(world), /cannot be compared/);
 });
+
+test('an instance is found by any address of a NIC', () => {
+  const nic = { uuid: 'nic', name: null, mac: 'aa:00:00:00:00:09', network: null, nicparams: {} };
+  const nics = [{ ...nic, ip: '10.0.0.2', more_ips: ['fd00::2'] }];
+  const world = worldOf([instanceAdd('web', 'diskless', { nics }), instanceAdd('other')]);
+  const { data } = prepareQuery(
+    'instance',
+    ['name', 'nic.addresses'],
+    ['=[]', 'addresses', 'fd00::2'],
+    [],
+  ).run(world);
+  assert.deepEqual(data, [
+    [
+      [0, 'web'],
+      [0, ['10.0.0.2+fd00::2']],
+    ],
+  ]);
+});
