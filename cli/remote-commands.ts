@@ -27,7 +27,8 @@ const ruler = '------------------------------------------------';
 /** Names of the nodes that are meant and not marked offline, in order; that of this host comes last, in case it goes down. */
 async function chosenNodes(session: Session, { node = [], nodeGroup }: Choice): Promise<readonly string[]> {
   const rows = await session.query('node', node, false, ['name', 'offline', 'group']);
-  const meant = rows.filter((row) => nodeGroup === undefined || row.group === nodeGroup);
+  const [group] = nodeGroup === undefined ? [] : await session.query('group', [nodeGroup], false, ['name']);
+  const meant = rows.filter((row) => nodeGroup === undefined || row.group === group?.name);
   const offline = meant.filter((row) => row.offline === true).map(({ name }) => name);
   if (offline.length > 0) session.terminal.err(`Note: skipping offline node(s): ${offline.join(', ')}\n`);
   const names = meant.filter((row) => row.offline !== true).map(({ name }) => String(name));

@@ -160,3 +160,21 @@ test('-H -kvm takes back what an OS has for kvm', async () => {
     { OP_ID: 'OP_CLUSTER_SET_PARAMS', os_hvp: { noop: { kvm: null } }, force: true },
   ]);
 });
+
+test('a group of hosts may be named by its UUID', async () => {
+  const node = [
+    { name: 'n1', group: 'one' },
+    { name: 'n2', group: 'two' },
+  ];
+  serveRows(agent, { node, group: [{ name: 'two', uuid: 'u-two' }] });
+  agent.handle('status', () => ({ name: 'n1' }));
+  agent.handle('node.command', ({ params }) => ({ code: 0, output: `on ${params.node}\n` }));
+  const { out, status } = await run('gnt-cluster command -g u-two true');
+  assert.deepEqual([status, out.match(/on n\d/g)], [0, ['on n2']]);
+});
+
+test('gnt-storage says that it comes later', async () => {
+  const { status, err } = await run('gnt-storage diagnose');
+  assert.equal(status, 1);
+  assert.match(err, /ext is not in this version yet/);
+});

@@ -1,7 +1,6 @@
 /** `gnt-os diagnose`, `gnt-storage diagnose` and `gnt-storage info`: what the nodes have of definitions and providers. */
 import type { Command } from 'commander';
-import { type ExitStatus, exit_status } from '../exit-status.ts';
-import { printInfo } from '../info.ts';
+import { CliError, type ExitStatus, exit_status } from '../exit-status.ts';
 import type { Wrap } from '../register.ts';
 import type { Session } from '../session.ts';
 
@@ -44,7 +43,14 @@ export function addStorageCommands(storage: Command, wrap: Wrap): void {
   for (const name of ['diagnose', 'info'])
     storage
       .command(name)
-      .description('providers of external storage that the nodes have')
+      .description('not there yet: it comes with the disk template ext')
       .argument('[providers...]')
-      .action(wrap((session, names: string[]) => printInfo(session, 'extstorage', names, true, false)));
+      .action(
+        wrap(async () => {
+          throw new CliError(
+            `gnt-storage ${name}: there are no providers: the disk template ext is not in this version yet`,
+            'gnt-node list-storage',
+          );
+        }),
+      );
 }

@@ -16,6 +16,8 @@ const create = { instance_name: 'web', mode: 'create', disks: [{ size: 10 }], ni
 /** Refused while parsing: before the job begins, so that nothing can have changed. */
 const bad: readonly [id: string, params: Record<string, unknown>, message: RegExp][] = [
   ['OP_INSTANCE_CREATE', { ...create, instance_name: 'no spaces' }, /"no spaces" is no host name/],
+  ['OP_INSTANCE_CREATE', { ...create, disk_template: 'plain' }, /this version has no driver for plain yet/],
+  ['OP_CLUSTER_SET_PARAMS', { enabled_hypervisors: ['kvm', 'lxc'] }, /has no driver for lxc yet/],
   [
     'OP_INSTANCE_CREATE',
     { ...create, osparams_private: { pin: 'a\0b' } },

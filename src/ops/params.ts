@@ -201,12 +201,24 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
       if (parsed === undefined) {
         // What is secret is not repeated: errors are kept, and shown to others.
         const shown = is_secret.test(key) ? 'not acceptable' : shorten(value);
-        throw wrongInput(`${id}: parameter ${key} is ${shown}: expected ${param.expected}`);
+        throw wrongInput(
+          `${id}: parameter ${key} is ${shown}: expected ${param.expected}${notYet(key, value)}`,
+        );
       }
       if (!param.unused) result[key] = parsed;
     }
     return result as Parsed<S>;
   };
+}
+
+/** Disk templates and hypervisors of Ganeti's. */
+const without_driver = /^(plain|blockdev|rbd|gluster|ext|xen-pvm|xen-hvm|lxc|chroot)$/;
+
+/** Tells what is right for Ganeti from a slip of the pen. */
+function notYet(key: string, value: unknown): string {
+  if (!/disk_template|hypervisor/.test(key)) return '';
+  const lacking = [value].flat().filter((one) => typeof one === 'string' && without_driver.test(one));
+  return lacking.length === 0 ? '' : `; this version has no driver for ${lacking.join(', ')} yet`;
 }
 
 export function wrongInput(message: string): OpError {
