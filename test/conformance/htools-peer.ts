@@ -17,10 +17,10 @@ export const samples_missing =
   `no samples of Ganeti's htools: expected Debian's ganeti-testsuite, installed, or ${variable} naming its folder ` +
   'test, which holds data/htools and hs/shelltests';
 
-/** Why tests that need a program of Ganeti's are skipped; false: it is there. */
+/** Why tests that need a program of Ganeti's are skipped; false: it is there, or this is CI, where they fail without it. */
 export function peerMissing(program: string): string | false {
   const { error } = spawnSync(program, ['--version'], { encoding: 'utf8' });
-  return error === undefined
+  return error === undefined || process.env.CI
     ? false
     : `no ${program} of Ganeti's: expected Debian's ganeti-htools, installed`;
 }
