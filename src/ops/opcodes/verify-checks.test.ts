@@ -127,3 +127,18 @@ test('ailing nodes are named; so is that nobody acts on them when there are many
   assert.equal(found().length, 3);
   assert.match(found()[0]!, /^WARNING cluster.example 2 nodes are ailing at once: too many to be believed/);
 });
+
+test('a file that is left over on shared storage is named once, one of a host for each host', () => {
+  const state = stateWith(...three_nodes);
+  const { file_storage_dir, shared_file_storage_dir } = state.list('cluster')[0]!;
+  const report: NodeVerifyReport = {
+    ...{ guests: [], missing_disks: [], hypervisors: {}, free_mib: {}, version: '1', wall_time: now },
+    ...{ applied_index: 1, state_hash_at: { index: 1, hash: '' } },
+    orphan_files: [`${file_storage_dir}/own`, `${shared_file_storage_dir}/common`],
+  };
+  const reports = [1, 2].map((n) => ({ uuid: `node-${n}`, name: `node${n}`, report, problem: '' }));
+  assert.deepEqual(
+    verifyNodes(state, reports, now).map(([, , , name, text]) => `${name} ${text.match(/own|common/)}`),
+    ['node1 own', 'node1 common', 'node2 own'],
+  );
+});

@@ -112,15 +112,20 @@ export function verifyNodes(
       found.push(['ERROR', 'ENODERPC', 'node', name, `could not be asked: ${problem}`]);
   }
   const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
+  const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
+  /** Every node sees these: once is enough. */
+  const told = new Set<string>();
   for (const { uuid, name, report } of answered) {
     const say = (code: string, what: string, type: Finding[0] = 'ERROR') =>
       found.push([type, code, 'node', name, what]);
-    for (const file of report.orphan_files)
+    for (const file of report.orphan_files.filter((path) => !told.has(path))) {
+      if (shared_dir !== '/' && file.startsWith(shared_dir)) told.add(file);
       say(
         'ENODEFILESTORAGEPATHS',
         `has the file ${file}, which belongs to no disk of the configuration`,
         'WARNING',
       );
+    }
     for (const { instance, disk, path } of report.missing_disks)
       say('EINSTANCEMISSINGDISK', `does not have the disk ${instance} ${disk}: ${path}`);
     for (const { disk, path } of report.missing_detached ?? [])
