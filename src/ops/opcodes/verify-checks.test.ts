@@ -142,3 +142,27 @@ test('a file that is left over on shared storage is named once, one of a host fo
     ['node1 own', 'node1 common', 'node2 own'],
   );
 });
+
+test('a wrong clock, another version, another state and guests that do not belong there are named', () => {
+  const state = stateWith(...three_nodes, instanceAdd('web1'), up);
+  const web1 = { name: 'web1', uuid: 'instance-web1', epoch: 1, state: 'running' };
+  const well: NodeVerifyReport = {
+    ...{ guests: [], missing_disks: [], orphan_files: [], hypervisors: {}, free_mib: {} },
+    ...{ version: '1', wall_time: now + 150, applied_index: 1, state_hash_at: { index: 1, hash: 'a' } },
+  };
+  const found = (second: Partial<NodeVerifyReport>) => {
+    const reports = [{ guests: [web1] }, second].map((own, at) => ({
+      ...{ uuid: `node-${at + 1}`, name: `node${at + 1}`, problem: '' },
+      report: { ...well, ...own },
+    }));
+    return verifyNodes(state, reports, now).flatMap(([, code, , name]) =>
+      code === 'EINSTANCEPOLICY' ? [] : `${code} ${name}`,
+    );
+  };
+  assert.deepEqual(found({}), []);
+  assert.deepEqual(found({ wall_time: now - 151 }), ['ENODETIME node2']);
+  assert.deepEqual(found({ version: '2' }), ['ENODEVERSION node1', 'ENODEVERSION node2']);
+  assert.deepEqual(found({ state_hash_at: { index: 1, hash: 'b' } }), ['ECLUSTERCFG node2']);
+  assert.deepEqual(found({ guests: [web1] }), ['EINSTANCEWRONGNODE web1']);
+  assert.deepEqual(found({ guests: [{ ...web1, uuid: 'gone' }] }), ['ENODEORPHANINSTANCE node2']);
+});
