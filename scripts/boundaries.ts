@@ -67,7 +67,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/(api-server|api-client|who-server|console|socket-stream|keeper-client|placement-worker|placement-thread)\.ts$/,
   /^src\/node\/job-archive\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
-  /^src\/node\/rapi\/(answer|certificates|make-certificate|server|users-file)\.ts$/,
+  /^src\/node\/rapi\/(answer|certificates|make-certificate|member-authority|server|users-file)\.ts$/,
   /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-link|replica-server|sockets|tls-identity)\.ts$/,
   /^(cli|scripts|bench|test)\//,
   // The simulator's command line; its world may not.

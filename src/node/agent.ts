@@ -25,6 +25,7 @@ import { type Member, startMember } from './member.ts';
 import { type MemberFile, readMemberFile, removeMemberFile } from './member-file.ts';
 import { nodeVersionWarning } from './node-version.ts';
 import { ownAddresses } from './own-address.ts';
+import { keepAuthority } from './rapi/member-authority.ts';
 import { type Rapi, runRapi } from './rapi/rapi.ts';
 import type { Env } from './real-env.ts';
 import {
@@ -153,6 +154,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     });
     methods = new Map([...aloneMethods, ...memberMethods(member)]);
     endSsconf = keepSsconf(member);
+    if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
     if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version);
     return member;
   }

@@ -31,7 +31,7 @@ export interface AuthorityDeps {
 }
 
 /** A year before its end it is renewed: what nodes show is good for 13 months at most. */
-const renew_before_s = 400 * 86_400;
+export const renew_before_s = 400 * 86_400;
 /** So long a leader looks for a key that somebody may have who does not answer. */
 const search_ms = 600_000;
 

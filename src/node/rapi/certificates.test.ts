@@ -19,6 +19,7 @@ import {
   pemProblem,
   renewAuthority,
 } from './make-certificate.ts';
+import { keepAuthority } from './member-authority.ts';
 
 test('a certificate is good for each name of the node, however long, and by the authority', async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
@@ -190,4 +191,38 @@ test("a node's certificate is kept until 60 days before its end, then made anew 
   // openssl dates it by the real clock.
   wall_s = 0;
   assert.equal((await shown()).cert, cert, 'the new one is kept');
+});
+
+test('a leader without an API of its own makes one authority for those who ask', async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'rapi-cert-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const handlers = new Map<string, () => Promise<unknown>>();
+  const published: string[] = [];
+  const asked: Promise<unknown>[] = [];
+  const memberOf = (id: number) =>
+    ({
+      state: {
+        get: (table: string) => (table === 'cluster' ? { rapi_authority: published.at(-1) } : undefined),
+        list: () => [{ member: 1 }],
+      },
+      mesh: {
+        handle: (method: string, handler: () => Promise<unknown>) => handlers.set(`${id} ${method}`, handler),
+        call: (to: number, method: string) => handlers.get(`${to} ${method}`)!(),
+      },
+      leader: {
+        async call(method: string, { command }: { command?: { changes: { rapi_authority: string } } }) {
+          if (command) published.push(command.changes.rapi_authority);
+          else asked.push(handlers.get(`1 ${method}`)!());
+        },
+      },
+      replica: { status: () => ({ role: id === 1 ? 'leader' : 'follower', established: true }) },
+      env: { wall_s: () => 0, now_ms: () => 0, log: () => undefined },
+      file: { node_name: `n${id}`, cluster_name: 'c', member: id },
+    }) as unknown as Member;
+  keepAuthority(memberOf(1), join(dir, '1'));
+  const others = [2, 3].map((id) => createCertificates(memberOf(id), join(dir, `${id}`), join(dir, 'none')));
+  await Promise.all(others.map((shown) => assert.rejects(shown(), /no authority/)));
+  await Promise.all(asked);
+  assert.equal(published.length, 1);
+  for (const shown of others) assert.ok((await shown()).cert.endsWith(published[0]!));
 });

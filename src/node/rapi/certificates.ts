@@ -1,20 +1,13 @@
 /** What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the cluster was given, or makes. */
-import { mkdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { readJson, writeDurableJson } from '../../drivers/process/durable-file.ts';
 import type { CertificateReport } from '../../ops/types.ts';
 import type { Member } from '../member.ts';
-import { createAuthority } from './authority.ts';
-import {
-  endOf,
-  makeAuthority,
-  makeNodeCertificate,
-  type PemPair,
-  renewAuthority,
-} from './make-certificate.ts';
+import { endOf, makeNodeCertificate, type PemPair } from './make-certificate.ts';
+import { keepAuthority } from './member-authority.ts';
 
-const ask_timeout_ms = 5_000;
 /** What a node shows is made anew so long before its end. */
 const renew_before_s = 60 * 86_400;
 
@@ -69,40 +62,9 @@ function namesOf({ state, node_uuid, file }: Member): readonly string[] {
  * @param dir this node's own directory for it
  */
 export function createCertificates(member: Member, dir: string, operators: string): () => Promise<PemPair> {
-  const { state, mesh, env } = member;
-  const authority_path = join(dir, 'authority.json');
+  const { state, env } = member;
   const node_path = join(dir, 'certificate.json');
-  const published = () => state.get('cluster', 'cluster')?.rapi_authority || null;
-  const stored = async () => (await readJson(authority_path)) as PemPair | null;
-  const authority = createAuthority({
-    published,
-    publish: async (cert) => {
-      const command = { type: 'cluster-set', time: env.wall_s(), changes: { rapi_authority: cert } };
-      await member.leader.call('lead.propose', { command }, { timeout_ms: ask_timeout_ms, repeat: false });
-    },
-    leads: () => {
-      const { role, established } = member.replica.status();
-      return role === 'leader' && established && state.get('cluster', 'cluster') !== undefined;
-    },
-    stored,
-    async store(pair) {
-      await mkdir(dir, { recursive: true, mode: 0o700 });
-      await writeDurableJson(authority_path, pair);
-    },
-    make: () => makeAuthority(dir, member.file.cluster_name),
-    renew: (pair) => renewAuthority(dir, pair),
-    others: () =>
-      state
-        .list('nodes')
-        .filter((node) => node.member !== member.file.member)
-        .map((node) => node.member),
-    ask: async (of) =>
-      (await mesh.call(of, 'rapi.authority', {}, { timeout_ms: ask_timeout_ms })) as PemPair | null,
-    endOf,
-    now_ms: env.now_ms,
-    wall_s: env.wall_s,
-  });
-  mesh.handle('rapi.authority', stored);
+  const authority = keepAuthority(member, dir);
 
   function clustersPair(): PemPair | null {
     const sealed = state.get('cluster', 'cluster')?.rapi_pem;
