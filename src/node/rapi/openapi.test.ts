@@ -28,6 +28,23 @@ test('a body has the parameters of its opcode, but for those that the address sa
     [...grow, { amount: 8, disk: 0 }, false],
     ['post', '/2/instances', { ...one, __version__: 1 }, true],
     ['post', '/2/instances', one, false],
+    ['post', '/2/instances', { ...one, __version__: 1, disks: [{ size: '1g', vg: null }] }, true],
+    ['post', '/2/instances', { ...one, __version__: 1, disks: [{ size: 1, mode: 'x' }] }, false],
+    ['post', '/2/instances', { ...one, __version__: 1, nics: [{ adress: 'pool' }] }, false],
+    [
+      'put',
+      '/2/instances/{name}/modify',
+      {
+        nics: [
+          ['add', -1, { ip: 'pool' }],
+          [0, { link: 'br1' }],
+        ],
+      },
+      true,
+    ],
+    ['put', '/2/instances/{name}/modify', { disks: [['add', -1, { size: true }]] }, false],
+    ['put', '/2/modify', { ipolicy: { std: { 'cpu-count': 2 }, 'vcpu-ratio': 'default' } }, true],
+    ['put', '/2/modify', { ipolicy: { minmax: [{ min: {} }] } }, false],
     ['post', '/2/instances-multi-alloc', { instances: [one] }, true],
     ['post', '/2/instances-multi-alloc', { instances: [{ ...one, mode: 'x' }] }, false],
     ['put', '/2/nodes/{name}/role', 'drained', true],
@@ -55,7 +72,7 @@ test('no schema refuses a value that its parameter takes', () => {
     [],
     ['a'],
     [0],
-    [{}],
+    [{ name: 'a' }],
     {},
     { a: 1 },
     { a: {} },
@@ -69,4 +86,29 @@ test('no schema refuses a value that its parameter takes', () => {
       assert.deepEqual(wrong, [], `${id} ${name}`);
     }
   }
+});
+
+test('every field of an object in an answer has a type, and so have events', () => {
+  const answerOf = (path: string, type = 'application/json') =>
+    paths[path].get.responses[200].content[type].schema;
+  const objects = [
+    'instances/{name}',
+    'nodes/{name}',
+    'groups/{name}',
+    'networks/{name}',
+    'jobs/{id}',
+    'filters/{uuid}',
+  ];
+  for (const path of objects) {
+    const fields: [string, object][] = Object.entries(answerOf(`/2/${path}`).properties);
+    assert.deepEqual(
+      fields.flatMap(([name, schema]) => ('type' in schema || 'anyOf' in schema ? [] : name)),
+      [],
+      path,
+    );
+  }
+  const { contentSchema } = answerOf('/skein/v1/events', 'text/event-stream').items.properties.data;
+  const event = { index: 7, time: 1.5, kind: 'node', name: 'n1', text: 'joined' };
+  assert.ok(z.fromJSONSchema(contentSchema).safeParse(event).success);
+  assert.ok(!z.fromJSONSchema(contentSchema).safeParse({ ...event, index: 'x' }).success);
 });

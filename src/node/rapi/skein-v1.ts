@@ -1,5 +1,6 @@
 /** `/skein/v1`: what Ganeti's interface has no place for. */
 import type { ClusterEvent, JobEvent } from '../api-types.ts';
+import { having, listOf, streamOf, text } from './answer-schema.ts';
 import { HttpError } from './http-error.ts';
 import { jobRow } from './jobs.ts';
 import { metrics } from './metrics.ts';
@@ -7,22 +8,41 @@ import type { RapiRequest } from './request.ts';
 import { get, type Resource } from './resource.ts';
 
 const base = '/skein/v1';
-/** All are texts: OpenAPI 3.1 has no words for the events of a stream. */
-const result = () => ({ type: 'string' });
+
+type Schemas<T> = Readonly<Record<keyof T, object>>;
+const amount = { type: ['number', 'null'] };
+const cluster_event: Schemas<ClusterEvent> = {
+  index: { type: 'integer' },
+  time: { type: 'number' },
+  kind: text,
+  name: text,
+  text,
+};
+const progress: Schemas<Extract<JobEvent, { type: 'progress' }>> = {
+  ...{ type: { const: 'progress' }, op: { type: 'integer' }, step: text, text },
+  ...{ done: amount, total: amount, eta_s: amount },
+};
+const job_event: Schemas<Extract<JobEvent, { type: 'job' }>> = {
+  type: { const: 'job' },
+  job: {
+    type: 'object',
+    properties: { id: { type: 'integer' }, status: text, ops: listOf({ type: 'object' }) },
+  },
+};
 
 /** Where a client was when its connection broke; null: it begins now. */
 function resumeAt({ last_event_id, query }: RapiRequest): number | null {
-  const text = last_event_id ?? query.text('since');
-  if (text === null || text === '') return null;
-  if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw new HttpError(400, `Last-Event-ID is ${JSON.stringify(text)}, expected the id of an event`);
+  const given = last_event_id ?? query.text('since');
+  if (given === null || given === '') return null;
+  if (/^\d{1,15}$/.test(given)) return Number(given);
+  throw new HttpError(400, `Last-Event-ID is ${JSON.stringify(given)}, expected the id of an event`);
 }
 
 export const own_resources: readonly Resource[] = [
   {
     ...get(`${base}/metrics`, 'Nodes, instances and jobs, for Prometheus', metrics, {
       access: 'read',
-      result,
+      result: () => text,
     }),
     text_type: 'text/plain; version=0.0.4; charset=utf-8',
   },
@@ -34,7 +54,7 @@ export const own_resources: readonly Resource[] = [
       {
         access: 'read',
         query: ['since'],
-        result,
+        result: () => streamOf(having(cluster_event)),
       },
     ),
     async events(request, cluster, send) {
@@ -52,7 +72,7 @@ export const own_resources: readonly Resource[] = [
       `${base}/jobs/{#id}/events`,
       'A job and its progress until it ends',
       (request, cluster) => jobRow(request, cluster, ['id']),
-      { access: 'read', result },
+      { access: 'read', result: () => streamOf({ anyOf: [having(job_event), having(progress)] }) },
     ),
     async events(request, cluster, send) {
       const params = { job: Number(request.path['id']) };

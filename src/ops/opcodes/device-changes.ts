@@ -27,6 +27,13 @@ interface Changed<T> {
 
 const most_changes = 32;
 
+const tuple = (...prefixItems: readonly object[]) => ({
+  type: 'array',
+  prefixItems,
+  minItems: prefixItems.length,
+  maxItems: prefixItems.length,
+});
+
 /** Whether the instance has one more by it. */
 export const gives = ({ verb }: DeviceChange): boolean => verb === 'add' || verb === 'attach';
 /** Whether it has one less. */
@@ -48,14 +55,19 @@ function readChange(value: unknown, verbs: readonly unknown[]): DeviceChange | u
   return { verb: verb as Verb, which: index as number | string, fields };
 }
 
-/** Absent: none. `more`: verbs beside add, modify and remove. */
-export function deviceChanges(...more: readonly Verb[]): Param<readonly DeviceChange[]> {
+/** Absent: none. `device`: JSON Schema of the fields. `more`: verbs beside add, modify and remove. */
+export function deviceChanges(device: object, ...more: readonly Verb[]): Param<readonly DeviceChange[]> {
   const verbs = ['add', 'modify', 'remove', ...more];
+  const which = { type: ['integer', 'string'] };
   return {
     expected: `a list of at most ${most_changes} changes such as ["add", -1, {…}], ["modify", 0, {…}] or ["remove", 0, {}]; the verbs are ${verbs.join(', ')}`,
     required: false,
     fallback: [],
-    schema: { type: 'array', maxItems: most_changes, items: { type: 'array', minItems: 2, maxItems: 3 } },
+    schema: {
+      type: 'array',
+      maxItems: most_changes,
+      items: { anyOf: [tuple({ enum: verbs }, which, device), tuple(which, device)] },
+    },
     read(value) {
       if (!Array.isArray(value) || value.length > most_changes) return undefined;
       const changes = value.map((each) => readChange(each, verbs));

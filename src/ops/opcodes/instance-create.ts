@@ -47,9 +47,11 @@ import { tellSystem } from './instance-rename.ts';
 import {
   type DiskRequest,
   dicts,
+  disk_fields,
   max_disks,
   max_nics,
   type NicRequest,
+  nic_fields,
   planDisks,
   planNics,
   readDisk,
@@ -89,8 +91,8 @@ const templates = ['diskless', 'file', 'sharedfile', 'mirror'] as const;
 const parse = parser({
   instance_name: name,
   mode: oneOf('create', 'import', 'remote-import'),
-  disks: dicts(max_disks),
-  nics: dicts(max_nics),
+  disks: dicts(max_disks, disk_fields),
+  nics: dicts(max_nics, nic_fields),
   disk_template: nullable(oneOf(...templates)),
   hypervisor: nullable(oneOf(...known_hypervisors)),
   hvparams: optional(params, {}),

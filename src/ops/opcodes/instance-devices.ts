@@ -22,8 +22,11 @@ import { areNamesOnly, type Plugging, plug, unplug } from './device-plug.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import {
   type DiskRequest,
+  deviceSchema,
+  disk_fields,
   max_disks,
   max_nics,
+  nic_fields,
   planDisks,
   planNics,
   readDisk,
@@ -42,8 +45,12 @@ import { makeNewDisks, type NewDisk, placed } from './new-disks.ts';
 import { checkNics } from './nic-check.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
-export const disk_changes = deviceChanges('attach', 'detach');
-export const nic_changes = deviceChanges();
+export const disk_changes = deviceChanges(
+  deviceSchema({ ...disk_fields, uuid: { type: 'string' }, skein_from: { type: 'string' } }),
+  'attach',
+  'detach',
+);
+export const nic_changes = deviceChanges(deviceSchema(nic_fields));
 
 export interface DeviceChanges {
   readonly disks: readonly DeviceChange[];

@@ -33,11 +33,42 @@ export interface NicRequest {
 export const max_disks = 16;
 export const max_nics = 8;
 
-/** Only the outer shape; the fields are read by {@link readDisk} and {@link readNic}, whose errors name them. */
-export function dicts(most: number): Param<readonly Record<string, unknown>[]> {
+const word = (description: string) => ({ type: ['string', 'null'], description });
+
+/** JSON Schemas of what {@link readDisk} takes. */
+export const disk_fields = {
+  size: { type: ['integer', 'string'], description: 'MiB, or such as 512m or 10g' },
+  mode: { enum: ['rw', 'ro', null] },
+  name: word('By which it may be called in place of its index'),
+};
+
+/** JSON Schemas of what {@link readNic} takes. */
+export const nic_fields = {
+  mac: word('An address, or auto'),
+  ip: word('An address, none, pool, pool4 or pool6; several are joined by +'),
+  mode: word('bridged, routed, openvswitch or user'),
+  link: word('Bridge, switch or routing table'),
+  bridge: word('The former name of link'),
+  vlan: { type: ['string', 'integer', 'null'], description: 'Such as .10 (untagged) or :20:30 (tagged)' },
+  name: disk_fields.name,
+  network: word('Name or UUID; it brings mode, link and vlan'),
+};
+
+/** JSON Schema of a disk or a NIC. Ganeti's clients send null for fields that there are not. */
+export const deviceSchema = (properties: object) => ({
+  type: 'object',
+  properties,
+  additionalProperties: { type: 'null' },
+});
+
+/**
+ * Only the outer shape; the fields are read by {@link readDisk} and {@link readNic}, whose errors name them.
+ * @param fields JSON Schemas of them
+ */
+export function dicts(most: number, fields?: object): Param<readonly Record<string, unknown>[]> {
   return {
     expected: `a list of at most ${most} objects`,
-    schema: { type: 'array', maxItems: most, items: { type: 'object' } },
+    schema: { type: 'array', maxItems: most, items: fields ? deviceSchema(fields) : { type: 'object' } },
     required: true,
     read: (value) =>
       Array.isArray(value) && value.length <= most && value.every(isObject) ? value : undefined,
@@ -60,7 +91,7 @@ function textOrNull(what: string, value: unknown): string | null {
 
 export function readDisk(given: Record<string, unknown>, index: number): DiskRequest {
   const what = `disk ${index}`;
-  only(what, given, ['size', 'mode', 'name']);
+  only(what, given, Object.keys(disk_fields));
   const size_mib = sizeMib(given.size);
   if (size_mib === null)
     throw wrongInput(`${what}: size is ${shorten(given.size)}: expected MiB, or such as 512m or 10g`);
@@ -76,7 +107,7 @@ export function readDisk(given: Record<string, unknown>, index: number): DiskReq
 
 export function readNic(given: Record<string, unknown>, index: number): NicRequest {
   const what = `nic ${index}`;
-  only(what, given, ['mac', 'ip', 'mode', 'link', 'bridge', 'vlan', 'name', 'network']);
+  only(what, given, Object.keys(nic_fields));
   const mac = textOrNull(`${what}: mac`, given.mac)?.toLowerCase() ?? null;
   const drawn = mac === null || mac === 'auto' || mac === 'generate';
   const wrong_mac = drawn ? null : checkMac(mac);
