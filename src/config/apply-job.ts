@@ -115,6 +115,15 @@ export function applyJobStart(draft: Draft, command: Of<'job-start'>): null {
   return null;
 }
 
+/** One that has ended meanwhile has no locks. Value: null. */
+export function applyJobUnlock(draft: Draft, command: Of<'job-unlock'>): null {
+  const job = draft.job(command.job);
+  const spare = new Set(command.locks);
+  if (isActive(job.status))
+    putJob(draft, { ...job, locks: job.locks.filter(({ name }) => !spare.has(name)) });
+  return null;
+}
+
 /**
  * A job that has not begun ends at once; of one that has, the wish is recorded and its engine undoes it.
  * Value: the job's status from now on, `canceled` or `canceling`; as it was, with `or_ended` or `unless_begun`.

@@ -36,6 +36,7 @@ import {
   applyJobStart,
   applyJobSubmit,
   applyJobsWait,
+  applyJobUnlock,
 } from './apply-job.ts';
 import { applyNodeJoin } from './apply-join.ts';
 import {
@@ -222,6 +223,8 @@ function dispatch(
       return applyJobCancel(draft, command);
     case 'jobs-wait':
       return applyJobsWait(draft, command);
+    case 'job-unlock':
+      return applyJobUnlock(draft, command);
     case 'job-hold':
       return applyJobHold(draft, command);
     case 'job-priority':

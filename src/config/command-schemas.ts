@@ -469,6 +469,12 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     jobs: z.array(is.jobId).max(limits.pending_jobs),
     waiting: z.boolean(),
   }),
+  'job-unlock': z.strictObject({
+    type: z.literal('job-unlock'),
+    ...at,
+    job: is.jobId,
+    locks: z.array(is.text),
+  }),
   'job-hold': z.strictObject({
     type: z.literal('job-hold'),
     ...at,

@@ -513,6 +513,13 @@ export type Command =
       readonly jobs: readonly number[];
       readonly waiting: boolean;
     }
+  /** A job that runs does without these of its locks from now on. */
+  | {
+      readonly type: 'job-unlock';
+      readonly time: number;
+      readonly job: number;
+      readonly locks: readonly string[];
+    }
   /** Has a job wait at its next place to wait, and says why; null: lets it go on. Only some ops have such places. */
   | { readonly type: 'job-hold'; readonly time: number; readonly job: number; readonly why: string | null }
   | {

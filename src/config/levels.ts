@@ -43,6 +43,7 @@ const since: { readonly [type in Feature]?: number } = {
   'api-token-remove': 2,
   'nodes-noted': 2,
   'jobs-wait': 2,
+  'job-unlock': 2,
   'disk-remove': 2,
   'a detached disk': 2,
   'a forthcoming instance': 2,

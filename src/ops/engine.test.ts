@@ -103,6 +103,32 @@ test('a tag of a node and a question to its power wait for no instance, and so k
   engine.stop();
 });
 
+test('an installation keeps only the node that was chosen for it, under the next leader, too', async () => {
+  const world = createFakeWorld();
+  const { pnode: _named, ...placed } = create;
+  const [install] = world.submit([placed]);
+  const hold = Promise.withResolvers<void>();
+  const hooks = {
+    call: ({ verb }: { verb: string }) =>
+      ['os.create', 'test.delay'].includes(verb) ? hold.promise : undefined,
+  };
+  const first = lead(world, 1, hooks);
+  await settle(world, () => world.state.count('instances') === 1);
+  const chosen = world.state.list('instances')[0]!.primary_node;
+  const other = world.state.list('nodes').find(({ uuid }) => uuid !== chosen)!.uuid;
+  const alone = (node: string) => [
+    { OP_ID: 'OP_TEST_DELAY', duration: 0, on_nodes: [node], no_locks: false },
+  ];
+  const [elsewhere, there] = world.submit(alone(other), alone(chosen));
+  await settle(world, () => world.job(elsewhere!).status === 'running');
+  first.stop();
+  const second = lead(world, 2, hooks);
+  assert.match(second.why(there!) ?? '', new RegExp(`node/n\\d \\(job ${install}\\)`));
+  hold.resolve();
+  await settle(world, () => [install, elsewhere, there].every((id) => world.job(id!).status === 'success'));
+  second.stop();
+});
+
 test('repairs run although max_running_jobs others do, a bounded number of them', async () => {
   const world = createFakeWorld();
   world.apply({ type: 'cluster-set', time: 1, changes: { max_running_jobs: 1 } });

@@ -13,7 +13,7 @@ import type { StateView } from '../config/api.ts';
 import { cluster_key, jobKey, meta_key } from '../config/keys.ts';
 import { levelHas } from '../config/levels.ts';
 import type { Job, LockRequest } from '../config/model.ts';
-import { checkOps, dependencyGate, jobLocks } from './job-gate.ts';
+import { checkOps, dependencyGate, jobLocks, spareLocks } from './job-gate.ts';
 import { hasStarted, isFinal, type JobRunner, runJob } from './job-runner.ts';
 import { createLockTable, type LockTable, type LockWish } from './locks.ts';
 import { EngineStopped, failureOf } from './op-result.ts';
@@ -54,6 +54,8 @@ interface Duty {
   readonly repairs: Set<number>;
   /** Those of the running that wait for jobs of their own. */
   readonly parents: Set<number>;
+  /** Those of the running that were asked for their spare locks. */
+  readonly unlocked: Set<number>;
   /** Jobs below this id are known. */
   next_job: number;
 }
@@ -82,6 +84,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
       running: new Map(),
       repairs: new Set(),
       parents: new Set(),
+      unlocked: new Set(),
       next_job: 1,
     };
     duty = mine;
@@ -260,8 +263,37 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
         run(mine, job, mine.locks.heldBy(id), null);
       }
     }
-    if (cluster && levelHas(cluster.feature_level, 'jobs-wait'))
-      showWaiting(mine, ordinaryJobs(mine) < limit);
+    const level = cluster?.feature_level ?? 1;
+    const room = ordinaryJobs(mine) < limit;
+    if (levelHas(level, 'jobs-wait')) showWaiting(mine, room);
+    if (levelHas(level, 'job-unlock') && room) freeNodes(mine);
+  }
+
+  /**
+   * Whoever waits to have a node alone holds up every job of its instances: jobs that run give up what they do not need then.
+   * The log has it first, or the next leader would hand them locks that another holds.
+   */
+  function freeNodes(mine: Duty): void {
+    const wantsNode = ({ place, locks }: Waiting): boolean =>
+      place === 'queue' && locks.some(({ name, exclusive }) => exclusive && name.startsWith('node/'));
+    if (!mine.waiting.values().some(wantsNode)) return;
+    for (const id of mine.running.keys()) {
+      const job = mine.unlocked.has(id) ? undefined : ports.state.get('jobs', jobKey(id));
+      // One that is being refused has no locks, and ops that cannot be read.
+      const locks = job?.locks.length ? spareLocks(opcodes, job, ports.state) : [];
+      if (locks.length === 0) continue;
+      mine.unlocked.add(id);
+      mine.session.propose({ type: 'job-unlock', time: ports.wall_s(), job: id, locks }).then(
+        () => {
+          mine.locks.drop(id, locks);
+          if (duty === mine) wake();
+        },
+        (error: unknown) => {
+          if (!(error instanceof EngineStopped))
+            ports.log('warn', `job ${id} keeps its locks: ${messageOf(error)}`);
+        },
+      );
+    }
   }
 
   /**
@@ -297,6 +329,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
       mine.running.delete(job.id);
       mine.repairs.delete(job.id);
       mine.parents.delete(job.id);
+      mine.unlocked.delete(job.id);
       mine.rules.leave(job.id);
       mine.locks.release(job.id);
       if (duty === mine) wake();

@@ -76,3 +76,19 @@ export function jobLocks(
     }),
   );
 }
+
+/** Names of the locks that a job has and can do without, while its first op runs. */
+export function spareLocks(
+  opcodes: ReadonlyMap<string, Opcode<unknown>>,
+  job: Job,
+  state: StateView,
+): readonly string[] {
+  const [first, ...later] = job.ops;
+  const opcode = first?.status === 'running' ? opcodes.get(first.input.OP_ID) : undefined;
+  const left = opcode?.locksLeft?.(opcode.parse(first!.input), state) ?? null;
+  if (left === null) return [];
+  const needed = new Set(
+    [...left, ...jobLocks(opcodes, { ...job, ops: later }, state)].map(({ name }) => name),
+  );
+  return job.locks.flatMap(({ name }) => (needed.has(name) ? [] : name));
+}

@@ -24,6 +24,8 @@ export interface LockTable {
   request(job: number, priority: number, wishes: readonly LockWish[]): void;
   /** What a job was granted. */
   heldBy(job: number): readonly LockRequest[];
+  /** Gives up some of what it holds. */
+  drop(job: number, names: readonly string[]): void;
   /** Gives up everything, held or waited for. */
   release(job: number): void;
   /**
@@ -100,7 +102,24 @@ export function createLockTable(): LockTable {
     owned.set(job, requests);
   }
 
+  function letGo(job: number, names: readonly string[]): void {
+    for (const name of names) {
+      const entry = holders.get(name);
+      entry?.delete(job);
+      if (entry?.size === 0) holders.delete(name);
+    }
+  }
+
   return {
+    drop(job, names) {
+      const had = owned.get(job);
+      if (had === undefined) return;
+      letGo(job, names);
+      owned.set(
+        job,
+        had.filter(({ name }) => !names.includes(name)),
+      );
+    },
     retake(job, requests) {
       queue.delete(job);
       take(job, mergeLocks(requests));
@@ -117,11 +136,10 @@ export function createLockTable(): LockTable {
     heldBy: (job) => owned.get(job) ?? [],
     release(job) {
       queue.delete(job);
-      for (const { name } of owned.get(job) ?? []) {
-        const entry = holders.get(name);
-        entry?.delete(job);
-        if (entry?.size === 0) holders.delete(name);
-      }
+      letGo(
+        job,
+        (owned.get(job) ?? []).map(({ name }) => name),
+      );
       owned.delete(job);
     },
     grant(slots, apart = () => false, apart_slots = 0) {

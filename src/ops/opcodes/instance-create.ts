@@ -270,6 +270,9 @@ export const instanceCreate: Opcode<CreateParams> = {
         : candidateLocks(state, given.opportunistic_locking);
     return [cluster_shared, { name: `instance/${given.name}`, exclusive: true }, ...nodes];
   },
+  // An installation takes minutes, and has nothing to do with the nodes that were not chosen.
+  locksLeft: ({ commit, name }, state) =>
+    !commit && findInstance(state, name)?.name === name ? diskLocks(state, name) : null,
   async run(ctx: RunContext, asked) {
     const found = asked.source === null ? null : await findBackup(ctx, asked.source);
     const given = found === null ? asked : await ctx.learn('as-it-was', () => asItWas(ctx, asked, found));
