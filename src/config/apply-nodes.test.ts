@@ -350,6 +350,6 @@ describe('tags', () => {
     refuses(state, { ...tags, uuid: 'node-9', add: ['a'], remove: [] }, 'not-found', /node-9/);
     const many = Array.from({ length: 4_096 }, (_, at) => `t${at}`);
     accept(state, { ...tags, add: many, remove: [] });
-    refuses(state, { ...tags, add: ['one-more'], remove: [] }, 'full', /4097/);
+    refuses(state, { ...tags, add: ['one-more'], remove: [] }, 'invalid', /4097/);
   });
 });

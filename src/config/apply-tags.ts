@@ -14,7 +14,7 @@ export function applyTags(draft: Draft, command: Of<'tags'>): readonly string[] 
   const before = tagsOf(draft, command.kind, command.uuid);
   const tags = new Set([...before, ...command.add]);
   const wrong = checkTagCount(command.kind, tags.size);
-  if (wrong !== null) refuse('full', wrong);
+  if (wrong !== null) refuse('invalid', wrong);
   for (const tag of command.remove) {
     if (!tags.delete(tag)) refuse('not-found', `the ${command.kind} has no tag ${shown(tag)}`);
   }
