@@ -6,7 +6,7 @@ import { constants, type Stats } from 'node:fs';
 import { access, readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { OsDefinition } from '../types.ts';
+import { type OsDefinition, os_image_param } from '../types.ts';
 
 export const known_api_versions: readonly number[] = [10, 15, 20];
 
@@ -72,6 +72,18 @@ async function apiVersions(directory: string): Promise<readonly number[]> {
 /** The highest API version that the definition and we have in common; 0 if there is none. */
 export function commonApiVersion(definition: Pick<OsDefinition, 'api_versions'>): number {
   return Math.max(0, ...definition.api_versions.filter((version) => known_api_versions.includes(version)));
+}
+
+/** Before version 20 definitions could not list their parameters: as in Ganeti, they are given any. */
+export function takesParameter(
+  definition: Pick<OsDefinition, 'api_versions' | 'parameters'>,
+  key: string,
+): boolean {
+  return (
+    key === os_image_param ||
+    commonApiVersion(definition) < 20 ||
+    definition.parameters.some(({ name }) => name === key.toLowerCase())
+  );
 }
 
 function parameterOf(line: string): { readonly name: string; readonly description: string } {

@@ -16,11 +16,10 @@ import {
   type OsDefinition,
   type OsDriver,
   type OsRun,
-  os_image_param,
 } from '../types.ts';
 import { installAnswers, work_paths } from './install-package.ts';
 import { createMetadataService } from './metadata-service.ts';
-import { commonApiVersion, listOsDefinitions } from './os-definition.ts';
+import { commonApiVersion, listOsDefinitions, takesParameter } from './os-definition.ts';
 import { createEnvironment, splitOsName, verifyEnvironment } from './os-environment.ts';
 import { readOsImage } from './os-image.ts';
 
@@ -72,7 +71,7 @@ function checkRun(
   }
   const expected = parameters.map((one) => one.name);
   for (const key of Object.keys(run.osparams)) {
-    if (key === os_image_param || expected.includes(key.toLowerCase())) continue;
+    if (takesParameter(definition, key)) continue;
     throw new DriverError(
       'invalid',
       `OS parameter ${key}: unknown to ${name}, expected ${expected.length === 0 ? 'none' : `one of ${expected.join(', ')}`}`,

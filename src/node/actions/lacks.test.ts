@@ -36,8 +36,10 @@ test('a host names the links of its group, the OS of its instances and the out-o
 });
 
 test('a parameter that a definition does not take is named', async () => {
-  const list = async () => [{ name: 'demo', valid: true, variants: [], parameters: [{ name: 'pin' }] }];
+  const demo = { name: 'demo', valid: true, variants: [], parameters: [{ name: 'pin' }], api_versions: [20] };
+  const list = async () => [demo, { ...demo, name: 'old', api_versions: [10] }];
   const world = { drivers: { os: { list } } } as unknown as ActionWorld;
   assert.equal(await osProblem(world, 'demo', ['PIN']), null);
+  assert.equal(await osProblem(world, 'old', ['any']), null);
   assert.equal(await osProblem(world, 'demo', ['pni']), 'OS "demo" has no parameter "pni"; it has: pin');
 });

@@ -1,5 +1,6 @@
 /** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
 import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
+import { takesParameter } from '../../drivers/os/os-definition.ts';
 import { DriverError, type NicLink } from '../../drivers/types.ts';
 import { clusterOf, needGroup, needNode } from '../../ops/opcodes/lookup.ts';
 import type { NodeVerifyReport } from '../../ops/types.ts';
@@ -32,7 +33,7 @@ export async function osProblem(
     return `OS "${name}" is not known here; known: ${definitions.map((known) => known.name).join(', ') || 'none'}`;
   if (!definition.valid) return `OS "${name}" is not usable: ${definition.reason}`;
   const taken = definition.parameters.map((one) => one.name);
-  const unknown = parameters.find((key) => !taken.includes(key.toLowerCase()));
+  const unknown = parameters.find((key) => !takesParameter(definition, key));
   if (unknown !== undefined)
     return `OS "${name}" has no parameter "${unknown}"; it has: ${taken.join(', ') || 'none'}`;
   if (variant === '' || definition.variants.includes(variant)) return null;
