@@ -74,7 +74,7 @@ import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { checkNics } from './nic-check.ts';
 import { candidateLocks, checkOpportunistic, nodesNotHeld } from './opportunistic.ts';
 import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
-import { osImageIn, osImageOf, writeOsImage } from './os-image.ts';
+import { osImageIn, writeOsImage } from './os-image.ts';
 import {
   checkBeParams,
   checkCpuMask,
@@ -279,7 +279,7 @@ export const instanceCreate: Opcode<CreateParams> = {
     const plan = await ctx.learn('plan', async () => {
       const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given));
       const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
-      return { ...made, instance: { ...made.instance, nics }, image: imageFor(ctx, made, given) };
+      return { ...made, instance: { ...made.instance, nics }, image: imageFor(made, given) };
     });
     const { instance, disks } = plan;
     ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
@@ -324,7 +324,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
     await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
     if (helper !== null) await installByHelper(ctx, instance, helper, given);
-    else if (runsScripts(plan, given)) {
+    // As in Ganeti: most `create` scripts would put a new file system over the image.
+    else if (plan.image === '' && runsScripts(plan, given)) {
       const osparams = osParamTexts(instance.osparams);
       const sealed = sealedOsParams(given.osparams_secret);
       const forced = given.force_variant ? ({ force_variant: true } as const) : {};
@@ -354,11 +355,10 @@ export const instanceCreate: Opcode<CreateParams> = {
 };
 
 /** '': none is written. As in Ganeti, `no_install` is about scripts only, and an import has its data already. */
-function imageFor(ctx: RunContext, { instance, disks }: Plan, given: CreateParams): string {
+function imageFor({ instance, disks }: Plan, given: CreateParams): string {
   if (given.source !== null || given.sender !== null) return '';
-  const image = osImageOf(clusterOf(ctx.state), instance);
-  if (disks.length > 0) return image;
-  if (osImageIn(instance.osparams) === '') return '';
+  const image = osImageIn(instance.osparams);
+  if (image === '' || disks.length > 0) return image;
   throw wrongInput(`instance ${instance.name} has no disks: expected one for the OS parameter os-image`);
 }
 

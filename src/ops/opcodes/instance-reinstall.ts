@@ -17,7 +17,7 @@ import {
 } from './lookup.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
-import { osImageIn, osImageOf, writeOsImage } from './os-image.ts';
+import { osImageIn, writeOsImage } from './os-image.ts';
 import { checkHvConflicts } from './param-check.ts';
 
 const parse = parser({
@@ -69,8 +69,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
           `instance ${found.name} has no disks: expected one to install on`,
           'wrong_input',
         );
-      const osparams = { ...instance.osparams, ...given.osparams };
-      const image = osImageOf(clusterOf(ctx.state), { ...instance, os: wanted, osparams });
+      const image = osImageIn({ ...instance.osparams, ...given.osparams });
       if (wanted === '' && image === '')
         throw wrongInput(
           `instance ${found.name} has no OS definition: expected one in os_type, or the OS parameter os-image`,

@@ -28,7 +28,7 @@ import {
 } from './lookup.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
 import { onlyAtCreation, osRefused } from './os-check.ts';
-import { osImageOf, writeOsImage } from './os-image.ts';
+import { osImageIn, writeOsImage } from './os-image.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from './pick-node.ts';
 
 const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true), unused: true } });
@@ -64,7 +64,7 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
     const { facts, target, os } = plan;
     const owner = await makeThere(ctx, plan, true);
     await ctx.log(
-      `instance ${facts.name} was made anew from ${os || plan.image} on node ${target.name}, epoch ${owner.epoch}; what node ${facts.node_name} has of its former disks is left there`,
+      `instance ${facts.name} was made anew from ${plan.image ?? os} on node ${target.name}, epoch ${owner.epoch}; what node ${facts.node_name} has of its former disks is left there`,
       'warning',
     );
     if (facts.admin_state === 'up')
@@ -83,7 +83,7 @@ export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolea
   await makeNewDisks(ctx, facts, made, target.uuid, second, null);
   if (install && plan.image)
     await writeOsImage(ctx, target.uuid, { instance: facts.uuid, image: plan.image, disk: made[0]! });
-  if (install && plan.os !== '')
+  else if (install)
     await ctx.step('install', target.uuid, 'os.create', {
       instance: facts.uuid,
       reinstall: true,
@@ -110,7 +110,7 @@ async function makePlan(ctx: RunContext, ref: string): Promise<NewPlace> {
   const problem = remakeProblem(remakeView(clusterOf(state), state), instance, ctx.wall());
   if (problem !== null)
     throw new OpError('OpPrereqError', `instance ${instance.name} ${problem}`, 'wrong_state');
-  const image = osImageOf(clusterOf(state), instance);
+  const image = osImageIn(instance.osparams);
   return { ...(await planPlace(ctx, instance, [])), ...(image !== '' && { image }) };
 }
 

@@ -22,8 +22,8 @@ function setUp() {
   return { world, run, add: (more: object) => run('INSTANCE_CREATE', { ...shape, ...more }) };
 }
 
-test('the image is written first, and needs no OS definition', async () => {
-  assert.equal(await setUp().add({ osparams, os_type: 'plain' }), '/srv/raw,os.create');
+test('a new instance has its image and nothing over it, and needs no OS definition', async () => {
+  assert.equal(await setUp().add({ osparams, os_type: 'plain' }), '/srv/raw');
   assert.equal(await setUp().add({ osparams, os_type: 'plain', no_install: true }), '/srv/raw');
   const { add, run } = setUp();
   assert.equal(await add({ osparams, forthcoming: true }), '');
@@ -34,10 +34,11 @@ test('the image is written first, and needs no OS definition', async () => {
   assert.match(await again(''), /has no OS definition/);
 });
 
-test('an OS definition may have an image for its instances', async () => {
+test('as in Ganeti: that of an OS definition is for its scripts, and a reinstallation does both', async () => {
   const { add, run } = setUp();
   await run('CLUSTER_SET_PARAMS', { osparams: { plain: osparams } });
-  assert.equal(await add({ os_type: 'plain' }), '/srv/raw,os.create');
+  assert.equal(await add({ os_type: 'plain' }), 'os.create');
+  assert.equal(await run('INSTANCE_REINSTALL', { osparams }), '/srv/raw,os.create');
 });
 
 test('the zeroing image may be a URL, unless the guest is in a chroot', async () => {

@@ -1,6 +1,5 @@
-/** The OS parameter `os-image`: a raw image that is written to the first disk, before the scripts of an OS definition run. */
-import type { Cluster, Instance, Params } from '../../config/model.ts';
-import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
+/** An instance's own OS parameter `os-image`: a raw image that is written to its first disk. */
+import type { Params } from '../../config/model.ts';
 import { checkDirectory } from '../../config/validate.ts';
 import { os_image_param } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
@@ -35,14 +34,6 @@ export function osImageIn(open: Params | null, ...sealed: readonly (Params | nul
   const image = image_source.read(value);
   if (image !== undefined) return image;
   throw wrongInput(`OS parameter ${os_image_param} is ${shorten(value)}: expected ${image_source.expected}`);
-}
-
-/** As {@link osImageIn}, of an instance: its own, or that of its OS definition. */
-export function osImageOf(
-  cluster: Cluster,
-  instance: Pick<Instance, 'os' | 'osparams' | 'osparams_private'>,
-): string {
-  return osImageIn(fillOsParams(cluster, instance), fillPrivateOsParams(cluster, instance));
 }
 
 /** Does nothing for the image ''. */
