@@ -16,7 +16,7 @@ type Progress = Extract<JobEvent, { type: 'progress' }>;
 /** `[#####.....]  50 %  12 s left`; without a total only the text. */
 export function progressText(progress: Progress, columns: number): string {
   const { step, text, done, total, eta_s } = progress;
-  let line = text === '' || text === step ? step : `${step}: ${text}`;
+  let line = [...new Set([step, text])].filter((part) => part !== '').join(': ');
   if (done !== null && total !== null && total > 0) {
     const share = Math.min(1, Math.max(0, done / total));
     const filled = Math.round(share * 20);

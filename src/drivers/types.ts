@@ -519,6 +519,8 @@ export interface PlugChange {
 
 export interface HypervisorDriver {
   readonly name: string;
+  /** Its guests never open their disks, so no second copy is brought up to date. */
+  readonly ignores_disks?: true;
   capabilities(): Promise<Capabilities>;
   /** Throws `invalid` naming the parameter, the value and what was expected. */
   validate(hvparams: GuestSpec['hvparams']): void;

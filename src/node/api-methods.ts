@@ -241,8 +241,12 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
     await readState(member, false);
     jobOf(member, job);
     const question = { timeout_ms: read_timeout_ms, repeat: true };
-    const { why } = (await leader.call('lead.why', { job }, question)) as { why: string | null };
-    return { why: why ?? stepsUnderWay(state, job) };
+    const { why, doing } = (await leader.call('lead.why', { job }, question)) as {
+      why: string | null;
+      /** Absent with a leader of an earlier version. */
+      doing?: string | null;
+    };
+    return { why: why ?? stepsUnderWay(state, job) ?? doing ?? null };
   });
 
   on('token.create', async (params) => {

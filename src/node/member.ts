@@ -623,9 +623,10 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       throw new NotLeader('this relay knows no other leader');
     return mesh.call(status.leader, 'lead.renew', params, { timeout_ms: ha().lease_ms });
   });
-  mesh.handle('lead.why', async (_from, params) => ({
-    why: led().engine.why((params as { job: number }).job),
-  }));
+  mesh.handle('lead.why', async (_from, params) => {
+    const { job } = params as { job: number };
+    return { why: led().engine.why(job), doing: led().engine.doing(job) };
+  });
   mesh.handle('lead.standings', async () => {
     const { term, standings, votersReason } = led();
     return {

@@ -56,6 +56,8 @@ interface Duty {
   readonly parents: Set<number>;
   /** Those of the running that were asked for their spare locks. */
   readonly unlocked: Set<number>;
+  /** What those that run last told of themselves. */
+  readonly doing: Map<number, string>;
   /** Jobs below this id are known. */
   next_job: number;
 }
@@ -72,6 +74,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
   function open(): void {
     const session = createSession(ports, {
       onProgress: (progress) => {
+        if (progress.step === '') mine.doing.set(progress.job, progress.progress.text);
         for (const handler of handlers) handler(progress);
       },
       onHalt: (unknown, reason) => onHalt(session, unknown, reason),
@@ -85,6 +88,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
       repairs: new Set(),
       parents: new Set(),
       unlocked: new Set(),
+      doing: new Map(),
       next_job: 1,
     };
     duty = mine;
@@ -330,6 +334,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
       mine.repairs.delete(job.id);
       mine.parents.delete(job.id);
       mine.unlocked.delete(job.id);
+      mine.doing.delete(job.id);
       mine.rules.leave(job.id);
       mine.locks.release(job.id);
       if (duty === mine) wake();
@@ -387,6 +392,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
       handlers.add(handler);
       return () => handlers.delete(handler);
     },
+    doing: (id) => duty?.doing.get(id) ?? null,
     why(id) {
       const waiting = duty?.waiting.get(id);
       if (!duty || !waiting) return null;

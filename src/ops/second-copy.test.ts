@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import type { OpInput } from '../config/model.ts';
 import { createFakeWorld, type FakeWorld, node_uuid } from './fake-world.ts';
 import { ended, lead, settle } from './test-harness.ts';
+import type { LiveNode } from './types.ts';
 
 function withWeb(): FakeWorld {
   const world = createFakeWorld();
@@ -57,6 +58,19 @@ test('nothing is waited for with wait_for_sync false, or by a change that makes 
     { OP_ID: 'OP_INSTANCE_SET_PARAMS', osparams: { a: 'b' } },
   ])
     await assert.rejects(waiting(withWeb(), op), /"status":"success"/);
+});
+
+test('a job that waits for a copy says so, and fails where a later op needs one that cannot be made', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'mirror' });
+  const { live } = world.ports();
+  let mirrors: LiveNode['mirrors'] = [{ disk: 'disk-web', left_bytes: 3 << 20 }];
+  const engine = lead(world, 1, { live: (node) => ({ ...live(node)!, ...(mirrors && { mirrors }) }) });
+  const id = await waiting(world, { OP_ID: 'OP_INSTANCE_AWAIT_SYNC' });
+  assert.equal(engine.doing(id), 'waits for the second copy of instance web: 3 MiB are left');
+  mirrors = [{ disk: 'disk-web', left_bytes: 1, problem: 'no room' }];
+  await settle(world, () => ended(world, id), 31_000);
+  assert.match(JSON.stringify(world.job(id).ops[0]!.result), /not up to date yet \(no room\)/);
 });
 
 test('it keeps no repair waiting when the guest ends', async () => {

@@ -5,6 +5,7 @@ import { nodesInSync } from '../config/protected.ts';
 import { cancelWanted } from './maintenance/hold.ts';
 import type { RunContext } from './op-context.ts';
 import { untilOrStuck } from './patience.ts';
+import type { LiveNode } from './types.ts';
 
 export interface Behind {
   /** After `instance web1: `. */
@@ -35,7 +36,16 @@ export function awaitSecondCopy(
   return ctx.learn(`in-sync-${name}`, async () => {
     const size_mib = disksOf(ctx, uuid).reduce((sum, { size }) => sum + size, 0);
     const timeout_ms = grace_ms + (size_mib / least_mib_s) * 1_000;
-    const end = await untilOrStuck(ctx, () => isInSync(ctx, uuid) || hindrance(ctx, uuid) !== null, {
+    let told = '';
+    const isOver = (): boolean => {
+      if (isInSync(ctx, uuid) || hindrance(ctx, uuid) !== null) return true;
+      const text = waitingText(ctx, uuid);
+      // It is asked with every report of every node.
+      if (text !== told) ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
+      told = text;
+      return false;
+    };
+    const end = await untilOrStuck(ctx, isOver, {
       timeout_ms,
       isStuck: isEnough,
       stuck_ms: enough_ms,
@@ -46,7 +56,9 @@ export function awaitSecondCopy(
         text: `its second copy is not up to date after ${Math.round(timeout_ms / 60_000)} min`,
         late: true,
       };
-    return { text: hindrance(ctx, uuid) ?? 'its second copy is not up to date yet', late: false };
+    const [problem] = reported(ctx, uuid).flatMap((one) => one.problem ?? []);
+    const not_yet = `its second copy is not up to date yet${problem ? ` (${problem})` : ''}`;
+    return { text: hindrance(ctx, uuid) ?? not_yet, late: false };
   });
 }
 
@@ -55,6 +67,18 @@ function disksOf({ state }: RunContext, uuid: string): readonly Disk[] {
 }
 
 const isInSync = (ctx: RunContext, uuid: string): boolean => (nodesInSync(disksOf(ctx, uuid))?.size ?? 0) > 1;
+
+/** What its node says of those of its disks that are behind. */
+function reported({ state, ports }: RunContext, uuid: string): NonNullable<LiveNode['mirrors']> {
+  const { owner, disks = [] } = state.get('instances', uuid) ?? {};
+  return ports.live(owner?.node ?? '')?.mirrors?.filter(({ disk }) => disks.includes(disk)) ?? [];
+}
+
+function waitingText(ctx: RunContext, uuid: string): string {
+  const left_mib = Math.ceil(reported(ctx, uuid).reduce((sum, one) => sum + one.left_bytes, 0) / 2 ** 20);
+  const { name } = ctx.state.get('instances', uuid)!;
+  return `waits for the second copy of instance ${name}${left_mib > 0 ? `: ${left_mib} MiB are left` : ''}`;
+}
 
 /** Why it is no use to wait; null: it is. */
 function hindrance(ctx: RunContext, uuid: string): string | null {
@@ -82,13 +106,13 @@ export async function waitForSync(
   if (behind !== null) await ctx.log(`not waited for any longer: ${behind.text}`, 'warning');
 }
 
-function canCopy({ state, ports }: RunContext, uuid: string): boolean {
-  const { owner, disks = [] } = state.get('instances', uuid) ?? {};
-  const live = ports.live(owner?.node ?? '');
-  const nodes = disks.flatMap((disk) => state.get('disks', disk)?.mirror?.nodes ?? []);
+/** Whether its guest runs, both hosts are there, and none has said that it cannot. */
+export function canCopy(ctx: RunContext, uuid: string): boolean {
+  const live = ctx.ports.live(ctx.state.get('instances', uuid)?.owner.node ?? '');
+  const nodes = disksOf(ctx, uuid).flatMap(({ mirror }) => mirror?.nodes ?? []);
   return (
     live?.guests.some((guest) => guest.uuid === uuid) === true &&
-    live.mirrors?.some(({ disk, problem }) => disks.includes(disk) && problem !== undefined) !== true &&
-    nodes.every((node) => ports.evidence(node) === null)
+    reported(ctx, uuid).every(({ problem }) => problem === undefined) &&
+    nodes.every((node) => ctx.ports.evidence(node) === null)
   );
 }

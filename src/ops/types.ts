@@ -612,6 +612,8 @@ export interface JobEngine {
   onProgress(handler: (p: JobProgress) => void): () => void;
   /** What a waiting job waits for, in words; null when it does not wait. */
   why(job: number): string | null;
+  /** What a job that runs last told of itself, beside its steps; null: nothing. */
+  doing(job: number): string | null;
 }
 
 export type { LockRequest, OpInput, OpLogLine };

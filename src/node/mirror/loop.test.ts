@@ -105,3 +105,27 @@ test('a disk that the guest is yet to get is let be: whoever plugs it sees to th
   loop.stop();
   assert.deepEqual([...led], [disk, 'disk-new']);
 });
+
+test('a hypervisor that copies nothing says so, since jobs would wait for it', async () => {
+  const command = instanceAdd('web1', 'mirror');
+  const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const disks = command.disks.map((each) => ({ ...each, mirror }));
+  const changes = { enabled_disk_templates: ['mirror'] };
+  const state = stateWith(...three_nodes, { type: 'cluster-set', time: now, changes }, { ...command, disks });
+  const driver = {
+    name: 'fake',
+    ignores_disks: true,
+    list: async () => [{ uuid: 'instance-web1', epoch: 1 }],
+  };
+  const loop = createMirrorLoop({
+    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    env: { after: () => () => undefined, now_ms: () => 0, wall_s: () => now, log: () => undefined },
+    drivers: { hypervisors: new Map([['fake', driver]]), mirror: { status: async () => [] } },
+  } as unknown as MirrorLoopDeps);
+  await new Promise((resolve) => setImmediate(resolve));
+  loop.stop();
+  assert.deepEqual(
+    loop.progress().map(({ problem }) => problem),
+    ['hypervisor fake copies no disks'],
+  );
+});

@@ -190,6 +190,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     turns = whoseTurn(found.flatMap(({ disks }) => behind(disks, statuses)));
     await Promise.all(
       found.map(async ({ driver, disks }) => {
+        if (driver.ignores_disks) {
+          // Or jobs would wait for it.
+          for (const { disk } of disks)
+            memoryOf(disk.uuid).problem = `hypervisor ${driver.name} copies no disks`;
+          return;
+        }
         const { name } = disks[0]!.instance;
         // In sync and connected: nothing that the hypervisor says would change what is to be done.
         const well = disks.every((disk) => isWell(disk, statuses) && !isNewlyFailed(disk));

@@ -95,6 +95,7 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
 
   return {
     name: 'fake',
+    ignores_disks: true,
     capabilities: () => Promise.resolve({ available: true, reason: '', details: { dir } }),
     validate,
     start: (guest, { paused, here }) => start(guest, paused, here),
