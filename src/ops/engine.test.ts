@@ -129,6 +129,37 @@ test('an installation keeps only the node that was chosen for it, under the next
   second.stop();
 });
 
+for (const [template, up, ...ops] of [
+  ['sharedfile', true, { OP_ID: 'OP_INSTANCE_MIGRATE' }],
+  ['sharedfile', true, { OP_ID: 'OP_INSTANCE_FAILOVER' }],
+  ['file', false, { OP_ID: 'OP_INSTANCE_SET_PARAMS', disk_template: 'mirror' }],
+  [
+    'mirror',
+    true,
+    { OP_ID: 'OP_INSTANCE_REPLACE_DISKS', mode: 'replace_new_secondary' },
+    { OP_ID: 'OP_INSTANCE_AWAIT_SYNC' },
+  ],
+] as const) {
+  test(`${ops[0].OP_ID} keeps, of all that it could choose from, two nodes`, async () => {
+    const world = createFakeWorld(4);
+    world.addInstance('web', { template, up });
+    const hold = Promise.withResolvers<void>();
+    const slow = ['instance.send', 'instance.stop', 'disk.make'];
+    const engine = lead(world, 1, { call: ({ verb }) => (slow.includes(verb) ? hold.promise : undefined) });
+    const [id = 0] = world.submit(ops.map((op) => ({ ...op, instance_name: 'web' })));
+    await settle(world, () => world.job(id).ops.at(-1)!.status === 'running');
+    const alone = world.state
+      .list('nodes')
+      .flatMap(({ uuid }) =>
+        world.submit([{ OP_ID: 'OP_TEST_DELAY', duration: 0, on_nodes: [uuid], no_locks: false }]),
+      );
+    const waiting = () => alone.filter((job) => !ended(world, job));
+    await settle(world, () => waiting().length <= 2, 5_000);
+    assert.deepEqual([world.job(id).status, waiting().length, waiting()[0]], ['running', 2, alone[0]]);
+    engine.stop();
+  });
+}
+
 test('repairs run although max_running_jobs others do, a bounded number of them', async () => {
   const world = createFakeWorld();
   world.apply({ type: 'cluster-set', time: 1, changes: { max_running_jobs: 1 } });

@@ -3,8 +3,9 @@
  * it asked for. Pure.
  */
 import type { StateView } from '../config/api.ts';
-import { jobKey, meta_key } from '../config/keys.ts';
+import { jobKey, meta_key, stepKey } from '../config/keys.ts';
 import type { Job, OpInput } from '../config/model.ts';
+import { plan_step } from './choices.ts';
 import { isFinal } from './job-runner.ts';
 import { type LockWish, mergeLocks } from './locks.ts';
 import { type Opcode, OpError } from './types.ts';
@@ -77,18 +78,20 @@ export function jobLocks(
   );
 }
 
-/** Names of the locks that a job has and can do without, while its first op runs. */
+/** Names of the locks of nodes that a job has and can do without, by what its op that runs has chosen. */
 export function spareLocks(
   opcodes: ReadonlyMap<string, Opcode<unknown>>,
   job: Job,
   state: StateView,
 ): readonly string[] {
-  const [first, ...later] = job.ops;
-  const opcode = first?.status === 'running' ? opcodes.get(first.input.OP_ID) : undefined;
-  const left = opcode?.locksLeft?.(opcode.parse(first!.input), state) ?? null;
+  const at = job.ops.findIndex(({ status }) => status === 'running');
+  const { input } = job.ops[at] ?? {};
+  const opcode = input && opcodes.get(input.OP_ID);
+  const first = opcode && state.get('steps', stepKey(job.id, at, 0));
+  const plan = first?.name === plan_step ? first.result : null;
+  const left = opcode?.locksLeft?.(opcode.parse(input!), state, plan) ?? null;
   if (left === null) return [];
-  const needed = new Set(
-    [...left, ...jobLocks(opcodes, { ...job, ops: later }, state)].map(({ name }) => name),
-  );
-  return job.locks.flatMap(({ name }) => (needed.has(name) ? [] : name));
+  const later = jobLocks(opcodes, { ...job, ops: job.ops.slice(at + 1) }, state);
+  const needed = new Set([...left, ...later].map(({ name }) => name));
+  return job.locks.flatMap(({ name }) => (name.startsWith('node/') && !needed.has(name) ? name : []));
 }

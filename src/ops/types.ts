@@ -582,8 +582,11 @@ export interface Opcode<P> {
   /** Ganeti's one-line summary, e.g. `INSTANCE_CREATE(web1)`. */
   summary(params: P): string;
   locks(params: P, state: StateView): readonly LockWish[];
-  /** Those that it needs from now to its end, undoing included, once the state shows what it has chosen; null: still all. */
-  locksLeft?(params: P, state: StateView): readonly LockWish[] | null;
+  /**
+   * Those that it needs from now to its end, undoing included, once the state shows what it has chosen; null: still all.
+   * @param plan what its first step, `plan`, has recorded; null: nothing yet
+   */
+  locksLeft?(params: P, state: StateView, plan: unknown): readonly LockWish[] | null;
   /**
    * It spends its time waiting for jobs of its own: it counts not against the number of running jobs, or it might wait for ever.
    * Nor may it take the lock `cluster`: whoever waited for that would stand between it and them.

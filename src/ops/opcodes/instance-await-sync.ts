@@ -8,7 +8,7 @@ import { parser } from '../params.ts';
 import { awaitSecondCopy, canCopy } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { cluster_shared, instance_ref, needInstance, refOf } from './lookup.ts';
+import { cluster_shared, diskLocks, instance_ref, needInstance, refOf } from './lookup.ts';
 
 const parse = parser(instance_ref);
 /** Longer than `wait_for_sync` bears it, which only warns. */
@@ -23,6 +23,7 @@ export const instanceAwaitSync: Opcode<{ readonly instance: string }> = {
   },
   summary: (given) => summary('OP_INSTANCE_AWAIT_SYNC', given.instance),
   locks: () => [cluster_shared],
+  locksLeft: (given, state) => diskLocks(state, given.instance),
   async run(ctx: RunContext, given) {
     const { uuid, name } = await ctx.learn('instance', () => {
       const instance = needInstance(ctx.state, given.instance);

@@ -26,6 +26,7 @@ import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { startGuest, stopGuest } from './instance-steps.ts';
 import {
+  chosenLocks,
   clusterOf,
   groupOfNode,
   type InstanceFacts,
@@ -95,6 +96,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
   },
   summary: (given) => summary('OP_INSTANCE_FAILOVER', given.instance),
   locks: (given, state) => moveLocks(state, given.instance, given.target),
+  locksLeft: chosenLocks,
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
     if (!given.skein_repair && isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');

@@ -27,6 +27,7 @@ import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { startGuest } from './instance-steps.ts';
 import {
+  chosenLocks,
   clusterOf,
   groupOfNode,
   type InstanceFacts,
@@ -116,6 +117,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   },
   summary: (given) => summary('OP_INSTANCE_MIGRATE', given.instance),
   locks: (given, state) => moveLocks(state, given.instance, given.target),
+  locksLeft: chosenLocks,
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
     if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');

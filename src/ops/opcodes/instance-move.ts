@@ -16,6 +16,7 @@ import { type Opcode, OpError } from '../types.ts';
 import { policyOfMove } from './instance-failover.ts';
 import { startGuest, stopGuest } from './instance-steps.ts';
 import {
+  chosenLocks,
   clusterOf,
   groupOfNode,
   type InstanceFacts,
@@ -69,6 +70,7 @@ export const instanceMove: Opcode<MoveParams> = {
   },
   summary: (given) => summary('OP_INSTANCE_MOVE', given.instance),
   locks: (given, state) => moveLocks(state, given.instance, given.target),
+  locksLeft: chosenLocks,
   async run(ctx: RunContext, given) {
     if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));

@@ -16,6 +16,7 @@ import { type Opcode, OpError } from '../types.ts';
 import { commitOnLoss } from './instance-failover.ts';
 import { startGuest } from './instance-steps.ts';
 import {
+  chosenLocks,
   clusterOf,
   groupOfNode,
   type InstanceFacts,
@@ -59,6 +60,7 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
   },
   summary: (given) => summary('OP_INSTANCE_REMAKE', given.instance),
   locks: (given, state) => moveLocks(state, given.instance, null),
+  locksLeft: chosenLocks,
   async run(ctx: RunContext, given) {
     const plan = await ctx.learn('plan', () => makePlan(ctx, given.instance));
     const { facts, target, os } = plan;

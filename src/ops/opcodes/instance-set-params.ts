@@ -38,6 +38,7 @@ import {
   prepareDevices,
 } from './instance-devices.ts';
 import {
+  chosenLocks,
   clusterOf,
   diskLocks,
   groupOfNode,
@@ -184,6 +185,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       ? diskLocks(state, given.instance)
       : conversionLocks(state, given.conversion);
   },
+  locksLeft: chosenLocks,
   async run(ctx: RunContext, asked) {
     const given = await withNicChanges(ctx, asked);
     if (given.pnode !== null) {

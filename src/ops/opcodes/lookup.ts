@@ -150,6 +150,28 @@ export function moveLocks(state: StateView, ref: string, target: string | null):
   return [...instanceLocks(state, ref), ...nodes.map((node) => nodeLock(node.uuid, false))];
 }
 
+/** Of a move or a conversion, as far as locks go. */
+interface ChosenNodes {
+  readonly facts?: Pick<InstanceFacts, 'owner'>;
+  readonly target?: { readonly uuid: string };
+  readonly second?: string | null;
+}
+
+/** What is left of {@link moveLocks} when a plan has chosen: where the instance was, is and goes. null: it has not. */
+export function chosenLocks(
+  { instance }: { readonly instance: string },
+  state: StateView,
+  plan: unknown,
+): readonly LockRequest[] | null {
+  const { facts, target, second } = (plan ?? {}) as ChosenNodes;
+  const chosen = [target?.uuid, second].filter((node) => typeof node === 'string');
+  if (facts === undefined || chosen.length === 0) return null;
+  return [
+    ...diskLocks(state, instance),
+    ...[facts.owner.node, ...chosen].map((node) => nodeLock(node, false)),
+  ];
+}
+
 /** Nothing can be asked of it, nor of the guests that it had. */
 export const isLost = ({ health }: Node): boolean => health === 'lost' || health === 'fenced';
 
