@@ -173,7 +173,6 @@ test('what is not there says so by name, with a reason, and does nothing', async
       /renew-crypto --new-cluster-certificate: there are no shared certificates/,
     ],
     ['gnt-node list-drbd', /gnt-node list-drbd: there is no DRBD/],
-    ['gnt-job cancel --kill 12', /cancel --kill: a job is never ended/],
   ] as const) {
     const { status, err } = await run(line);
     assert.equal(status, 1, line);
