@@ -98,3 +98,19 @@ test('a job that waits for a node goes on with its report, without any time pass
   for (let turn = 0; turn < 1_000 && !ended(world, id); turn++) await setImmediate();
   assert.equal(world.job(id).status, 'success');
 });
+
+test('a leader that has heard nobody yet places a new instance when it has', async () => {
+  const world = createFakeWorld();
+  for (const { uuid } of world.state.list('nodes')) world.silent.add(uuid);
+  lead(world, 2);
+  const [id = 0] = world.submit([
+    {
+      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web', mode: 'create', no_install: true },
+      ...{ disk_template: 'diskless', disks: [], nics: [] },
+    },
+  ]);
+  await assert.rejects(settle(world, () => ended(world, id), 1_000));
+  world.silent.clear();
+  await settle(world, () => ended(world, id), 1_000);
+  assert.equal(world.job(id).status, 'success');
+});

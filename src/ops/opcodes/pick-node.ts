@@ -18,7 +18,7 @@ import { oneOf, type Param, wrongInput } from '../params.ts';
 import { wantedInstance } from '../placement-view.ts';
 import { type PolicySubject, violationsIn } from '../policy-check.ts';
 import { OpError } from '../types.ts';
-import { needHeard } from './first-words.ts';
+import { awaitFirstWords, needHeard } from './first-words.ts';
 import { clusterOf, needNode } from './lookup.ts';
 
 /** A node, and what the job's log has to say of it; '' if nothing. */
@@ -76,10 +76,17 @@ export async function pickNode(
     // Done above, in words that say by how much.
     check_policy: false,
   };
-  const answer = await ctx.ports.placement.choose(
-    { ...ask, exclude: [...ask.exclude, ...locked.map((uuid) => [uuid, 'is locked'] as const)] },
-    (node, second) => newChoice(ctx, wanted, node, mirrored ? second : undefined),
-  );
+  const choose = () =>
+    ctx.ports.placement.choose(
+      { ...ask, exclude: [...ask.exclude, ...locked.map((uuid) => [uuid, 'is locked'] as const)] },
+      (node, second) => newChoice(ctx, wanted, node, mirrored ? second : undefined),
+    );
+  let answer = await choose();
+  const unheard = answer.refused.filter(({ code }) => code === 'no-live-data').map(({ node }) => node);
+  if (answer.nodes === null && unheard.length > 0) {
+    await awaitFirstWords(ctx, () => unheard);
+    answer = await choose();
+  }
   if (answer.nodes === null && locked.length > 0) {
     const unlocked = await ctx.ports.placement.choose(ask, () => null);
     // Throws where waiting would not help either.
