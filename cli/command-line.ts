@@ -4,6 +4,7 @@
  */
 import { Command, CommanderError } from 'commander';
 import { ApiCallError } from '../src/node/api-client.ts';
+import { version } from '../src/node/version.ts';
 import { expectCommand } from './asked-command.ts';
 import { adviceOfCode, CliError, exit_status, exitOfCode } from './exit-status.ts';
 import type { Action, Register, Wrap } from './register.ts';
@@ -240,6 +241,8 @@ export async function runCommandLine(argv: readonly string[], terminal: Terminal
       const { ganetiProgram } = await import('./ganeti/program.ts');
       program = await ganetiProgram(called, { program, groups, wrap, asked: firstWord(typed) });
     } else {
+      // Only without a command: commander would take the option from anywhere on the line.
+      if (firstWord(argv) === null) program.version(`skein ${version}`, '--version', 'print the version');
       await registerGroups(program, wrap, firstWord(argv), words(argv)[1] ?? null);
     }
     if (firstWord(typed) === null && !typed.some((arg) => help_flags.has(arg))) {

@@ -1,6 +1,17 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -130,6 +141,82 @@ test('without a Node of its own: PATH’s if it is new enough, else a clear mess
     assert.equal(status, 1, version);
     assert.match(err, /needs Node 24\.15 or later.*\nTry: npm ci/);
   }
+});
+
+/** A directory with a `node` that has `version`, logs its calls and prints `["other"]` for any program. */
+function otherNode(name: string, version: string): { path: string; calls: () => string[] } {
+  const home = join(dir, name);
+  mkdirSync(home, { recursive: true });
+  const answers = `--version) echo ${version};; -p) echo "$0";; *) echo '["other"]';;`;
+  script(join(home, 'node'), `#!/bin/sh\necho "$1" >>"$0.calls"\ncase $1 in ${answers} esac\n`);
+  return {
+    path: `${home}:/usr/bin:/bin`,
+    calls: () => readFileSync(join(home, 'node.calls'), 'utf8').split('\n'),
+  };
+}
+
+test('a Node on PATH wins over the package’s own only if it is newer', () => {
+  const next_patch = process.version.replace(/\d+$/, (patch) => String(Number(patch) + 1));
+  const cases = [
+    [next_patch, 'other'],
+    ['v100.0.0', 'other'],
+    [process.version, process.execPath],
+    ['v24.15.0', process.execPath],
+    ['v100.0.0-nightly1', process.execPath],
+  ] as const;
+  for (const [version, expected] of cases)
+    for (const program of ['bin/skein', 'bin/skeind']) {
+      const { words, err } = start(join(root, program), [], { PATH: otherNode('newer', version).path });
+      assert.equal(words[0], expected, `${program} with ${version}: ${err}`);
+    }
+});
+
+test('the version of the Node on PATH is asked again only when that Node changes', () => {
+  const cache = join(dir, 'cache');
+  mkdirSync(cache);
+  const { path, calls } = otherNode('cached', 'v100.0.0');
+  const run = () => start(join(root, 'bin/skein'), [], { PATH: path, NODE_COMPILE_CACHE: cache }).words[0];
+  assert.deepEqual([run(), run(), run()], ['other', 'other', 'other']);
+  assert.equal(calls().filter((call) => call === '--version').length, 1);
+  otherNode('cached', 'v20.0.0');
+  // Package managers keep the time of the build, which may be long ago.
+  utimesSync(join(dir, 'cached/node'), 1_000, 1_000);
+  assert.equal(run(), process.execPath);
+});
+
+test('an installed copy keeps compiled code outside its own directory', () => {
+  assert.equal(start(join(root, 'bin/skein'), [], { HOME: dir }).status, 0);
+  assert.equal(start(join(root, 'bin/skein'), []).status, 0);
+  assert.ok(!existsSync(join(root, 'dist/cache')));
+});
+
+test('the built programs print the version of package.json', () => {
+  const { version } = JSON.parse(readFileSync(join(bin, '../package.json'), 'utf8')) as { version: string };
+  for (const name of ['skein', 'skeind']) {
+    const { stdout, status } = spawnSync(join(bin, name), ['--version'], {
+      encoding: 'utf8',
+      timeout: 20_000,
+    });
+    assert.deepEqual([stdout, status], [`${name} ${version}\n`, 0]);
+  }
+});
+
+test('skeind: a bad value exits before a keeper is started', () => {
+  const own = ['--data', join(dir, 'data'), '--run', join(dir, 'run'), '--log', join(dir, 'log')];
+  for (const args of [['--listen', 'host1:1820'], ['--election-ms', '1'], ['--listen']]) {
+    const { status, err } = start(join(bin, 'skeind'), [...own, ...args]);
+    assert.equal(status, 2, err);
+    assert.match(err, new RegExp(`^skeind: .*${args[0]}.*\nTry: skeind --help\n$`));
+  }
+  assert.ok(!existsSync(join(dir, 'data')));
+});
+
+test('the build fails without esbuild', () => {
+  mkdirSync(join(root, 'scripts'));
+  copyFileSync(build, join(root, 'scripts/build.mjs'));
+  const { status, err } = start(process.execPath, [join(root, 'scripts/build.mjs')]);
+  assert.equal(status, 1);
+  assert.match(err, /esbuild is not installed/);
 });
 
 test('skeind: becomes the keeper, which gets its own options and the agent’s command line', () => {

@@ -2,7 +2,7 @@
  * Bundles what the launchers in bin/ run, into dist/: the `skein` command, the agent and its keeper. Runs on the
  * system's own Node too (18 and later), because npm's `prepare` does. Same sources, same bytes; each file appears
  * whole or not at all, so builds may run side by side with each other and with tests.
- * Must never fail an installation that lacks esbuild but has a build.
+ * Fails when anything cannot be built.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -81,6 +81,7 @@ const bundles = [
     minify: true,
   },
   { entry: 'src/node/keeper/main.ts', out: 'keeper.cjs', ...cjs },
+  { entry: 'src/node/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
   { entry: 'src/node/gate/main.ts', out: 'gate.cjs', ...cjs },
 ];
 
@@ -101,7 +102,6 @@ function putWhole(path, bytes, mode = 0o644) {
 }
 
 function copyAsset(from, to) {
-  if (!existsSync(from)) return;
   const stats = statSync(from);
   if (!stats.isDirectory()) {
     putWhole(to, readFileSync(from), stats.mode & 0o777);
@@ -122,10 +122,6 @@ async function loadEsbuild() {
 
 async function build(esbuild, bundle) {
   const { entry, out, ...options } = bundle;
-  if (!existsSync(join(root, entry))) {
-    console.log(`build: ${entry} does not exist: ${out} skipped`);
-    return;
-  }
   const result = await esbuild.build({
     ...options,
     absWorkingDir: root,
@@ -155,5 +151,6 @@ if (esbuild) {
   for (const failure of failures) console.error(`build: ${failure.reason?.message ?? failure.reason}`);
   if (failures.length > 0) process.exitCode = 1;
 } else {
-  console.log('build: esbuild is not installed: nothing built. Try: npm ci (without --omit=dev)');
+  console.error('build: esbuild is not installed, so nothing was built\nTry: npm ci (without --omit=dev)');
+  process.exitCode = 1;
 }

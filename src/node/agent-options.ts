@@ -64,9 +64,25 @@ export class UsageError extends Error {}
 
 const default_port = 1820;
 
-function isTcpMultiaddr(text: string): boolean {
-  const [, family, host = '', port] = /^\/ip([46])\/([^/]+)\/tcp\/(\d{1,5})$/.exec(text) ?? [];
-  return isIP(host) === Number(family) && Number(port) >= 1 && Number(port) <= 65_535;
+/** The two ports above the mesh's are used too. */
+const max_port = 65_533;
+
+/** The multiaddr for a value of `--listen`: `IP:PORT`, `[IPv6]:PORT`, an address alone, or a multiaddr. */
+function listenMultiaddr(text: string): string {
+  const [, family, ...multiaddr] = /^\/ip([46])\/([^/]+)\/tcp\/(\d{1,5})$/.exec(text) ?? [];
+  const [, ...plain] = /^\[(.+)\](?::(\d{1,5}))?$/.exec(text) ??
+    /^([^:]+):(\d{1,5})$/.exec(text) ?? ['', text];
+  const [host = '', port = default_port] = family === undefined ? plain : multiaddr;
+  const found = isIP(host);
+  if (found === 0 || found !== Number(family ?? found) || host.includes('%'))
+    throw new UsageError(
+      `--listen ${text}: expected IP:PORT, such as 192.0.2.7:${default_port} or [2001:db8::7]:${default_port}, or a multiaddr such as /ip4/192.0.2.7/tcp/${default_port}`,
+    );
+  if (Number(port) < 1 || Number(port) > max_port)
+    throw new UsageError(
+      `--listen ${text}: expected a port from 1 to ${max_port}; the next two are used too`,
+    );
+  return `/ip${found}/${host}/tcp/${Number(port)}`;
 }
 
 /**
@@ -95,17 +111,10 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
   } catch (error) {
     throw new UsageError((error as Error).message);
   }
-  const listen = (values['listen'] as string[] | undefined) ?? [
+  const listen = (values['listen'] as string[] | undefined)?.map(listenMultiaddr) ?? [
     `/ip4/0.0.0.0/tcp/${default_port}`,
     `/ip6/::/tcp/${default_port}`,
   ];
-  for (const address of listen) {
-    if (!isTcpMultiaddr(address)) {
-      throw new UsageError(
-        `--listen ${address}: expected a multiaddr such as /ip4/192.0.2.7/tcp/${default_port}`,
-      );
-    }
-  }
   let timing = default_timing;
   const election = values['election-ms'] as string | undefined;
   if (election !== undefined) {

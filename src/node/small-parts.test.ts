@@ -73,7 +73,7 @@ test('agent options: defaults, and each bad value is named', () => {
     '/ip4/::1/tcp/1820',
     '/ip6/192.0.2.7/tcp/1',
     '/ip4/300.1.1.1/tcp/1',
-    '192.0.2.7:1820',
+    'host1:1820',
   ])
     assert.throws(
       () => parseAgentOptions(['--listen', bad], {}),
