@@ -440,6 +440,13 @@ export interface Helper {
   readonly image: string;
 }
 
+/** What a running guest has of its host, and must find again on a host that it migrates to. */
+export interface GuestPlatform {
+  readonly accel: 'kvm' | 'tcg';
+  readonly cpu_vendor: string;
+  readonly cpu_flags: readonly string[];
+}
+
 export interface GuestInfo {
   readonly name: string;
   readonly uuid: string;
@@ -526,6 +533,12 @@ export interface HypervisorDriver {
   validate(hvparams: GuestSpec['hvparams']): void;
   /** Throws when this host lacks a file that these parameters name. Absent: none names a file. */
   checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
+  /**
+   * Throws when this host cannot provide the machine type, accelerator or CPU that these parameters ask for.
+   * @param running of a guest that is to migrate here, from {@link platformOf} on its host
+   */
+  checkPlatform?(hvparams: GuestSpec['hvparams'], running?: GuestPlatform): Promise<void>;
+  platformOf?(name: string): Promise<GuestPlatform>;
   /**
    * Runs already with this uuid and epoch: fine. With an older epoch: refuses. `paused`: created but its CPUs do not run.
    * `here`: refuses unless it is there already.

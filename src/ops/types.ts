@@ -180,7 +180,11 @@ export interface NodeVerbs {
   /** What a guest of this node was started with. */
   'instance.describe': {
     args: { instance: string; name: string; hypervisor: string };
-    result: { guest: import('../drivers/types.ts').GuestSpec };
+    /** `platform` is absent from older agents and from hypervisors that have none. */
+    result: {
+      guest: import('../drivers/types.ts').GuestSpec;
+      platform?: import('../drivers/types.ts').GuestPlatform;
+    };
   };
   /** Starts a copy that is to be sent the state of `guest`, if the node's applied state has this migration; `with_disks`: and what is on its disks, which are made here; `postcopy`: it may go on before all of its memory is there, or the result says why not. */
   'instance.receive': {
@@ -246,6 +250,8 @@ export interface NodeVerbs {
       memory_mib: number;
       hvparams: Record<string, string | number | boolean | null>;
       nics: readonly import('../drivers/types.ts').NicLink[];
+      /** Of a running guest that is to migrate there, from `instance.describe`. Older agents ignore it. */
+      platform?: import('../drivers/types.ts').GuestPlatform;
       /** Names of parameters that `os` must take. */
       os_parameters?: readonly string[];
       /** Hypervisor parameters whose files must be there now. */

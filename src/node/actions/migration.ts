@@ -35,9 +35,11 @@ function migrationHere(world: ActionWorld, uuid: string, epoch: number): Migrati
   throw new Error(`${name} is not being migrated to this node and boot under epoch ${epoch}`);
 }
 
-export const describeInstance: Actions['instance.describe'] = async (world, args) => ({
-  guest: await hypervisorOf(world.drivers, args.hypervisor).describe(args.name),
-});
+export const describeInstance: Actions['instance.describe'] = async (world, args) => {
+  const driver = hypervisorOf(world.drivers, args.hypervisor);
+  const guest = await driver.describe(args.name);
+  return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
+};
 
 export const receiveInstance: Actions['instance.receive'] = async (
   world,

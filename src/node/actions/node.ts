@@ -27,6 +27,7 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     if (args.paths_of) await driver.checkPaths?.(args.paths_of);
     const able = await driver.capabilities();
     if (!able.available) problems.push(`hypervisor ${args.hypervisor}: ${able.reason}`);
+    else if (driver.checkPlatform) await driver.checkPlatform(args.hvparams, args.platform);
   });
   await attempt(async () => {
     const able = await storageOf(world.drivers, args.disk_template).capabilities();

@@ -15,7 +15,7 @@ import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Migration, Owner, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { isReachableEverywhere } from '../../config/protected.ts';
-import type { NicLink } from '../../drivers/types.ts';
+import type { GuestPlatform, NicLink } from '../../drivers/types.ts';
 import { type MigrationLimits, postcopy_capability } from '../../drivers/types.ts';
 import { canMigrate } from '../can-migrate.ts';
 import { copyBehind } from '../maintenance/trouble.ts';
@@ -268,10 +268,10 @@ async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
   const named = { instance: uuid, name: facts.name, hypervisor };
 
   // Undone last: by then the copy is gone and the migration is over in the log.
-  const { guest } = await ctx.step('describe', owner.node, 'instance.describe', named, {
+  const { guest, platform } = await ctx.step('describe', owner.node, 'instance.describe', named, {
     undo: { verb: 'instance.stay', args: { instance: uuid, epoch: owner.epoch, disks: own_disks } },
   });
-  await checkTarget(ctx, plan, guest.hvparams);
+  await checkTarget(ctx, plan, guest.hvparams, platform);
   const begin = { type: 'migration-begin', time: ctx.wall(), uuid, if_epoch: owner.epoch } as const;
   const [begun] = await ctx.commit(
     'begin',
@@ -387,10 +387,12 @@ async function checkTarget(
   ctx: RunContext,
   { facts, target, memory_mib, nics, with_disks }: Plan,
   hvparams: Params,
+  platform: GuestPlatform | undefined,
 ): Promise<void> {
   const { problems } = await ctx.step('check', target.uuid, 'node.check', {
     ...{ hypervisor: facts.hypervisor, disk_template: facts.disk_template, os: '', memory_mib },
     hvparams: { ...hvparams },
+    ...(platform && { platform }),
     nics,
     new_disks: with_disks ? facts.disks : [],
   });

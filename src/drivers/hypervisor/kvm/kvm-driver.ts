@@ -55,6 +55,7 @@ import { doorOf, forgetKey, openDoor, send, stay, type Talk } from './migration.
 import { closeDisks } from './migration-disks.ts';
 import { query } from './migration-info.ts';
 import { plugProblem, withSlots } from './pci-slots.ts';
+import { cpuOf, createPlatformCheck } from './platform.ts';
 import { createPoolUsers } from './pool-users.ts';
 import { isPostcopy, isWhole, listenAgain, sendRest } from './postcopy.ts';
 import { createQemuChoice } from './qemu-choice.ts';
@@ -167,6 +168,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   const start_timeout_ms = options.start_timeout_ms ?? default_start_timeout_ms;
   const query_timeout_ms = options.query_timeout_ms ?? default_query_timeout_ms;
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto');
+  const checkPlatform = createPlatformCheck(run_dir);
   const turns = createTurns();
   const last_state = new Map<string, GuestInfo['state']>();
   /** What else their monitors said last. */
@@ -628,6 +630,17 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       await checkFiles({ name: 'a guest', hvparams, disks: [] });
       if (hvparams['kvm_path']) await choice.qemu(hvparams);
     },
+    async checkPlatform(hvparams, running) {
+      const qemu = await choice.qemu(hvparams);
+      await checkPlatform(qemu, (await choice.accelerator(qemu, hvparams)).accel, hvparams, running);
+    },
+    platformOf: (name) =>
+      onGuest(name, command_timeout_ms, async (client, files) => {
+        const record = await readGuestRecord(files);
+        if (record === null)
+          throw new DriverError('not-found', `there is no record of how ${name} was started`);
+        return { accel: record.accel, ...(await cpuOf(client)) };
+      }),
     start: (guest, { paused, here = false }) =>
       turns.take(guest.name, async () => {
         if (here && (await kept(guest.name)) === undefined)

@@ -1,0 +1,44 @@
+/** Whether a host can take a guest's machine type, accelerator and CPU, asked of a real QEMU. */
+import assert from 'node:assert/strict';
+import { readdir } from 'node:fs/promises';
+import test from 'node:test';
+import { findProgram } from '../../process/program-path.ts';
+import { cpuProblem } from './platform.ts';
+import { setUp } from './test-migration.ts';
+
+const skip =
+  (await findProgram('qemu-system-x86_64')) === null
+    ? 'needs qemu-system-x86_64 (Debian package qemu-system-x86)'
+    : false;
+
+test('a host refuses a machine type, accelerator or CPU that it cannot provide', { skip }, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  const platform = await source.driver.platformOf!(guest.name);
+  assert.equal(platform.accel, 'tcg');
+  assert.ok(platform.cpu_flags.includes('sse2') && !platform.cpu_flags.includes('avx512f'));
+  const check = target.driver.checkPlatform!;
+  await check(copy.hvparams, platform);
+
+  await assert.rejects(check({ machine_version: 'pc-i440fx-99.0' }), /99\.0.*unsupported machine type/);
+  await assert.rejects(check({ cpu_type: 'Z80' }), /unable to find CPU model 'Z80'/);
+  await assert.rejects(check({ kvm_flag: 'enabled' }), /kvm_flag="enabled"/);
+  await assert.rejects(
+    check(copy.hvparams, { ...platform, accel: 'kvm' }),
+    /runs under kvm and would run under tcg here/,
+  );
+  await assert.rejects(
+    check(copy.hvparams, { ...platform, cpu_flags: [...platform.cpu_flags, 'avx512f'] }),
+    /would lose the CPU flags avx512f \(/,
+  );
+  await assert.rejects(
+    check({ ...copy.hvparams, kvm_extra: '-cpu qemu64,-cx16' }, platform),
+    /flags cx16 \(/,
+  );
+  assert.deepEqual(await readdir(target.dir), [], 'the trials leave nothing behind');
+});
+
+test('a CPU with more flags will do, but not one of another vendor', () => {
+  const cpu = { cpu_vendor: 'GenuineIntel', cpu_flags: ['sse2'] };
+  assert.equal(cpuProblem(cpu, { ...cpu, cpu_flags: ['avx', 'sse2'] }), null);
+  assert.match(String(cpuProblem(cpu, { ...cpu, cpu_vendor: 'AuthenticAMD' })), /GenuineIntel.*AuthenticAMD/);
+});
