@@ -1,8 +1,8 @@
 /** Each kind of freezer that this host has, on real processes. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import {
   createGroup,
@@ -90,6 +90,30 @@ test('a keeper sweeps what its predecessor left', async () => {
     killGroup(group);
   }
   await until('removed', () => removeFreezer(freezer));
+});
+
+test('in a delegated unit the groups are below its cgroup, and those at the root are ended and removed', async (t) => {
+  const at_root = detectFreezer(data_dir, process.getuid?.() ?? -1);
+  if (at_root.kind !== 'cgroup-v2') {
+    removeFreezer(at_root);
+    return t.skip('needs root and a version 2 cgroup hierarchy');
+  }
+  const stray = createGroup(at_root, 'guest/stray');
+  const child = await startIn(stray);
+  const unit = `/skein-test-${process.pid}.service`;
+  const freezer = detectFreezer(data_dir, 0, unit);
+  try {
+    assert.equal(dirname(freezer.base), join(dirname(at_root.base), unit));
+    freezeGroup(stray);
+    assert.equal(sweepGroups(freezer), 1);
+    await until('the stray is dead', () => isDead(child.pid ?? 0));
+    await until('nothing is left to sweep', () => sweepGroups(freezer) === 0);
+    assert.equal(existsSync(at_root.base), false);
+  } finally {
+    killGroup(stray);
+    await until('removed', () => removeFreezer(freezer));
+    rmdirSync(dirname(freezer.base));
+  }
 });
 
 test('names become one directory each, whatever they hold', () => {

@@ -1,11 +1,12 @@
 /**
  * Holds and ends all processes of a guest together: a cgroup where the host has a writable hierarchy (version 2's
  * freezer, else version 1's), otherwise the process group by signals. Everything is synchronous: the fence must fall
- * before the keeper serves another line. Directories are `skein-<hash of the data directory>/<name>`.
+ * before the keeper serves another line. Directories are `skein-<hash of the data directory>/<name>`, below the
+ * cgroup of the keeper's systemd unit if that is delegated, and otherwise at the root of the hierarchy.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isRunning, procStat } from './proc-stat.ts';
 
 export type FreezerKind = 'cgroup-v2' | 'cgroup-v1' | 'signals';
@@ -14,6 +15,8 @@ export interface Freezer {
   readonly kind: FreezerKind;
   /** Directory of this keeper's groups; '' with `signals`. */
   readonly base: string;
+  /** With `base` inside a unit: the directory at the root, where an earlier keeper may have left groups. */
+  readonly former_base?: string;
 }
 
 /** One guest's group. `leader` is set once its first process exists. */
@@ -27,11 +30,20 @@ export interface FreezerGroup {
 const v2_roots = ['/sys/fs/cgroup', '/sys/fs/cgroup/unified'];
 const v1_root = '/sys/fs/cgroup/freezer';
 
-/** Looks for a hierarchy that lets us make groups; as a plain user only signals are left. */
-export function detectFreezer(data_dir: string, uid: number): Freezer {
-  const name = `skein-${createHash('sha256').update(data_dir).digest('hex').slice(0, 12)}`;
+const baseName = (data_dir: string): string =>
+  `skein-${createHash('sha256').update(data_dir).digest('hex').slice(0, 12)}`;
+const v2Root = (): string | undefined => v2_roots.find((dir) => existsSync(join(dir, 'cgroup.controllers')));
+
+/**
+ * Looks for a hierarchy that lets us make groups; as a plain user only signals are left.
+ * @param unit_cgroup the cgroup that systemd has delegated to this keeper, if there is one
+ */
+export function detectFreezer(data_dir: string, uid: number, unit_cgroup: string | null = null): Freezer {
+  const name = baseName(data_dir);
   if (uid === 0) {
-    const v2 = v2_roots.find((dir) => existsSync(join(dir, 'cgroup.controllers')));
+    const v2 = v2Root();
+    if (v2 !== undefined && unit_cgroup !== null && makeBase(join(v2, unit_cgroup, name), 'cgroup.freeze'))
+      return { kind: 'cgroup-v2', base: join(v2, unit_cgroup, name), former_base: join(v2, name) };
     if (v2 !== undefined && makeBase(join(v2, name), 'cgroup.freeze'))
       return { kind: 'cgroup-v2', base: join(v2, name) };
     if (existsSync(v1_root) && makeBase(join(v1_root, name), 'freezer.state')) {
@@ -73,9 +85,32 @@ export function joinGroup(group: FreezerGroup, pid: number): void {
   if (group.kind !== 'signals') writeFileSync(join(group.dir, 'cgroup.procs'), String(pid));
 }
 
+/**
+ * Older kernels, Debian 12's 6.1 among them, put the worker threads of KVM and vhost into the guest's cgroup. Kernel threads
+ * never freeze, so the group would never report `frozen 1`. They run no guest code and write to no disk. They must leave
+ * before each freeze: hotplug adds new ones, and the kernel does not recount when one leaves a freezing group.
+ */
+function moveKernelThreadsOut(dir: string): void {
+  for (const pid of groupMembers({ dir })) {
+    if (procStat(pid)?.is_kernel_thread !== true) continue;
+    try {
+      writeFileSync(join(dirname(dir), 'cgroup.procs'), String(pid));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
+  }
+}
+
+/** The agent calls this for a keeper that does not move kernel threads itself. Such a keeper has its groups at the root. */
+export function prepareFreeze(data_dir: string, name: string): void {
+  const v2 = v2Root();
+  if (v2 !== undefined) moveKernelThreadsOut(join(v2, baseName(data_dir), groupDirName(name)));
+}
+
 export function freezeGroup(group: FreezerGroup): void {
   switch (group.kind) {
     case 'cgroup-v2':
+      moveKernelThreadsOut(group.dir);
       writeFileSync(join(group.dir, 'cgroup.freeze'), '1');
       return;
     case 'cgroup-v1':
@@ -159,9 +194,17 @@ export function removeGroup(group: FreezerGroup): boolean {
 /** Ends what an earlier keeper of the same data directory left behind, and tells how many groups there were. */
 export function sweepGroups(freezer: Freezer): number {
   if (freezer.kind === 'signals') return 0;
-  const names = readdirSync(freezer.base, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+  const { kind, base, former_base } = freezer;
+  if (former_base === undefined || !existsSync(former_base)) return sweepBase(kind, base);
+  const swept = sweepBase(kind, base) + sweepBase(kind, former_base);
+  removeDir(former_base);
+  return swept;
+}
+
+function sweepBase(kind: FreezerKind, base: string): number {
+  const names = readdirSync(base, { withFileTypes: true }).filter((entry) => entry.isDirectory());
   for (const { name } of names) {
-    const group: FreezerGroup = { kind: freezer.kind, dir: join(freezer.base, name), leader: null };
+    const group: FreezerGroup = { kind, dir: join(base, name), leader: null };
     killGroup(group);
     removeGroup(group);
   }
@@ -175,7 +218,7 @@ export function removeFreezer(freezer: Freezer): boolean {
   return removeDir(freezer.base);
 }
 
-function groupMembers(group: FreezerGroup): readonly number[] {
+function groupMembers(group: Pick<FreezerGroup, 'dir'>): readonly number[] {
   if (!existsSync(group.dir)) return [];
   const text = readFileSync(join(group.dir, 'cgroup.procs'), 'latin1');
   return text

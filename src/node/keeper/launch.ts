@@ -1,7 +1,8 @@
 /**
  * How a guest is started so that nothing can run that nobody fences: `setpriv` ties its life to the keeper's, then a
- * shell makes sure that the keeper was still there when that took effect, joins the guest's cgroup, and only then
- * becomes the guest. The parent-death signal survives these execs, since none of them changes privileges.
+ * shell makes sure that the keeper was still there when that took effect, joins the guest's cgroup, gives up the keeper's
+ * protection from the OOM killer, and only then becomes the guest.
+ * The parent-death signal survives these execs, since none of them changes privileges.
  */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -13,6 +14,8 @@ const marker = 'skein-launch';
 const script = `# ${marker}
 [ "$PPID" = "$1" ] || exit 125
 if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
+read -r score < /proc/self/oom_score_adj
+case $score in -*) echo 0 > /proc/self/oom_score_adj ;; esac
 shift 2
 exec "$@"`;
 

@@ -14,6 +14,7 @@ import { beginBoot } from './keeper-file.ts';
 import { takeKeeperLock } from './keeper-lock.ts';
 import { first_delay_ms } from './restart-policy.ts';
 import { inhibitSleep, takePriority } from './standing.ts';
+import { delegatedCgroup } from './unit-cgroup.ts';
 import { findWatchdog, isLeftRunning } from './watchdog-device.ts';
 
 interface Arguments {
@@ -69,7 +70,8 @@ function watchdogSeconds(env: NodeJS.ProcessEnv): number {
  */
 function sweepLeftovers(freezer: Freezer, watchdog_runs: boolean): number {
   const swept = sweepGroups(freezer);
-  for (let left = 100; watchdog_runs && sweepGroups(freezer) > 0; left -= 1) {
+  for (let left = 100; sweepGroups(freezer) > 0; left -= 1) {
+    if (left === 0 && !watchdog_runs) break;
     if (left === 0)
       throw new Error('guests of an earlier keeper cannot be ended: the watchdog is left to reset this host');
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
@@ -86,7 +88,7 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
   for (const dir of [data_dir, run_dir]) mkdirSync(dir, { recursive: true, mode: 0o700 });
   const unlock = takeKeeperLock(join(data_dir, 'keeper.pid'));
   const boot = beginBoot(data_dir, readBootId(process.env));
-  const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1);
+  const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1, delegatedCgroup());
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
   const swept = sweepLeftovers(freezer, isLeftRunning(path));
   const watchdog = findWatchdog(path, watchdogSeconds(process.env));
@@ -94,6 +96,7 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
     pid: process.pid,
     boot: boot.file.boot,
     freezer: freezer.kind,
+    cgroup: freezer.base,
     swept,
     watchdog: watchdog.device?.facts ?? watchdog.reason,
   });

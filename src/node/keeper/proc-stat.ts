@@ -9,9 +9,13 @@ export interface ProcStat {
   readonly state: string;
   readonly process_group: number;
   readonly session: number;
+  readonly is_kernel_thread: boolean;
   /** Clock ticks after boot: with the id it names one process for ever. */
   readonly start_ticks: number;
 }
+
+/** PF_KTHREAD among a process's flags. */
+const kernel_thread_flag = 0x200000;
 
 /** null: no such process. */
 export function procStat(pid: number): ProcStat | null {
@@ -29,6 +33,7 @@ export function procStat(pid: number): ProcStat | null {
     state: fields[0] ?? '?',
     process_group: Number(fields[2]),
     session: Number(fields[3]),
+    is_kernel_thread: (Number(fields[6]) & kernel_thread_flag) !== 0,
     start_ticks: Number(fields[19]),
   };
 }

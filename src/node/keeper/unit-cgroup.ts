@@ -1,0 +1,31 @@
+/**
+ * Finds the cgroup of the systemd service that this keeper is the main process of. Only with `Delegate=yes` does systemd
+ * leave the groups below it alone; in any other unit it may move their processes, which would take them out of the freezer.
+ */
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { basename } from 'node:path';
+
+const systemctl_timeout_ms = 10_000;
+
+/** The path below the root of the version 2 hierarchy; null if this process does not lead a delegated service. */
+export function delegatedCgroup(): string | null {
+  try {
+    const path = /^0::(\/.+\.service)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
+    if (path === undefined) return null;
+    const properties = execFileSync(
+      'systemctl',
+      ['show', '--property=Delegate,MainPID', '--', basename(path)],
+      {
+        encoding: 'utf8',
+        timeout: systemctl_timeout_ms,
+        stdio: ['ignore', 'pipe', 'ignore'],
+      },
+    ).split('\n');
+    // A lab that some other service started is in that service's cgroup too, but is not its main process.
+    return properties.includes('Delegate=yes') && properties.includes(`MainPID=${process.pid}`) ? path : null;
+  } catch {
+    // Groups at the root of the hierarchy fence just as well. The keeper logs which place it uses.
+    return null;
+  }
+}
