@@ -9,7 +9,7 @@ import { expectCommand } from './asked-command.ts';
 import { adviceOfCode, CliError, exit_status, exitOfCode } from './exit-status.ts';
 import type { Action, Register, Wrap } from './register.ts';
 import { type GlobalOptions, Session } from './session.ts';
-import type { Terminal } from './terminal.ts';
+import { escaping, type Terminal } from './terminal.ts';
 
 export interface Group {
   readonly name: string;
@@ -218,7 +218,8 @@ function commandOf(program: Command, typed: readonly string[]): Command {
 }
 
 /** Runs `argv` (without node and script). Resolves with the exit status; never rejects for anything but a defect. */
-export async function runCommandLine(argv: readonly string[], terminal: Terminal): Promise<number> {
+export async function runCommandLine(argv: readonly string[], raw: Terminal): Promise<number> {
+  const terminal = escaping(raw);
   let program = createProgram(terminal);
   let status: number = exit_status.ok;
   const wrap: Wrap =

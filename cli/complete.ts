@@ -3,6 +3,7 @@
  * for completion is worse than one that does not complete, and an error message has no place in it.
  */
 import { ApiCallError } from '../src/node/api-client.ts';
+import { isPlainWord, oneLine } from '../src/text/escape.ts';
 import { type NameKind, name_kinds } from './command-tree.ts';
 import { CliError } from './exit-status.ts';
 import { labNodeNames } from './locate-agent.ts';
@@ -29,12 +30,14 @@ export const register: Register = (program, wrap) => {
   program
     .command('__complete', { hidden: true })
     .argument('<kind>')
+    .option('--all', 'also names that need quoting; older completion scripts would expand them')
     .action(
-      wrap(async (session, kind: string) => {
+      wrap(async (session, kind: string, { all = false }: { readonly all?: boolean }) => {
         const known = name_kinds.find((name) => name === kind);
         if (!known) return;
         try {
-          session.printLines(await namesOf(session, known));
+          const names = await namesOf(session, known);
+          session.printLines(names.filter((name) => (all ? name === oneLine(name) : isPlainWord(name))));
         } catch (error) {
           // No agent, no names: the user sees no completion, and the command itself will say why.
           if (!(error instanceof ApiCallError || error instanceof CliError)) throw error;

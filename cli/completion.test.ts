@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { type FakeAgent, FakeError, rowsHandler, runCli, startFakeAgent } from './fake-agent.ts';
@@ -121,7 +121,39 @@ test('zsh and fish scripts hold every command, and parse where the shell is here
     ['zsh', zsh],
     ['fish', fish],
   ] as const) {
-    const found = spawnSync(shell, ['-n'], { input: script, timeout: 10_000 });
+    // From a file: fish cannot read a script from a socket, which is what Node's pipes are.
+    const file = join(agent.dir, `script.${shell}`);
+    writeFileSync(file, script);
+    const found = spawnSync(shell, ['-n', file], { timeout: 10_000 });
     if (!found.error) assert.equal(found.status, 0, found.stderr.toString('utf8'));
   }
 });
+
+test('__complete: names that need quoting only for scripts that quote; never one with a control character', async () => {
+  agent.handle('query', rowsHandler({ group: [{ name: 'rack1' }, { name: '$(true)' }, { name: 'a\nb' }] }));
+  assert.equal((await runCli(agent.socket, ['__complete', 'group'])).out, 'rack1\n');
+  assert.equal((await runCli(agent.socket, ['__complete', '--all', 'group'])).out, 'rack1\n$(true)\n');
+});
+
+/** Completes `skein group info `, then prints each offer as the shell would read it on the command line. */
+const read_back = `for word in "\${COMPREPLY[@]}"; do eval "printf '%s\\n' $word"; done`;
+const completing = {
+  bash: `source ./script; COMP_WORDS=(skein group info ''); COMP_CWORD=3; _skein; ${read_back}`,
+  zsh: `compdef() { :; }; source ./script; emulate sh; COMP_WORDS=(skein group info ''); COMP_CWORD=3; _skein; ${read_back}`,
+  fish: "source ./script; complete -C 'skein group info '",
+};
+for (const [shell, code] of Object.entries(completing)) {
+  const skip = spawnSync(shell, ['--version']).error ? `${shell} is not installed` : false;
+  test(`${shell}: a name is offered as text, and neither Tab nor Enter runs it`, { skip }, async () => {
+    const cwd = join(agent.dir, shell);
+    const names = ['$(touch ran)', '`touch ran`', '(touch ran)', 'a;touch ran', '*', "it's", 'rack 1'];
+    mkdirSync(cwd);
+    writeFileSync(join(cwd, 'names'), `${names.join('\n')}\n`);
+    writeFileSync(join(cwd, 'skein'), '#!/bin/sh\ncat names\n', { mode: 0o755 });
+    writeFileSync(join(cwd, 'script'), (await runCli(null, ['completion', shell])).out);
+    const env = { HOME: cwd, PATH: `${cwd}${delimiter}${process.env.PATH}` };
+    const out = execFileSync(shell, ['-c', code], { cwd, env, encoding: 'utf8', timeout: 30_000 });
+    assert.ok(!existsSync(join(cwd, 'ran')));
+    assert.deepEqual(out.trimEnd().split('\n').sort(), names.toSorted());
+  });
+}

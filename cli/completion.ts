@@ -39,29 +39,43 @@ ${cases(tree)}
   esac
 }
 
+# Offers the lines of its input. They are never expanded, and they are quoted for the command line.
+_skein_offer() {
+  local name quoted
+  while IFS= read -r name; do
+    [[ -n "$name" ]] || continue
+    printf -v quoted %q "$name"
+    if [[ "$name" == "$cur"* || "$quoted" == "$cur"* ]]; then COMPREPLY+=("$quoted"); fi
+  done
+}
+
 _skein_names() {
   case "$1" in
     '' | value) ;;
-    file) COMPREPLY+=($(compgen -f -- "$cur")) ;;
-    *) COMPREPLY+=($(compgen -W "$(skein "\${globals[@]}" __complete "$1" 2>/dev/null)" -- "$cur")) ;;
+    file)
+      # Bash quotes file names itself when it is told that they are file names.
+      if compopt -o default 2>/dev/null; then return 0; fi
+      _skein_offer <<< "$(compgen -f -- "$cur")" ;;
+    *) _skein_offer <<< "$(skein "\${globals[@]}" __complete --all "$1" 2>/dev/null)" ;;
   esac
 }
 
 _skein() {
-  local cur="\${COMP_WORDS[COMP_CWORD]}" previous="" path="" subs opts kind vals word pair i
+  # No variable is called "path": in zsh that is PATH.
+  local cur="\${COMP_WORDS[COMP_CWORD]}" previous="" at="" subs opts kind vals word pair i
   local -a globals=()
   local program="\${COMP_WORDS[0]##*/}"
   COMPREPLY=()
-  [[ "$program" == gnt-* ]] && path="$program"
-  _skein_words "$path" || return 0
+  [[ "$program" == gnt-* ]] && at="$program"
+  _skein_words "$at" || return 0
   local program_vals="$vals" program_opts="$opts"
   for ((i = 1; i < COMP_CWORD; i++)); do
     word="\${COMP_WORDS[i]}"
     if [[ "$previous" == --socket || "$program" != gnt-* && ( "$previous" == -N || "$previous" == --on ) ]]; then
       globals+=("$previous" "$word")
     elif [[ "$word" != -* && " $subs " == *" $word "* ]]; then
-      path="\${path:+$path }$word"
-      _skein_words "$path" || return 0
+      at="\${at:+$at }$word"
+      _skein_words "$at" || return 0
     fi
     previous="$word"
   done
@@ -107,7 +121,7 @@ function __skein_names
     case file
       __fish_complete_path (commandline -ct)
     case '*'
-      skein $argv[2..-1] __complete $argv[1] 2>/dev/null
+      skein $argv[2..-1] __complete --all $argv[1] 2>/dev/null
   end
 end
 

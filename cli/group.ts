@@ -1,6 +1,7 @@
 /** `skein group`: node groups, their parameters and policies, and which nodes are in them. */
 import type { Command } from 'commander';
 import type { OpInput } from '../src/config/model.ts';
+import { shellWord } from '../src/text/escape.ts';
 import { collect } from './collect.ts';
 import { usageError } from './exit-status.ts';
 import { printInfo } from './info.ts';
@@ -132,7 +133,7 @@ export const register: Register = (program, wrap) => {
         for (const row of await session.query('group', names, false)) {
           const specs = specOptions(row, options.includeDefaults ? 'ipolicy' : 'custom_ipolicy');
           session.print(
-            `skein group modify ${String(row.name)} ${specs === '' ? '--ipolicy-bounds-specs default' : specs}`,
+            `skein group modify ${shellWord(String(row.name))} ${specs === '' ? '--ipolicy-bounds-specs default' : specs}`,
           );
         }
       }),

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { DocumentError, type GanetiDocument, parseDocument, releaseOf } from '../src/ganeti/document.ts';
 import { type ImportPlan, planImport, shownPlan } from '../src/ganeti/import-plan.ts';
 import { takeoverSteps } from '../src/ganeti/takeover-steps.ts';
+import { oneLine } from '../src/text/escape.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Register } from './register.ts';
 import type { Session } from './session.ts';
@@ -26,8 +27,6 @@ const columns = [
   { title: '', align: 'left' },
   ...['to take over', 'here already', 'left out'].map((title) => ({ title, align: 'right' }) as const),
 ] as const;
-/** What a file has to say must not move the cursor. */
-const clean = (line: string): string => line.replaceAll(/[\u0000-\u001f\u007f]/g, '?');
 
 function readDocument(path: string, cwd: string): GanetiDocument {
   let text: string;
@@ -40,7 +39,7 @@ function readDocument(path: string, cwd: string): GanetiDocument {
     return parseDocument(text);
   } catch (error) {
     if (!(error instanceof DocumentError)) throw error;
-    const problems = error.problems.map((problem) => `\n  ${clean(problem)}`).join('');
+    const problems = error.problems.map((problem) => `\n  ${oneLine(problem)}`).join('');
     throw usageError(
       `${path} is no configuration of Ganeti's that can be read:${problems}`,
       "/var/lib/ganeti/config.data of the cluster's master; cfgverify there may say more",
@@ -99,7 +98,7 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
     session.printJson(shownPlan(plan));
     return exit_status.ok;
   }
-  if (!session.globals.json) session.printLines(reportLines(document, plan).map(clean));
+  if (!session.globals.json) session.printLines(reportLines(document, plan).map(oneLine));
   if (!real) {
     session.terminal.err('Nothing was changed. To enter it: the same with --yes\n');
     return exit_status.ok;
@@ -116,7 +115,7 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
   }
   for (const { reason_trail, ...rule } of options.filters ? plan.filters : []) {
     await session.call('filter.set', { ...rule, reason: reason_trail });
-    session.terminal.err(`job filter ${clean(rule.uuid)} is in force\n`);
+    session.terminal.err(`job filter ${oneLine(rule.uuid)} is in force\n`);
   }
   const but = options.filters || plan.filters.length === 0 ? '' : ' but job filters';
   session.terminal.err(

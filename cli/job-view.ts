@@ -6,6 +6,7 @@
 import type { Job } from '../src/config/model.ts';
 import { ApiCallError } from '../src/node/api-client.ts';
 import type { JobEvent } from '../src/node/api-types.ts';
+import { printable } from '../src/text/escape.ts';
 import { CliError, type ExitStatus, exit_status } from './exit-status.ts';
 import { isFinal, jobSummary, logText, opAdvice, opError } from './job-text.ts';
 import { retry_pauses_ms, type Session } from './session.ts';
@@ -81,7 +82,7 @@ export class JobView {
 
   private setShown(text: string): void {
     if (!this.live || text === this.shown) return;
-    this.terminal.err(`\r\u001b[K${text}`);
+    this.terminal.err(Buffer.from(`\r\u001b[K${printable(text)}`));
     this.shown = text;
   }
 }

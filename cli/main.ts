@@ -1,6 +1,8 @@
 /**
  * The `skein` command. Exit statuses are in exit-status.ts.
  */
+
+import { printable } from '../src/text/escape.ts';
 import { runCommandLine } from './command-line.ts';
 import { processTerminal, releaseStdin } from './terminal.ts';
 
@@ -18,7 +20,7 @@ runCommandLine(process.argv.slice(2), processTerminal()).then(
   },
   (error: unknown) => {
     process.stderr.write(
-      `skein: defect: ${error instanceof Error ? error.stack : String(error)}\nTry: report this\n`,
+      `skein: defect: ${printable(String(error instanceof Error ? error.stack : error))}\nTry: report this\n`,
     );
     process.exitCode = 70;
   },

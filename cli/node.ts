@@ -1,6 +1,7 @@
 /** `skein node`: members of the cluster. */
 import type { Command } from 'commander';
 import type { OpInput } from '../src/config/model.ts';
+import { shellWord } from '../src/text/escape.ts';
 import { confirm } from './confirm.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import { formatTime } from './fields.ts';
@@ -131,7 +132,7 @@ export const register: Register = (program, wrap) => {
           vm_capable: parseYesNo(options.vmCapable, '--vm-capable'),
           ...(Object.keys(settings).length === 0 ? {} : { settings }),
         });
-        const command = `skein join ${name === undefined ? '' : `--name ${name} `}${made.token}`;
+        const command = `skein join ${name === undefined ? '' : `--name ${shellWord(name)} `}${made.token}`;
         if (session.globals.json) {
           session.printJson({ ...made, command });
           return exit_status.ok;

@@ -4,12 +4,13 @@
  */
 import type { Readable } from 'node:stream';
 import { isatty } from 'node:tty';
+import { printable } from '../src/text/escape.ts';
 
 export interface Terminal {
-  /** Writes to standard output. */
+  /** Writes to standard output. Strings are escaped, bytes are not: see {@link escaping}. */
   out(text: string | Uint8Array): void;
   /** Writes to standard error: notices, prompts, progress, errors. */
-  err(text: string): void;
+  err(text: string | Uint8Array): void;
   readonly stdin: Readable & { setRawMode?: (raw: boolean) => unknown };
   readonly stdin_is_tty: boolean;
   readonly out_is_tty: boolean;
@@ -21,6 +22,19 @@ export interface Terminal {
   now_ms(): number;
   /** Calls `handler` at Ctrl-C instead of ending; returns what takes it back. */
   onInterrupt(handler: () => void): () => void;
+}
+
+/**
+ * The terminal that commands get: no string written to it can hold an escape sequence. Bytes pass unchanged, for the
+ * guest console and for Skein's own cursor movements.
+ */
+export function escaping(terminal: Terminal): Terminal {
+  const safe = (text: string | Uint8Array) => (typeof text === 'string' ? printable(text) : text);
+  // Not a copy, which would open the standard input.
+  return Object.assign(Object.create(terminal) as Terminal, {
+    out: (text: string | Uint8Array) => terminal.out(safe(text)),
+    err: (text: string | Uint8Array) => terminal.err(safe(text)),
+  });
 }
 
 let stdin_opened = false;

@@ -21,6 +21,7 @@ const everything: readonly Allowed[] = [all('')];
 
 /** The table of docs/architecture.md; a folder may always import itself. */
 const import_table: readonly { readonly folder: string; readonly may: readonly Allowed[] }[] = [
+  { folder: 'src/text/', may: [] },
   { folder: 'src/consensus/', may: [] },
   { folder: 'src/config/', may: [] },
   { folder: 'src/placement/', may: [typesOf('src/config/')] },
@@ -63,6 +64,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
 /** Where the outside world is allowed in. */
 const io_allowed: readonly RegExp[] = [
   /^src\/drivers\//,
+  /^src\/text\/read-file\.ts$/,
   /^src\/node\/(real-env|real-disk|real-host|image|identity|sealing|release-check|agent|agent-options|main|ssconf-files)\.ts$/,
   /^src\/node\/(api-server|api-client|who-server|console|socket-stream|keeper-client|placement-worker|placement-thread)\.ts$/,
   /^src\/node\/job-archive\.ts$/,
@@ -73,6 +75,8 @@ const io_allowed: readonly RegExp[] = [
   // The simulator's command line; its world may not.
   /^sim\/run[^/]*\.ts$/,
 ];
+
+const allowsIo = (path: string): boolean => io_allowed.some((pattern) => pattern.test(path));
 
 /** Tests and what only tests use: free of both tables. */
 const test_file = /(\.test\.ts$|(^|\/)test-[^/]*\.ts$|[.-]test-helpers?\.ts$|(^|\/)testing\/)/;
@@ -138,7 +142,7 @@ export function checkBoundaries(path: string, source: string): readonly Violatio
   const report = (at: number, message: string): void => {
     violations.push({ file: path, line: source.slice(0, at).split('\n').length, message });
   };
-  const io = io_allowed.some((pattern) => pattern.test(path));
+  const io = allowsIo(path);
   for (const found of importsOf(source, code)) {
     const wrong = found.specifier.startsWith('.')
       ? projectImport(path, found)
@@ -222,6 +226,8 @@ function projectImport(path: string, found: Import): string | null {
   const target = resolved(path, found.specifier);
   const rule = import_table.find(({ folder }) => path.startsWith(folder));
   if (rule === undefined || target.startsWith(rule.folder)) return null;
+  // Every folder may use src/text/; its file reader only where I/O is allowed.
+  if (target.startsWith('src/text/') && (allowsIo(path) || !allowsIo(target))) return null;
   if (rule.may.some((allowed) => target.startsWith(allowed.path) && (!allowed.types || found.types)))
     return null;
   const types = rule.may.some((allowed) => target.startsWith(allowed.path) && allowed.types);

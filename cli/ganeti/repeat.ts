@@ -3,7 +3,7 @@ import { type ExitStatus, exit_status, usageError } from '../exit-status.ts';
 import type { Session } from '../session.ts';
 
 const most_s = 86_400;
-const clear_screen = '\u001b[H\u001b[2J';
+const clear_screen = Buffer.from('\u001b[H\u001b[2J');
 
 /** Until Ctrl-C, or until `print` fails. On a terminal each takes the place of the last. */
 export async function repeatEvery(

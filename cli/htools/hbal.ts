@@ -15,6 +15,7 @@ import { clusterScore, leastScore } from '../../src/placement/score.ts';
 import { searchBalance } from '../../src/placement/search-balance.ts';
 import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../../src/placement/table.ts';
 import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+import { shellWord } from '../../src/text/escape.ts';
 import { type Aliases, aliasesOf, type Loaded, loadCluster, openTable, rulesOf } from './load.ts';
 import * as option from './options.ts';
 import { type CommonOptions, common_defaults, optionsOf } from './options.ts';
@@ -346,8 +347,8 @@ function writeCommands(
       ...moveCommands(
         step,
         cluster.instances[step.instance]!.status,
-        aliases.instances[step.instance]!,
-        (node) => aliases.nodes[node]!,
+        shellWord(aliases.instances[step.instance]!),
+        (node) => shellWord(aliases.nodes[node]!),
       ).map((command) => `  gnt-instance ${command}`),
     ]),
   ]);

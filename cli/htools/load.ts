@@ -126,14 +126,15 @@ async function askRapi(address: string, world: World): Promise<readonly unknown[
   const answers: unknown[] = [];
   for (const path of paths) {
     const url = `${base.replace(/\/$/, '')}${path}`;
+    const shown = url.replace(/(^|\/\/)([^/:]*):(?!\/\/).*@/, '$1$2:***@');
     let body: string;
     try {
       body = await world.get(url);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      throw new Failure(`failed to load data, aborting: ${url}: ${reason}`);
+      throw new Failure(`failed to load data, aborting: ${shown}: ${reason}`);
     }
-    answers.push(parseJson(body, url));
+    answers.push(parseJson(body, shown));
   }
   return answers;
 }

@@ -21,6 +21,6 @@ if (Object.hasOwn(programs, name)) {
   });
 } else {
   const known = Object.keys(programs).join(', ');
-  process.stderr.write(`Unrecognised personality '${name}'\nThis program must be run as one of: ${known}\n`);
+  real_world.err(`Unrecognised personality '${name}'\nThis program must be run as one of: ${known}\n`);
   process.exitCode = 1;
 }

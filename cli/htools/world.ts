@@ -1,5 +1,6 @@
 /** The world as it is, for an htool: files, the terminal, and the remote API over HTTP or HTTPS. */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { printable } from '../../src/text/escape.ts';
 import type { World } from './program.ts';
 
 const connect_timeout_ms = 15_000;
@@ -7,10 +8,10 @@ const answer_timeout_ms = 60_000;
 
 export const real_world: World = {
   out: (text) => {
-    process.stdout.write(text);
+    process.stdout.write(printable(text));
   },
   err: (text) => {
-    process.stderr.write(text);
+    process.stderr.write(printable(text));
   },
   // `-`: the standard input.
   readFile: (path) => readFileSync(path === '-' ? 0 : path, 'utf8'),

@@ -108,11 +108,13 @@ async function follow(session: Session, path: string): Promise<void> {
   });
   let at = statSync(path).size;
   const file = await open(path);
+  const decoder = new TextDecoder();
   try {
     while (!state.ended) {
       const { bytesRead, buffer } = await file.read({ buffer: Buffer.alloc(65_536), position: at });
       at += bytesRead;
-      if (bytesRead > 0) session.terminal.out(buffer.subarray(0, bytesRead));
+      if (bytesRead > 0)
+        session.terminal.out(decoder.decode(buffer.subarray(0, bytesRead), { stream: true }));
       else await new Promise((resolve) => setTimeout(resolve, 200));
     }
   } finally {

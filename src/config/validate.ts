@@ -28,6 +28,16 @@ export function checkHostName(name: string): Verdict {
   return `${shown(name)} is no host name: expected labels of a-z, 0-9 and inner hyphens, separated by dots, ${limits.name_chars} characters at most`;
 }
 
+/**
+ * The rule for a new name of a node group, disk or NIC. Jobs check it; replicas do not, so that stored names still load.
+ * `|` separates the fields of the htools' text format, a comma the items of lists, and U+FFFD marks text that was
+ * decoded wrongly.
+ */
+export function checkNewName(name: string): Verdict {
+  if (!/[\p{Cc}\p{Cs}\p{Bidi_Control}\u2028\u2029\ufffd|,]|^\s|\s$/u.test(name)) return null;
+  return `${shown(name)} is not a valid name: expected UTF-8 text without control characters, "|", "," or blanks at either end`;
+}
+
 /** Uuids and other ids that a program made. */
 export function checkId(id: string): Verdict {
   if (id.length <= limits.id_chars && id_chars.test(id)) return null;

@@ -2,15 +2,13 @@
  * How running guests change hands, one after the other, as commands that a person types: no cluster can do it alone, since
  * each knows its own side only. Ganeti is told first that the instance is offline, so that nothing there starts it again.
  */
+
+import { oneLine, shellWord } from '../text/escape.ts';
 import type { Bringing } from './disks.ts';
 import type { WaitingGuest } from './planning.ts';
 
-const plain = /^[\w./:@%+=,-]+$/;
-
 /** A word for a POSIX shell. */
-export function quoted(word: string): string {
-  return plain.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}
+export const quoted = shellWord;
 
 /** Lines for `sh`, what is not a command as comments. */
 export function takeoverSteps(guests: readonly WaitingGuest[]): readonly string[] {
@@ -22,11 +20,13 @@ export function takeoverSteps(guests: readonly WaitingGuest[]): readonly string[
       .filter(({ how }) => how === 'copy')
       .reduce((sum, { size_mib }) => sum + size_mib, 0);
     const room = room_mib === 0 ? '' : `; up to ${Math.ceil(room_mib / 1024)} GiB are copied`;
-    return [`# ==== ${node}: ${here.length} guests${room}`, '', ...here.flatMap(stepsOf)];
+    return [`# ==== ${oneLine(node)}: ${here.length} guests${room}`, '', ...here.flatMap(stepsOf)];
   });
 }
 
-function stepsOf({ name, node, admin_state, bring, was_mirrored }: WaitingGuest): readonly string[] {
+function stepsOf(guest: WaitingGuest): readonly string[] {
+  const { node, admin_state, bring, was_mirrored } = guest;
+  const name = quoted(oneLine(guest.name));
   const stop = [
     ...(admin_state === 'up' ? [`gnt-instance shutdown ${name}`] : []),
     ...(admin_state === 'offline' ? [] : [`gnt-instance modify --offline ${name}`]),
@@ -34,7 +34,7 @@ function stepsOf({ name, node, admin_state, bring, was_mirrored }: WaitingGuest)
   return [
     `# -- ${name}, ${admin_state} in Ganeti`,
     ...(stop.length === 0 ? [] : ["# on Ganeti's master:", stop.join(' && ')]),
-    ...(bring.length === 0 ? [] : [`# on ${node}:`, ...bring.flatMap(bringing)]),
+    ...(bring.length === 0 ? [] : [`# on ${oneLine(node)}:`, ...bring.flatMap(bringing)]),
     ...(was_mirrored || admin_state === 'up' ? ['# on any node of this cluster:'] : []),
     ...(was_mirrored
       ? [`skein instance modify -t mirror ${name}   # a second copy, as it had with DRBD`]

@@ -4,6 +4,7 @@ import type { StateView } from '../config/api.ts';
 import { default_hvparams } from '../config/defaults.ts';
 import type { Node } from '../config/model.ts';
 import { rangeTexts } from '../ops/opcodes/uid-pool.ts';
+import { oneLine } from '../text/escape.ts';
 import { ganeti_version } from './api-types.ts';
 
 const yesNo = (value: boolean): string => (value ? 'True' : 'False');
@@ -50,6 +51,6 @@ export function ssconfOf(state: StateView, master: string): Readonly<Record<stri
     uid_pool: rangeTexts(cluster.uid_pool ?? []),
   };
   return Object.fromEntries(
-    Object.entries(lists).map(([name, lines]) => [name, lines.map((line) => `${line}\n`).join('')]),
+    Object.entries(lists).map(([name, lines]) => [name, lines.map((line) => `${oneLine(line)}\n`).join('')]),
   );
 }

@@ -1,13 +1,17 @@
 /** A cluster as Ganeti's text format, byte for byte as the htools write it (`-S`, hscan). */
+
+import { oneLine } from '../text/escape.ts';
 import type { InstancePolicy, PlacementCluster, PlacementInstance, PlacementNode, Spec } from './cluster.ts';
 
 export function formatTextCluster(cluster: PlacementCluster): string {
   const groups = cluster.groups.map((group) =>
-    [group.name, group.uuid, group.alloc_policy, group.tags.join(','), group.networks.join(',')].join('|'),
+    [field(group.name), group.uuid, group.alloc_policy, group.tags.join(','), group.networks.join(',')].join(
+      '|',
+    ),
   );
   const policies = [
     policyLine('', cluster.policy),
-    ...cluster.groups.map((group) => policyLine(group.name, group.policy)),
+    ...cluster.groups.map((group) => policyLine(field(group.name), group.policy)),
   ];
   const sections = [
     groups,
@@ -17,6 +21,11 @@ export function formatTextCluster(cluster: PlacementCluster): string {
     policies,
   ];
   return sections.map((lines) => lines.map((line) => `${line}\n`).join('')).join('\n');
+}
+
+/** The format has no quoting, and a group that was stored long ago may have any name. */
+function field(name: string): string {
+  return oneLine(name).replaceAll('|', '?');
 }
 
 function nodeLine(cluster: PlacementCluster, node: PlacementNode): string {

@@ -52,7 +52,7 @@ test('rights: writers may read, readers may not write, others only what anybody 
 
 test('a wrong line is named, without the password, and lets nobody in; the others count', () => {
   for (const [line, expected] of [
-    ['jack', /line 2, user jack: expected NAME PASSWORD/],
+    ['jack', /line 2: expected NAME PASSWORD/],
     ['jack secret all', /expected read, write or both/],
     ['jack secret read write', /expected read, write or both/],
     ['jack {md5}secret write', /expected a password, \{cleartext\}/],
@@ -69,6 +69,15 @@ test('a wrong line is named, without the password, and lets nobody in; the other
   }
 });
 
+test('no word of a malformed line is reported: any of them may be the password', () => {
+  for (const line of ['jack:abc123', 'jack:abc123 write', 'jack,abc123,write', 'abc123', 'abc123 jack all']) {
+    const { users, problems } = parseUsers(line);
+    assert.equal(users.size, 0, line);
+    assert.match(problems.join(), /^line 1: expected /);
+    assert.doesNotMatch(problems.join(), /abc123/);
+  }
+});
+
 test('the file is read anew when it has changed; who is taken out of a damaged one is out', async (t) => {
   const dir = await mkdtemp(join(tmpdir(), 'rapi-users-'));
   t.after(() => rm(dir, { recursive: true }));
@@ -81,7 +90,7 @@ test('the file is read anew when it has changed; who is taken out of a damaged o
   assert.deepEqual(await names(), ['jack']);
   await writeFile(path, 'joe a write\njill\n');
   assert.deepEqual(await names(), ['joe']);
-  assert.match(env.complaints.join(), /line 2, user jill/);
+  assert.match(env.complaints.join(), /line 2: expected/);
   await writeFile(path, 'jill a write\n');
   assert.deepEqual(await names(), ['jill']);
 });

@@ -28,7 +28,8 @@ export function parseUsers(text: string): Users {
     if (name === '' || name.startsWith('#')) continue;
     const user = parseUser(name, password, options.join(' '));
     if (typeof user === 'string') {
-      problems.push(`line ${at + 1}, user ${name}: expected ${user}`);
+      // Any word of a malformed line may be the password, the first one too.
+      problems.push(`line ${at + 1}: expected ${user}`);
       users.delete(name);
     } else users.set(name, user);
   }
@@ -37,7 +38,8 @@ export function parseUsers(text: string): Users {
 
 /** What was expected instead, when it is a text. */
 function parseUser(name: string, password: string | undefined, options: string): User | string {
-  if (password === undefined) return 'NAME PASSWORD [read,write]';
+  // Basic authentication ends the name at the first colon, so such a user could never log in.
+  if (password === undefined || name.includes(':')) return 'NAME PASSWORD [read,write], separated by blanks';
   const [, braced = 'cleartext', secret = ''] = /^(?:\{([^}]*)\})?([^{].*)$/.exec(password) ?? [];
   const scheme = braced.toLowerCase();
   if ((scheme !== 'cleartext' && scheme !== 'ha1') || secret === '')

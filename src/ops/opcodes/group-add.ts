@@ -1,8 +1,9 @@
 /** Makes a node group: empty, with parameters and a policy of its own at once. */
 
 import type { NodeGroup, Params } from '../../config/model.ts';
+import { checkNewName } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
-import { name, nullable, oneOf, params, paramsByName, parser } from '../params.ts';
+import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
 import { connection } from './communication.ts';
@@ -33,6 +34,8 @@ export const groupAdd: Opcode<NewGroup> = {
   version: 1,
   parse(input) {
     const given = parse(input);
+    const wrong = checkNewName(given.group_name);
+    if (wrong !== null) throw wrongInput(`OP_GROUP_ADD: ${wrong}`);
     return {
       ...given,
       ndparams: given.ndparams && checkNdParams(given.ndparams),

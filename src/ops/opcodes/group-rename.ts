@@ -1,7 +1,8 @@
 /** Gives a node group another name. */
 
+import { checkNewName } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
-import { name, parser } from '../params.ts';
+import { name, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
 import type { Opcode } from '../types.ts';
 import { cluster_shared, findGroup, groupLock, needGroup } from './lookup.ts';
@@ -11,7 +12,12 @@ const parse = parser({ group_name: name, new_name: name });
 export const groupRename: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_GROUP_RENAME',
   version: 1,
-  parse,
+  parse(input) {
+    const given = parse(input);
+    const wrong = checkNewName(given.new_name);
+    if (wrong !== null) throw wrongInput(`OP_GROUP_RENAME: ${wrong}`);
+    return given;
+  },
   summary: (given) => summary('OP_GROUP_RENAME', given.group_name),
   locks: (given, state) => [
     cluster_shared,

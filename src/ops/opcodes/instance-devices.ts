@@ -217,12 +217,12 @@ function changeDisks(
       return { device: plan(disk_template, request), shown: { size: request.size_mib, mode: request.mode } };
     },
     modify(disk, fields, index) {
-      const { size, mode, name } = disk;
+      const { size, mode } = disk;
       if (fields.size !== undefined)
         throw wrongInput(
           `disk ${index}: size is ${shorten(fields.size)}: expected it not to change here; make it larger: skein instance grow-disk ${instance.name} ${index} AMOUNT`,
         );
-      const request = readDisk({ size, mode, name, ...fields }, index);
+      const request = { ...readDisk({ size, mode, ...fields }, index), ...keptName(disk, fields) };
       check(request);
       const shown: Params = Object.fromEntries(
         (['mode', 'name'] as const).flatMap((key) => (key in fields ? [[key, request[key]]] : [])),
@@ -235,6 +235,11 @@ function changeDisks(
       `instance ${instance.name} would have no disks: expected at least one with the disk template ${disk_template}`,
     );
   return { ...changed, attach, detach, loose, sources };
+}
+
+/** A stored name that is not being changed stays, even if the rule for new names would refuse it. */
+function keptName({ name }: Pick<Nic, 'name'>, fields: Readonly<Record<string, unknown>>) {
+  return 'name' in fields ? {} : { name };
 }
 
 function changeNics(ctx: RunContext, instance: Instance, changes: readonly DeviceChange[]) {
@@ -255,7 +260,7 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
         throw wrongInput(`nic ${index}: mac is auto: expected an address, or generate for a new one`);
       const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
       const place = nic.slot === undefined ? {} : { slot: nic.slot };
-      const device: Nic = { ...planned, uuid: nic.uuid, ...place };
+      const device: Nic = { ...planned, ...keptName(nic, fields), uuid: nic.uuid, ...place };
       const { mode, link, vlan } = device.nicparams;
       const now = {
         name: device.name,
@@ -274,14 +279,14 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
 
 /** What a NIC keeps under a change: in another network neither its address nor how it reached the former one. */
 function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<string, unknown>>) {
-  const { name, mac, network, nicparams } = nic;
+  const { mac, network, nicparams } = nic;
   const given = fields.network;
   const stays =
     given === undefined || (typeof given === 'string' && findNetwork(state, given)?.uuid === network);
-  if (!stays) return { name, mac };
+  if (!stays) return { mac };
   const { link, ...rest } = nicparams;
   const own = fields.bridge === undefined && link !== undefined ? { ...rest, link } : rest;
-  return { ...own, name, mac, network, ip: addressesOf(nic).join('+') };
+  return { ...own, mac, network, ip: addressesOf(nic).join('+') };
 }
 
 /** Up to the entry that {@link deviceCommands} is a part of. */

@@ -7,7 +7,7 @@ import type { StateView } from '../../config/api.ts';
 import { limits } from '../../config/limits.ts';
 import type { Cluster, Disk, Nic, Params } from '../../config/model.ts';
 import { isWish, withAddresses } from '../../config/pool.ts';
-import { checkIp, checkMac } from '../../config/validate.ts';
+import { checkIp, checkMac, checkNewName } from '../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../params.ts';
 import { clusterOf, needNetwork } from './lookup.ts';
 import { checkNicParams, sizeMib } from './param-check.ts';
@@ -89,6 +89,13 @@ function textOrNull(what: string, value: unknown): string | null {
   throw wrongInput(`${what} is ${shorten(value)}: expected a string of at most 128 characters`);
 }
 
+function newName(what: string, value: unknown): string | null {
+  const name = textOrNull(`${what}: name`, value);
+  const wrong = name === null ? null : checkNewName(name);
+  if (wrong !== null) throw wrongInput(`${what}: ${wrong}`);
+  return name;
+}
+
 export function readDisk(given: Record<string, unknown>, index: number): DiskRequest {
   const what = `disk ${index}`;
   only(what, given, Object.keys(disk_fields));
@@ -102,7 +109,7 @@ export function readDisk(given: Record<string, unknown>, index: number): DiskReq
   const mode = given.mode ?? 'rw';
   if (mode !== 'rw' && mode !== 'ro')
     throw wrongInput(`${what}: mode is ${shorten(mode)}: expected rw or ro`);
-  return { size_mib, mode, name: textOrNull(`${what}: name`, given.name) };
+  return { size_mib, mode, name: newName(what, given.name) };
 }
 
 export function readNic(given: Record<string, unknown>, index: number): NicRequest {
@@ -126,7 +133,7 @@ export function readNic(given: Record<string, unknown>, index: number): NicReque
     mac: drawn ? null : mac,
     ips,
     network,
-    name: textOrNull(`${what}: name`, given.name),
+    name: newName(what, given.name),
     nicparams: checkNicParams(set as Params),
   };
 }

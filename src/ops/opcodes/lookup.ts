@@ -6,6 +6,7 @@ import { cluster_key } from '../../config/keys.ts';
 import type { Cluster, Instance, LockRequest, Network, Node, NodeGroup, Owner } from '../../config/model.ts';
 import { isToBeGuarded } from '../../config/protected.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
+import { shellWord } from '../../text/escape.ts';
 import { name, nullable, optional, shorten, wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
 
@@ -36,7 +37,7 @@ export function refuseBlacklisted(cluster: Cluster, os: string): void {
   if (listed !== undefined)
     throw new OpError(
       'OpPrereqError',
-      `the OS ${listed} is blacklisted: skein os modify --blacklisted no ${listed}`,
+      `the OS ${listed} is blacklisted: skein os modify --blacklisted no ${shellWord(listed)}`,
       'wrong_state',
     );
 }
