@@ -259,7 +259,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     leaseMs: () => ha().lease_ms,
   });
   const facts = createFacts(
-    env.now_ms,
+    env,
     host.measures,
     drivers.hypervisors,
     drivers.os,

@@ -1,11 +1,11 @@
 /** The real host: directories under the agent's data directory, libp2p, and what the kernel says. */
-import { readFileSync } from 'node:fs';
-import { lstat, mkdir, readdir, statfs } from 'node:fs/promises';
+import { constants, readFileSync } from 'node:fs';
+import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { lookUpName } from '../drivers/network/name-lookup.ts';
 import { countSockets, readCpuTopology } from '../drivers/process/cpu-topology.ts';
 import { readJson, removeDurable, writeDurableJson } from '../drivers/process/durable-file.ts';
-import { findProgram } from '../drivers/process/program-path.ts';
+import { filesFor, filesIn } from '../drivers/storage/storage-files.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { Host, Measures, Records, Space } from './host.ts';
 import type { Identity } from './identity.ts';
@@ -87,7 +87,7 @@ export function createRealMeasures(
     },
     async disk(directory) {
       try {
-        const stats = await statfs(directory);
+        const stats = await filesIn(directory).statfs(directory);
         const mib = (blocks: number) => Math.floor((blocks * stats.bsize) / (1024 * 1024));
         told.delete(directory);
         return { total: mib(stats.blocks), free: mib(stats.bavail) } satisfies Space;
@@ -101,28 +101,32 @@ export function createRealMeasures(
         return { total: 0, free: 0 };
       }
     },
-    async filesUnder(directory) {
-      try {
-        const entries = await readdir(directory, { withFileTypes: true, recursive: true });
-        return entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-        throw error;
-      }
-    },
+    filesUnder: (directory) => filesIn(directory).filesUnder(directory),
     async usedBy(directory) {
       let blocks = 0;
       for (const path of await this.filesUnder(directory)) {
         // Removed meanwhile: it takes nothing.
-        const stat = await lstat(path).catch((error: NodeJS.ErrnoException) => {
-          if (error.code === 'ENOENT') return { blocks: 0 };
-          throw error;
-        });
+        const stat = await filesIn(directory)
+          .lstat(path)
+          .catch((error: NodeJS.ErrnoException) => {
+            if (error.code === 'ENOENT') return { blocks: 0 };
+            throw error;
+          });
         blocks += stat.blocks;
       }
       return Math.ceil((blocks * 512) / (1024 * 1024));
     },
     lookUpName,
-    isProgram: async (path) => path.startsWith('/') && (await findProgram(path)) !== null,
+    async isProgram(path) {
+      if (!path.startsWith('/')) return false;
+      const files = filesFor(path);
+      return files
+        .access(path, constants.X_OK)
+        .then(() => files.stat(path))
+        .then(
+          ({ is_file }) => is_file,
+          () => false,
+        );
+    },
   };
 }

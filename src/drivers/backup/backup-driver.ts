@@ -2,31 +2,32 @@
  * Backups of instances on this host: for each a directory, DIR/NAME, with an image of every disk and a description. One that is
  * being written is in DIR/.NAME.new; complete, it takes the place of the former one, which is there until then.
  */
-import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncDirectory } from '../process/durable-file.ts';
 import { createFileStorageDriver } from '../storage/file.ts';
+import { filesIn } from '../storage/storage-files.ts';
 import { type BackupDriver, DriverError } from '../types.ts';
 
 const description_file = 'instance.json';
 const settled_ms = 1_000;
 const name_rule = /^[a-z0-9][a-z0-9.-]*$/i;
 
-async function exists(path: string): Promise<boolean> {
-  return (await readText(path)) !== null;
-}
-
-async function readText(path: string): Promise<string | null> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
-    throw error;
-  }
-}
-
 /** @param dir is made when the first backup is */
 export function createBackupDriver(dir: string): BackupDriver {
+  const { mkdir, readdir, readFile, rename, rm, stat, syncDirectory, withFile } = filesIn(dir);
+
+  async function exists(path: string): Promise<boolean> {
+    return (await readText(path)) !== null;
+  }
+
+  async function readText(path: string): Promise<string | null> {
+    try {
+      return (await readFile(path)).toString();
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
+      throw error;
+    }
+  }
+
   function placeOf(name: string): { readonly path: string; readonly fresh: string; readonly former: string } {
     if (!name_rule.test(name))
       throw new DriverError('invalid', `backup ${JSON.stringify(name)}: expected the name of an instance`);
@@ -44,7 +45,7 @@ export function createBackupDriver(dir: string): BackupDriver {
   /** Every backup that comes or goes changes the directory. null: there is none. */
   async function changedAt(): Promise<number | null> {
     try {
-      return (await stat(dir)).mtimeMs;
+      return (await stat(dir)).mtime_ms;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
       throw error;
@@ -92,13 +93,10 @@ export function createBackupDriver(dir: string): BackupDriver {
 
     async complete(name, description) {
       const { path, fresh, former } = placeOf(name);
-      const handle = await open(join(fresh, description_file), 'w', 0o600);
-      try {
-        await handle.writeFile(description);
-        await handle.sync();
-      } finally {
-        await handle.close();
-      }
+      await withFile(join(fresh, description_file), 'w', async (file) => {
+        await file.write(Buffer.from(description), 0);
+        await file.sync();
+      });
       await syncDirectory(fresh);
       if (await exists(join(path, description_file))) await rename(path, former);
       // Not a complete one.

@@ -5,10 +5,10 @@
  * Every run ends: a script after {@link script_timeout_ms}, all of a directory after {@link run_timeout_ms}.
  */
 import { constants } from 'node:fs';
-import { access, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { default_path } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
+import { filesFor, isHanging } from '../storage/storage-files.ts';
 import type { HookDriver, HookReport } from '../types.ts';
 
 export interface HookDriverOptions {
@@ -29,7 +29,7 @@ const script_name = /^[a-zA-Z0-9_-]+$/;
 
 async function namesIn(path: string): Promise<readonly string[]> {
   try {
-    return (await readdir(path)).sort();
+    return (await filesFor(path).readdir(path)).sort();
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') return [];
@@ -39,9 +39,10 @@ async function namesIn(path: string): Promise<readonly string[]> {
 
 async function isProgram(path: string): Promise<boolean> {
   try {
-    await access(path, constants.X_OK);
-    return (await stat(path)).isFile();
-  } catch {
+    await filesFor(path).access(path, constants.X_OK);
+    return (await filesFor(path).stat(path)).is_file;
+  } catch (error) {
+    if (isHanging(error)) throw error;
     // Not executable, or a link to nothing: Ganeti skips them, too.
     return false;
   }

@@ -7,10 +7,11 @@
  * naming another export tells a gate that nothing of the former can reach the disk any more.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, rm, stat } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { default_path, findProgram } from '../process/program-path.ts';
 import { createTurns } from '../process/turns.ts';
+import { filesFor } from '../storage/storage-files.ts';
 import {
   DriverError,
   type MirrorDriver,
@@ -280,7 +281,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             'invalid',
             `disk ${spec.disk}: the door of epoch ${closed_epoch} was closed, expected one above it, not ${spec.epoch}`,
           );
-        const { size } = await stat(spec.path);
+        const { size } = await filesFor(spec.path).stat(spec.path);
         if (size !== spec.size_bytes)
           throw new DriverError('invalid', `${spec.path} has ${size} bytes, expected ${spec.size_bytes}`);
         if (failed) await checkRoom(spec.path);

@@ -1,6 +1,6 @@
 /** Whether a copy that could not be written may be tried again. */
 import { constants } from 'node:fs';
-import { access, stat, statfs } from 'node:fs/promises';
+import { filesFor } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 
 const mib = 1 << 20;
@@ -9,6 +9,7 @@ const least_bytes = 16 * mib;
 
 /** @throws DriverError when its file system is read-only, or has no room for what the file has no blocks for yet */
 export async function checkRoom(path: string): Promise<void> {
+  const { access, stat, statfs } = filesFor(path);
   await access(path, constants.W_OK).catch((error: Error) => {
     throw new DriverError('failed', `"${path}" cannot be written: ${error.message}`);
   });

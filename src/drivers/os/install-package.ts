@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
+import { filesFor } from '../storage/storage-files.ts';
 import { DriverError, type HelperRun, type OsDefinition } from '../types.ts';
 import { commonApiVersion } from './os-definition.ts';
 import { createEnvironment } from './os-environment.ts';
@@ -83,7 +84,7 @@ export async function installAnswers(
     key,
     [value, Object.hasOwn(run.visibility, key) ? run.visibility[key] : 'public'],
   ]);
-  const read = (name: string) => readFile(join(definition.path, name));
+  const read = (name: string) => filesFor(definition.path).readFile(join(definition.path, name));
   const answers = new Map([
     ['os/os-install-package', archive],
     ['os/package', archive],

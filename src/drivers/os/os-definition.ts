@@ -2,10 +2,10 @@
  * Reads OS definitions, the directories in which a script installs an operating system: Ganeti's interface, in the
  * versions 10, 15 and 20. An invalid definition is reported with the reason, never left out.
  */
-import { constants, type Stats } from 'node:fs';
-import { access, readdir, readFile, stat } from 'node:fs/promises';
+import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { type FileStats, filesFor, filesIn } from '../storage/storage-files.ts';
 import { type OsDefinition, os_image_param } from '../types.ts';
 
 export const known_api_versions: readonly number[] = [10, 15, 20];
@@ -23,7 +23,8 @@ class Invalid extends Error {}
 
 async function readLines(path: string): Promise<readonly string[] | null> {
   try {
-    return (await readFile(path, 'utf8'))
+    return (await filesFor(path).readFile(path))
+      .toString()
       .split('\n')
       .map((line) => line.trim())
       .filter((line) => line !== '' && !line.startsWith('#'));
@@ -34,9 +35,9 @@ async function readLines(path: string): Promise<readonly string[] | null> {
 }
 
 /** Only a path that does not exist is missing; one that cannot be looked at is an error to tell. */
-async function statOrNull(path: string): Promise<Stats | null> {
+async function statOrNull(path: string): Promise<FileStats | null> {
   try {
-    return await stat(path);
+    return await filesFor(path).stat(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') return null;
@@ -47,12 +48,14 @@ async function statOrNull(path: string): Promise<Stats | null> {
 async function requireScript(directory: string, name: string): Promise<void> {
   const path = join(directory, name);
   const found = await statOrNull(path);
-  if (found === null || !found.isFile()) throw new Invalid(`script "${name}" is missing`);
-  await access(path, constants.X_OK).catch((error: NodeJS.ErrnoException) => {
-    throw new Invalid(
-      error.code === 'EACCES' ? `script "${name}" is not executable` : `${path}: ${error.message}`,
-    );
-  });
+  if (found === null || !found.is_file) throw new Invalid(`script "${name}" is missing`);
+  await filesFor(path)
+    .access(path, constants.X_OK)
+    .catch((error: NodeJS.ErrnoException) => {
+      throw new Invalid(
+        error.code === 'EACCES' ? `script "${name}" is not executable` : `${path}: ${error.message}`,
+      );
+    });
 }
 
 async function apiVersions(directory: string): Promise<readonly number[]> {
@@ -128,7 +131,7 @@ export async function readOsDefinition(path: string, name: string): Promise<OsDe
 /** Null: nothing there, or no directory. An entry that cannot be looked at is told, not left out. */
 async function definitionAt(path: string, name: string): Promise<OsDefinition | null> {
   try {
-    if (!(await statOrNull(path))?.isDirectory()) return null;
+    if (!(await statOrNull(path))?.is_directory) return null;
   } catch (error) {
     if (!(error instanceof Invalid)) throw error;
     return {
@@ -148,10 +151,12 @@ async function definitionAt(path: string, name: string): Promise<OsDefinition | 
 export async function listOsDefinitions(paths: readonly string[]): Promise<readonly OsDefinition[]> {
   const found = new Map<string, OsDefinition>();
   for (const path of paths) {
-    const names = await readdir(path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return [];
-      throw error;
-    });
+    const names = await filesIn(path)
+      .readdir(path)
+      .catch((error: NodeJS.ErrnoException) => {
+        if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return [];
+        throw error;
+      });
     for (const name of names.sort()) {
       if (found.has(name) || name.startsWith('.')) continue;
       const definition = await definitionAt(join(path, name), name);

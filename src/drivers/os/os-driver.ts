@@ -4,11 +4,12 @@
  * it or us: a left-over writer could write to a disk that somebody else owns by then.
  */
 import { createWriteStream, type WriteStream } from 'node:fs';
-import { mkdir, stat } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { tapName } from '../network/tap.ts';
 import { containedArgv } from '../process/contained-argv.ts';
 import { runCommand } from '../process/run-command.ts';
+import { filesFor } from '../storage/storage-files.ts';
 import {
   DriverError,
   type HelperRun,
@@ -139,27 +140,29 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       log.add(line);
       onLine(line);
     };
-    const cwd = definition.path;
+    // The child changes its directory by itself: spawn() would block the event loop on a share that hangs.
+    const command = async (name: string, ...args: readonly string[]) => [
+      ...['/usr/bin/env', '-C', definition.path],
+      ...(await containedArgv([join(definition.path, name), ...args])),
+    ];
     if (version >= 20) {
-      const argv = await containedArgv([join(cwd, 'verify'), 'parameters']);
+      const argv = await command('verify', 'parameters');
       await runCommand(argv, {
         timeout_ms: Math.min(verify_timeout_ms, run.timeout_ms),
         env: verifyEnvironment(run, version),
-        cwd,
         onLine: hear,
         signal,
       });
     }
     if (script.name === 'verify') return;
     const block_devices = await Promise.all(
-      run.guest.disks.map(async ({ path }) => (await stat(path)).isBlockDevice()),
+      run.guest.disks.map(async ({ path }) => (await filesFor(path).stat(path)).is_block_device),
     );
-    const argv = await containedArgv([join(cwd, script.name)]);
+    const argv = await command(script.name);
     await runCommand(argv, {
       timeout_ms: run.timeout_ms,
       admit: run.admit,
       env: { ...createEnvironment(run, version, block_devices), ...script.env },
-      cwd,
       onLine: hear,
       signal,
     });

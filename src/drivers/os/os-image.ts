@@ -1,6 +1,6 @@
 /** Reads the raw image that a disk is installed from: a file of this host, or what a URL answers. */
 import { constants } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
+import { filesFor } from '../storage/storage-files.ts';
 import { DriverError, type ImagePiece } from '../types.ts';
 
 const piece_bytes = 1 << 20;
@@ -16,13 +16,22 @@ interface Source {
 
 async function* fileChunks(path: string): AsyncGenerator<Uint8Array> {
   // Should it have become a pipe since it was looked at.
-  const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  yield* handle.createReadStream({ highWaterMark: piece_bytes });
+  const file = await filesFor(path).open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    for (let at = 0; ; ) {
+      const bytes = await file.read(piece_bytes, at);
+      if (bytes.length === 0) return;
+      at += bytes.length;
+      yield bytes;
+    }
+  } finally {
+    await file.close();
+  }
 }
 
 async function fromFile(path: string): Promise<Source> {
-  const found = await stat(path);
-  if (!found.isFile()) throw new Error('expected a regular file');
+  const found = await filesFor(path).stat(path);
+  if (!found.is_file) throw new Error('expected a regular file');
   return { size_bytes: found.size, chunks: fileChunks(path) };
 }
 

@@ -3,7 +3,7 @@
  * stable storage when these resolve.
  */
 import { constants } from 'node:fs';
-import { type FileHandle, link, open } from 'node:fs/promises';
+import { filesFor } from './storage-files.ts';
 
 const chunk_bytes = 4 << 20;
 /** Bytes that may wait in the page cache: more would hold up whoever else writes there. */
@@ -11,21 +11,16 @@ const unsynced_bytes = 256 << 20;
 const zeros = Buffer.alloc(chunk_bytes);
 const new_file = constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY | constants.O_NOFOLLOW;
 
-async function withFile<T>(path: string, flags: number, use: (handle: FileHandle) => Promise<T>): Promise<T> {
-  const handle = await open(path, flags, 0o600);
-  try {
-    return await use(handle);
-  } finally {
-    await handle.close();
-  }
+function growAndSync(path: string, flags: number, size_bytes: number): Promise<void> {
+  return filesFor(path).withFile(path, flags, async (file) => {
+    await file.grow(size_bytes);
+    await file.sync();
+  });
 }
 
 /** Zeros that take no room. */
 export function makeEmpty(path: string, size_bytes: number): Promise<void> {
-  return withFile(path, new_file, async (handle) => {
-    await handle.truncate(size_bytes);
-    await handle.sync();
-  });
+  return growAndSync(path, new_file, size_bytes);
 }
 
 /**
@@ -33,17 +28,16 @@ export function makeEmpty(path: string, size_bytes: number): Promise<void> {
  * different file systems, or this one knows no second names.
  */
 export async function takeOver(path: string, source: string, size_bytes: number): Promise<boolean> {
+  // If the source hangs, that must not be blamed on the target's directory.
+  await filesFor(source).statfs(source);
   try {
-    await link(source, path);
+    await filesFor(path).link(source, path);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? '';
     if (['EXDEV', 'EPERM', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK'].includes(code)) return false;
     throw error;
   }
-  await withFile(path, constants.O_WRONLY | constants.O_NOFOLLOW, async (handle) => {
-    if ((await handle.stat()).size < size_bytes) await handle.truncate(size_bytes);
-    await handle.sync();
-  });
+  await growAndSync(path, constants.O_WRONLY | constants.O_NOFOLLOW, size_bytes);
   return true;
 }
 
@@ -55,36 +49,27 @@ export async function copyBytes(
   signal: AbortSignal,
   progress: (done_bytes: number) => void,
 ): Promise<void> {
-  await withFile(source, constants.O_RDONLY | constants.O_NOFOLLOW, (from) =>
-    withFile(path, new_file, async (to) => {
-      const buffer = Buffer.allocUnsafe(chunk_bytes);
+  await filesFor(source).withFile(source, constants.O_RDONLY | constants.O_NOFOLLOW, (from) =>
+    filesFor(path).withFile(path, new_file, async (to) => {
       let unsynced = 0;
       for (let at = 0; at < size_bytes; ) {
         signal.throwIfAborted();
-        const { bytesRead } = await from.read(buffer, 0, Math.min(chunk_bytes, size_bytes - at), at);
+        const bytes = await from.read(Math.min(chunk_bytes, size_bytes - at), at);
         // It was to grow and has not yet: what is missing is zeros.
-        if (bytesRead === 0) break;
-        const bytes = buffer.subarray(0, bytesRead);
-        if (!bytes.equals(zeros.subarray(0, bytesRead))) {
-          await writeAll(to, bytes, at);
-          unsynced += bytesRead;
+        if (bytes.length === 0) break;
+        if (!bytes.equals(zeros.subarray(0, bytes.length))) {
+          await to.write(bytes, at);
+          unsynced += bytes.length;
         }
-        at += bytesRead;
+        at += bytes.length;
         if (unsynced >= unsynced_bytes) {
-          await to.datasync();
+          await to.sync();
           unsynced = 0;
         }
         progress(at);
       }
-      await to.truncate(size_bytes);
+      await to.grow(size_bytes);
       await to.sync();
     }),
   );
-}
-
-async function writeAll(to: FileHandle, bytes: Buffer, at: number): Promise<void> {
-  for (let done = 0; done < bytes.length; ) {
-    const { bytesWritten } = await to.write(bytes, done, bytes.length - done, at + done);
-    done += bytesWritten;
-  }
 }

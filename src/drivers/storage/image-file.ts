@@ -6,26 +6,14 @@
  */
 
 import { createHash } from 'node:crypto';
-import { constants, fstatSync, ftruncateSync } from 'node:fs';
-import {
-  access,
-  type FileHandle,
-  lstat,
-  mkdir,
-  open,
-  realpath,
-  rename,
-  rm,
-  rmdir,
-  statfs,
-} from 'node:fs/promises';
+import { constants } from 'node:fs';
 import { basename, dirname, join, normalize, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
-import { syncDirectory } from '../process/durable-file.ts';
 import { type Capabilities, type DiskSpec, DriverError, type StorageDriver } from '../types.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
 import { withImageWriter } from './image-writer.ts';
+import { filesIn, isHanging, type OpenFile, type StorageFiles } from './storage-files.ts';
 
 export interface ImageFileOptions {
   /** The directories under which disks may be, asked each time (the configuration may change). */
@@ -41,6 +29,7 @@ interface Place {
   readonly path: string;
   readonly directory: string;
   readonly base: string;
+  readonly files: StorageFiles;
 }
 
 const inside = (base: string, path: string): boolean => {
@@ -80,11 +69,11 @@ export function createImageFileDriver(
         `disk path "${path}": expected the disk's uuid ${disk.uuid} in the file's name`,
       );
     }
-    return { path, directory: dirname(path), base };
+    return { path, directory: dirname(path), base, files: filesIn(base) };
   }
 
-  async function checkBase(base: string): Promise<void> {
-    const stat = await lstat(await realpath(base).catch(() => base)).catch((error: unknown) => {
+  async function checkBase({ base, files }: Place): Promise<void> {
+    const stat = await files.stat(base).catch((error: unknown) => {
       if (codeOf(error) !== 'ENOENT') throw error;
       throw new DriverError(
         'not-found',
@@ -92,19 +81,19 @@ export function createImageFileDriver(
         'create it, or mount what belongs there',
       );
     });
-    if (!stat.isDirectory())
+    if (!stat.is_directory)
       throw new DriverError('invalid', `${template} storage directory "${base}" is not a directory`);
   }
 
   /** The instance's directory must be a real one, as must one between it and the base: a link could lead anywhere. */
   async function checkDirectory(where: Place): Promise<boolean> {
-    const stat = await lstat(where.directory).catch((error: unknown) => {
+    const stat = await where.files.lstat(where.directory).catch((error: unknown) => {
       if (codeOf(error) === 'ENOENT') return null;
       throw error;
     });
     if (stat === null) return false;
-    const expected = join(await realpath(where.base), relative(where.base, where.directory));
-    if (!stat.isDirectory() || (await realpath(where.directory)) !== expected) {
+    const expected = join(await where.files.realpath(where.base), relative(where.base, where.directory));
+    if (!stat.is_directory || (await where.files.realpath(where.directory)) !== expected) {
       throw new DriverError(
         'invalid',
         `"${where.directory}" is not a plain directory in "${where.base}": refused`,
@@ -119,9 +108,9 @@ export function createImageFileDriver(
     const above = dirname(where.directory);
     if (inside(where.base, above)) {
       await makeDirectory({ ...where, directory: above });
-      await syncDirectory(where.base);
+      await where.files.syncDirectory(where.base);
     }
-    await mkdir(where.directory, { mode: 0o750 }).catch((error: unknown) => {
+    await where.files.mkdir(where.directory, { mode: 0o750 }).catch((error: unknown) => {
       if (codeOf(error) !== 'EEXIST') throw error;
     });
     if (!(await checkDirectory(where)))
@@ -130,19 +119,19 @@ export function createImageFileDriver(
 
   /** Size in bytes; null when there is no such file. Anything but a regular file is refused. */
   async function existing(where: Place): Promise<number | null> {
-    await checkBase(where.base);
+    await checkBase(where);
     if (!(await checkDirectory(where))) return null;
-    const stat = await lstat(where.path).catch((error: unknown) => {
+    const stat = await where.files.lstat(where.path).catch((error: unknown) => {
       if (codeOf(error) === 'ENOENT') return null;
       throw error;
     });
     if (stat === null) return null;
-    if (!stat.isFile()) throw new DriverError('invalid', `"${where.path}" is not a regular file: refused`);
+    if (!stat.is_file) throw new DriverError('invalid', `"${where.path}" is not a regular file: refused`);
     return stat.size;
   }
 
   async function checkSpace(where: Place, size_bytes: number): Promise<void> {
-    const { bavail, bsize } = await statfs(dirname(where.directory));
+    const { bavail, bsize } = await where.files.statfs(dirname(where.directory));
     const free = bavail * bsize;
     if (size_bytes > free) {
       throw new DriverError(
@@ -155,8 +144,8 @@ export function createImageFileDriver(
 
   async function removeDirectoryIfEmpty(where: Place): Promise<void> {
     try {
-      await rmdir(where.directory);
-      await syncDirectory(dirname(where.directory));
+      await where.files.rmdir(where.directory);
+      await where.files.syncDirectory(dirname(where.directory));
     } catch (error) {
       // Other disks of the instance are still in it, or it has gone meanwhile.
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(codeOf(error))) throw error;
@@ -188,13 +177,13 @@ export function createImageFileDriver(
     const temporary = join(where.directory, `.${basename(where.path)}.new`);
     try {
       await makeDirectory(where);
-      await rm(temporary, { force: true });
+      await where.files.rm(temporary, { force: true });
       await fill(temporary, size_bytes, () => checkSpace(where, size_bytes));
-      await rename(temporary, where.path);
-      await syncDirectory(where.directory);
-      await syncDirectory(dirname(where.directory));
+      await where.files.rename(temporary, where.path);
+      await where.files.syncDirectory(where.directory);
+      await where.files.syncDirectory(dirname(where.directory));
     } catch (error) {
-      await rm(temporary, { force: true });
+      await where.files.rm(temporary, { force: true });
       await removeDirectoryIfEmpty(where);
       if (codeOf(error) === 'ENOSPC' || codeOf(error) === 'EDQUOT')
         throw new DriverError('no-space', `no room for "${where.path}"`, 'free some space');
@@ -212,29 +201,23 @@ export function createImageFileDriver(
   async function withFile<T>(
     disk: DiskSpec,
     flags: number,
-    use: (handle: FileHandle, path: string) => Promise<T>,
+    use: (handle: OpenFile, path: string) => Promise<T>,
   ): Promise<T> {
     const where = place(disk);
     if ((await existing(where)) === null)
       throw new DriverError('not-found', `"${where.path}" does not exist`);
-    const handle = await open(where.path, flags | constants.O_NOFOLLOW);
-    try {
-      return await use(handle, where.path);
-    } finally {
-      await handle.close();
-    }
+    return where.files.withFile(where.path, flags | constants.O_NOFOLLOW, (file) => use(file, where.path));
   }
 
   const read = (disk: DiskSpec, offset: number, length: number): Promise<Uint8Array> =>
     withFile(disk, constants.O_RDONLY, async (handle, path) => {
-      const bytes = new Uint8Array(length);
-      const { bytesRead } = await handle.read(bytes, 0, length, offset);
-      if (bytesRead !== length)
+      const bytes = await handle.read(length, offset);
+      if (bytes.length !== length)
         throw new DriverError(
           'failed',
-          `"${path}": ${bytesRead} bytes from ${offset} on, expected ${length}`,
+          `"${path}": ${bytes.length} bytes from ${offset} on, expected ${length}`,
         );
-      return bytes;
+      return new Uint8Array(bytes.buffer, bytes.byteOffset, length);
     });
 
   const fenced: NonNullable<StorageDriver['fenced']> = (fence, use) =>
@@ -261,13 +244,13 @@ export function createImageFileDriver(
       const free_mib: Record<string, number> = {};
       for (const dir of dirs) {
         try {
-          await access(dir, constants.W_OK | constants.X_OK);
-          const { bavail, bsize } = await statfs(dir);
+          await filesIn(dir).access(dir, constants.W_OK | constants.X_OK);
+          const { bavail, bsize } = await filesIn(dir).statfs(dir);
           free_mib[dir] = Math.floor((bavail * bsize) / mib);
         } catch (error) {
           return {
             available: false,
-            reason: `${template} storage directory "${dir}": ${String((error as Error).message)}; create or mount it`,
+            reason: `${template} storage directory "${dir}": ${String((error as Error).message)}${isHanging(error) ? '' : '; create or mount it'}`,
             details: { free_mib },
           };
         }
@@ -302,8 +285,7 @@ export function createImageFileDriver(
 
     grow: (disk) =>
       withFile(disk, constants.O_WRONLY, async (handle) => {
-        // At once: whoever else makes it larger meanwhile must not have it made smaller again.
-        if (fstatSync(handle.fd).size < disk.size * mib) ftruncateSync(handle.fd, disk.size * mib);
+        await handle.grow(disk.size * mib);
         await handle.sync();
       }),
 
@@ -322,11 +304,7 @@ export function createImageFileDriver(
     read,
 
     write: (disk, offset, bytes) =>
-      withFile(disk, constants.O_WRONLY, async (handle, path) => {
-        const { bytesWritten } = await handle.write(bytes, 0, bytes.byteLength, offset);
-        if (bytesWritten !== bytes.byteLength)
-          throw new DriverError('failed', `"${path}": ${bytesWritten} of ${bytes.byteLength} bytes written`);
-      }),
+      withFile(disk, constants.O_WRONLY, (handle) => handle.write(bytes, offset)),
 
     sync: (disk) => withFile(disk, constants.O_WRONLY, (handle) => handle.sync()),
 
@@ -334,10 +312,10 @@ export function createImageFileDriver(
       const where = place(disk);
       const present = await existing(where);
       if (!(await checkDirectory(where))) return;
-      await rm(join(where.directory, `.${basename(where.path)}.new`), { force: true });
+      await where.files.rm(join(where.directory, `.${basename(where.path)}.new`), { force: true });
       if (present !== null) {
-        await rm(where.path);
-        await syncDirectory(where.directory);
+        await where.files.rm(where.path);
+        await where.files.syncDirectory(where.directory);
       }
       await removeDirectoryIfEmpty(where);
     },

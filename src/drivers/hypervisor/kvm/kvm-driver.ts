@@ -6,12 +6,13 @@
  */
 
 import { existsSync } from 'node:fs';
-import { access, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readCpuTopology } from '../../process/cpu-topology.ts';
 import { default_path } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { createTurns } from '../../process/turns.ts';
+import { filesFor, isHanging } from '../../storage/storage-files.ts';
 import {
   DriverError,
   type GuestInfo,
@@ -155,10 +156,15 @@ async function checkFiles(guest: Pick<GuestSpec, 'name' | 'hvparams' | 'disks' |
   ];
   for (const [what, path] of wanted) {
     if (typeof path !== 'string' || path === '' || isUrl(path)) continue;
-    await access(path).catch((error: NodeJS.ErrnoException) => {
-      const problem = error.code === 'ENOENT' ? 'no such file' : error.message;
-      throw new DriverError('not-found', `${what} of ${guest.name}: "${path}": ${problem}`);
-    });
+    await filesFor(path)
+      .access(path)
+      .catch((error: NodeJS.ErrnoException) => {
+        const problem = error.code === 'ENOENT' ? 'no such file' : error.message;
+        throw new DriverError(
+          isHanging(error) ? 'timeout' : 'not-found',
+          `${what} of ${guest.name}: "${path}": ${problem}`,
+        );
+      });
   }
 }
 

@@ -1,9 +1,10 @@
 /** A guest's screen by VNC or SPICE: where it listens on this host, and who is let in. */
 import { once } from 'node:events';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
+import { filesFor } from '../../storage/storage-files.ts';
 import { DriverError, type GuestSpec } from '../../types.ts';
 import { dh_params } from './dh-params.ts';
 import { escaped, flag, str } from './guest-devices.ts';
@@ -88,7 +89,7 @@ async function vnc(
 /** By a copy: QEMU would take the end of the line for a part of the password. */
 async function password(path: string, files: GuestFiles): Promise<readonly string[]> {
   if (path === '') return [];
-  const [line = ''] = (await readFile(path, 'utf8')).split(/\r?\n/);
+  const [line = ''] = (await filesFor(path).readFile(path)).toString().split(/\r?\n/);
   if (line === '') throw new DriverError('invalid', `"${path}": expected a password in its first line`);
   await writeFile(files.password, line, { mode: 0o600 });
   return ['-object', `secret,id=screenpw,file=${escaped(files.password)}`];

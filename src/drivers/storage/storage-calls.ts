@@ -1,0 +1,155 @@
+/**
+ * Sends calls to the storage helper, and keeps a directory that hangs from holding up the others.
+ *
+ * A call on a hard NFS mount neither fails nor can be canceled, so each directory may occupy only a few of the helper's
+ * threads. A call that has timed out may still take effect later. Until it has returned, every other call on its directory
+ * fails at once, so that nothing overtakes it.
+ */
+import { type ChildProcess, fork } from 'node:child_process';
+import { DriverError } from '../types.ts';
+import type { Answer, Calls, Request } from './storage-helper.ts';
+
+/** Beside this file: its source as source, its bundle as bundle (scripts/build.mjs). */
+const entry = new URL(
+  import.meta.url.endsWith('.ts') ? './storage-helper.ts' : './storage-helper.mjs',
+  import.meta.url,
+);
+
+const helper_threads = 128;
+const most_running = 8;
+const most_waiting = 4096;
+/** After this process or its host was frozen, the timer fires before the answer has been read. */
+const grace_ms = 1_000;
+
+interface Call extends Request {
+  readonly lane: Lane;
+  readonly made_ms: number;
+  /** Only the first use has an effect. */
+  settle(error: Error | null, value?: unknown): void;
+}
+
+/** The calls on one directory. */
+interface Lane {
+  readonly directory: string;
+  readonly waiting: Set<Call>;
+  readonly running: Set<Call>;
+  /** Those of the running calls that have timed out. */
+  readonly overdue: Set<Call>;
+}
+
+const lanes = new Map<string, Lane>();
+const sent = new Map<number, Call>();
+let helper: ChildProcess | null = null;
+let last_id = 0;
+
+function startHelper(): ChildProcess {
+  const child = fork(entry, [], {
+    cwd: '/',
+    env: { UV_THREADPOOL_SIZE: String(helper_threads), MALLOC_ARENA_MAX: '2' },
+    execArgv: ['--max-semi-space-size=1', '--v8-pool-size=1'],
+    serialization: 'advanced',
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+  });
+  const ended = (why: string): void => {
+    if (helper !== child) return;
+    helper = null;
+    for (const id of [...sent.keys()])
+      answered({ id, error: { message: `the storage helper ended (${why})`, code: undefined } });
+  };
+  child.on('message', answered);
+  child.on('exit', (code, signal) => ended(signal ?? `status ${code}`));
+  child.on('error', (error) => ended(error.message));
+  // The timer of a call keeps this process alive; the helper does not.
+  child.unref();
+  child.channel?.unref();
+  return child;
+}
+
+function answered({ id, value, error }: Answer): void {
+  const call = sent.get(id);
+  if (call === undefined) return;
+  sent.delete(id);
+  call.lane.running.delete(call);
+  call.lane.overdue.delete(call);
+  call.settle(error ? Object.assign(new Error(error.message), { code: error.code }) : null, value);
+  advance(call.lane);
+}
+
+function advance(lane: Lane): void {
+  for (const call of lane.waiting) {
+    if (lane.running.size >= most_running || lane.overdue.size > 0) break;
+    lane.waiting.delete(call);
+    try {
+      helper ??= startHelper();
+      // If it cannot be sent, the helper has ended, and its exit fails the call.
+      helper.send({ id: call.id, name: call.name, args: call.args } satisfies Request, () => undefined);
+      lane.running.add(call);
+      sent.set(call.id, call);
+    } catch (error) {
+      call.settle(new DriverError('failed', `cannot start the storage helper: ${(error as Error).message}`));
+    }
+  }
+  if (lane.running.size === 0) lanes.delete(lane.directory);
+}
+
+function hangs({ lane, made_ms }: Call): DriverError {
+  const seconds = Math.round((performance.now() - made_ms) / 1000);
+  return new DriverError(
+    'timeout',
+    `the storage at "${lane.directory}" has not answered for ${seconds} s`,
+    'check its file server or disk',
+  );
+}
+
+/** Fails a call that has not been sent. A file is still closed, once its directory answers again. */
+function refuse(call: Call, error: Error): void {
+  if (call.name !== 'close') call.lane.waiting.delete(call);
+  call.settle(error);
+}
+
+function timeOut(call: Call): void {
+  const { lane } = call;
+  if (lane.running.has(call)) {
+    lane.overdue.add(call);
+    call.settle(hangs(call));
+    for (const other of lane.waiting) refuse(other, hangs(call));
+  } else refuse(call, hangs(call));
+}
+
+/**
+ * Makes one call in the helper. Rejects as `node:fs` does, or with a DriverError `timeout`, after which a change may
+ * still take place.
+ */
+export function callStorage<N extends keyof Calls>(
+  directory: string,
+  timeout_ms: number,
+  name: N,
+  ...args: Parameters<Calls[N]>
+): Promise<Awaited<ReturnType<Calls[N]>>> {
+  const lane = lanes.get(directory) ?? {
+    directory,
+    waiting: new Set(),
+    running: new Set(),
+    overdue: new Set(),
+  };
+  lanes.set(directory, lane);
+  return new Promise((resolve, reject) => {
+    let timer = setTimeout(() => {
+      timer = setTimeout(() => timeOut(call), grace_ms);
+    }, timeout_ms);
+    const call: Call = {
+      ...{ id: ++last_id, name, args, lane, made_ms: performance.now() },
+      settle(error, value) {
+        clearTimeout(timer);
+        if (error === null) resolve(value as Awaited<ReturnType<Calls[N]>>);
+        else reject(error);
+      },
+    };
+    lane.waiting.add(call);
+    const [overdue] = lane.overdue;
+    if (overdue !== undefined) refuse(call, hangs(overdue));
+    else if (lane.waiting.size > most_waiting)
+      refuse(call, new DriverError('failed', `more than ${most_waiting} calls wait for "${directory}"`));
+    else advance(lane);
+  });
+}

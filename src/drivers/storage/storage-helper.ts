@@ -1,0 +1,107 @@
+/**
+ * The process that makes the agent's calls on the operator's storage (storage-files.ts). It makes single calls only, so
+ * that an operation which the agent has given up does not go on here. No call is synchronous: the event loop must stay free
+ * to notice that the agent has ended.
+ */
+import type { Stats } from 'node:fs';
+import * as fs from 'node:fs/promises';
+
+export interface Request {
+  readonly id: number;
+  readonly name: keyof Calls;
+  readonly args: readonly unknown[];
+}
+
+export interface Answer {
+  readonly id: number;
+  readonly value?: unknown;
+  readonly error?: { readonly message: string; readonly code: string | undefined };
+}
+
+export type Calls = typeof calls;
+
+const handles = new Map<number, fs.FileHandle>();
+/** The last enlargement of each file that is being enlarged. */
+const growing = new Map<string, Promise<unknown>>();
+const zeros = Buffer.alloc(4 << 20);
+
+function handleOf(id: number): fs.FileHandle {
+  const handle = handles.get(id);
+  if (handle === undefined) throw new Error('the file was closed when the storage helper was restarted');
+  return handle;
+}
+
+const plain = (stats: Stats) => ({
+  size: stats.size,
+  blocks: stats.blocks,
+  mtime_ms: stats.mtimeMs,
+  is_file: stats.isFile(),
+  is_directory: stats.isDirectory(),
+  is_block_device: stats.isBlockDevice(),
+});
+
+const calls = {
+  access: (path: string, mode?: number) => fs.access(path, mode),
+  stat: (path: string) => fs.stat(path).then(plain),
+  lstat: (path: string) => fs.lstat(path).then(plain),
+  statfs: (path: string) => fs.statfs(path).then(({ bsize, blocks, bavail }) => ({ bsize, blocks, bavail })),
+  realpath: (path: string) => fs.realpath(path),
+  readdir: async (path: string) =>
+    (await fs.readdir(path, { withFileTypes: true })).map((entry) => ({
+      name: entry.name,
+      is_file: entry.isFile(),
+      is_directory: entry.isDirectory(),
+    })),
+  readFile: (path: string): Promise<Buffer> => fs.readFile(path),
+  mkdir: (path: string, options: { mode: number; recursive?: boolean }) => fs.mkdir(path, options),
+  rmdir: (path: string) => fs.rmdir(path),
+  rm: (path: string, options?: { force?: boolean; recursive?: boolean }) => fs.rm(path, options),
+  rename: (from: string, to: string) => fs.rename(from, to),
+  link: (from: string, to: string) => fs.link(from, to),
+
+  async open(id: number, path: string, flags: number | string): Promise<void> {
+    handles.set(id, await fs.open(path, flags, 0o600));
+  },
+  async close(id: number): Promise<void> {
+    const handle = handles.get(id);
+    handles.delete(id);
+    await handle?.close();
+  },
+  /** A number stands for that many zeros, which is most of a sparse image. */
+  async read(id: number, length: number, offset: number): Promise<Buffer | number> {
+    const { buffer, bytesRead } = await handleOf(id).read(Buffer.allocUnsafe(length), 0, length, offset);
+    const bytes = buffer.subarray(0, bytesRead);
+    return bytes.equals(zeros.subarray(0, bytesRead)) ? bytesRead : bytes;
+  },
+  write: async (id: number, bytes: Uint8Array, offset: number) =>
+    (await handleOf(id).write(bytes, 0, bytes.byteLength, offset)).bytesWritten,
+  sync: (id: number) => handleOf(id).sync(),
+  /** Never shrinks the file: enlargements of one file take turns. */
+  async grow(id: number, path: string, size: number): Promise<void> {
+    const handle = handleOf(id);
+    const enlarge = async () => {
+      if ((await handle.stat()).size < size) await handle.truncate(size);
+    };
+    const turn = (growing.get(path) ?? Promise.resolve()).then(enlarge, enlarge);
+    growing.set(path, turn);
+    await turn.finally(() => growing.get(path) === turn && growing.delete(path));
+  },
+};
+
+async function answer({ id, name, args }: Request): Promise<Answer> {
+  try {
+    return { id, value: await (calls[name] as (...args: readonly unknown[]) => Promise<unknown>)(...args) };
+  } catch (error) {
+    const { message, code } = error as NodeJS.ErrnoException;
+    return { id, error: { message, code } };
+  }
+}
+
+// An ordinary exit would wait for the calls that hang, and let them finish.
+const die = () => process.kill(process.pid, 'SIGKILL');
+process.on('disconnect', die);
+// A signal to the whole process group is meant for the agent, which may still need its storage while it stops.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
+process.on('message', async (request: Request) => {
+  process.send?.(await answer(request), (error: Error | null) => error && die());
+});
