@@ -4,9 +4,10 @@
  * key's public half, and its private half once for each node, sealed to the node's own identity; so it is where the log
  * is, and no host has a file of it.
  *
- * The key is made with the first secret, in one entry with all that may read it, and never replaced: what was sealed to
+ * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that may read it, and never replaced: what was sealed to
  * it would be lost. A node that joins later is given it by the first that has it.
  */
+import { createHash } from 'node:crypto';
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import { cluster_key } from '../config/keys.ts';
@@ -36,6 +37,10 @@ export interface ClusterKey {
 
 const retry_ms = 2_000;
 
+const needsDomainSecret = ({ OP_ID, mode }: OpInput): boolean =>
+  (OP_ID === 'OP_BACKUP_PREPARE' && mode === 'remote') ||
+  (OP_ID === 'OP_INSTANCE_CREATE' && mode === 'remote-import');
+
 export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   const { env, state, sealer, node_uuid } = deps;
   let making: Promise<void> | null = null;
@@ -64,7 +69,11 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   async function make(): Promise<void> {
     const { public_key, private_key } = needSealer().makeKey();
     const time = env.wall_s();
-    const publish: Command = { type: 'cluster-set', time, changes: { secrets_key: public_key } };
+    // In the key's own entry, so that it cannot replace a domain secret that somebody has given.
+    const random = createHash('sha256').update(`domain secret ${private_key}`).digest('hex');
+    const cluster_domain_secret = needSealer().seal({ public_key }, random);
+    const changes = { secrets_key: public_key, cluster_domain_secret };
+    const publish: Command = { type: 'cluster-set', time, changes };
     const nodes = state.list('nodes').map((node) => giveTo(node, private_key));
     await deps.propose({ type: 'batch', time, commands: [publish, ...nodes] });
   }
@@ -128,8 +137,9 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
 
   return {
     async sealJobs(jobs) {
-      let has_some = false;
-      for (const op of jobs.flatMap((job) => job.ops))
+      const ops = jobs.flatMap((job) => job.ops);
+      let has_some = ops.some(needsDomainSecret);
+      for (const op of ops)
         mapSecrets(op, (value) => {
           has_some = true;
           return value;

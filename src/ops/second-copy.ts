@@ -80,6 +80,15 @@ function waitingText(ctx: RunContext, uuid: string): string {
   return `waits for the second copy of instance ${name}${left_mib > 0 ? `: ${left_mib} MiB are left` : ''}`;
 }
 
+/** What a node reports of mirrored disks whose guests never open them. */
+export const copiesNoDisks = (hypervisor: string): string => `hypervisor ${hypervisor} copies no disks`;
+
+/** Why its second copy will never be up to date, however long one waits; null: it may be. */
+export function neverCopied(ctx: RunContext, uuid: string): string | null {
+  const text = copiesNoDisks(ctx.state.get('instances', uuid)?.hypervisor ?? '');
+  return reported(ctx, uuid).some(({ problem }) => problem === text) ? text : null;
+}
+
 /** Why it is no use to wait; null: it is. */
 function hindrance(ctx: RunContext, uuid: string): string | null {
   const instance = ctx.state.get('instances', uuid);
@@ -89,7 +98,9 @@ function hindrance(ctx: RunContext, uuid: string): string | null {
     return 'it has no second copy';
   if (instance.admin_state !== 'up')
     return 'it is down, and its second copy is brought up to date only while it runs';
-  return cancelWanted(ctx) ? 'the job was canceled before its second copy was up to date' : null;
+  if (cancelWanted(ctx)) return 'the job was canceled before its second copy was up to date';
+  const never = neverCopied(ctx, uuid);
+  return never && `its second copy is not up to date yet (${never})`;
 }
 
 /**

@@ -108,10 +108,10 @@ describe('between two clusters', { timeout: 900_000 }, () => {
   });
 
   test('without the same secret nothing begins', async () => {
+    // A new cluster has a secret of its own.
     const prepared = await ask<number>(from, 'PUT', '/2/instances/web1/prepare-export?mode=remote');
     const { status, opresult } = await ended(from, prepared);
-    assert.equal(status, 'error');
-    assert.match(JSON.stringify(opresult), /no domain secret: skein cluster renew-crypto/);
+    assert.equal(status, 'success', JSON.stringify(opresult));
 
     await shareSecret(from, secret);
     await shareSecret(to, `${secret}, or so it thinks`);

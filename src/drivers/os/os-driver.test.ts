@@ -9,6 +9,7 @@ import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { waitFor } from '../testing/wait-for.ts';
 import type { DriverError, OsDriver, OsRun } from '../types.ts';
 import { createOsDriver } from './os-driver.ts';
+import { verifyEnvironment } from './os-environment.ts';
 
 interface Rig {
   readonly top: string;
@@ -252,4 +253,8 @@ test('what is private is struck from all that a script says', async (t) => {
   const all = [...heard, await readFile(join(top, 'logs', 'create.log'), 'utf8')].join('\n');
   assert.match(all, /is <redacted>/);
   assert.doesNotMatch(all, /hunter|sword|second-line/);
+});
+
+test('OS_VARIANT is empty, not unset, for a definition of API 10', () => {
+  assert.equal(verifyEnvironment({ os: 'demo', osparams: {} }, 10).OS_VARIANT, '');
 });

@@ -33,7 +33,8 @@ export function verifyEnvironment(
     OS_NAME: name,
     DEBUG_LEVEL: '0',
   };
-  if (api_version >= 15) env.OS_VARIANT = variant;
+  // Always set, as by Ganeti: scripts that run with `set -u` read it.
+  env.OS_VARIANT = api_version >= 15 ? variant : '';
   for (const [key, value] of Object.entries(run.osparams)) env[parameterVariable(key)] = value;
   return env;
 }

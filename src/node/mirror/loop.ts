@@ -4,6 +4,7 @@
  * does not answer. What to do is decided in decide.ts; here it is done, one act a disk at a time, each with a bound, each
  * looked at anew with the next look.
  */
+
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
@@ -11,6 +12,7 @@ import { cluster_key } from '../../config/keys.ts';
 import type { Disk, Instance } from '../../config/model.ts';
 import { soundNodeIn } from '../../config/sound-copy.ts';
 import type { HypervisorDriver, MirrorJob, MirrorPeer, MirrorStatus } from '../../drivers/types.ts';
+import { copiesNoDisks } from '../../ops/second-copy.ts';
 import { type Drivers, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
 import { instancePriority } from '../ha/decide.ts';
@@ -192,8 +194,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       found.map(async ({ driver, disks }) => {
         if (driver.ignores_disks) {
           // Or jobs would wait for it.
-          for (const { disk } of disks)
-            memoryOf(disk.uuid).problem = `hypervisor ${driver.name} copies no disks`;
+          for (const { disk } of disks) memoryOf(disk.uuid).problem = copiesNoDisks(driver.name);
           return;
         }
         const { name } = disks[0]!.instance;

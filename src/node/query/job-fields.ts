@@ -1,9 +1,18 @@
 /** Fields of jobs, and of the locks that they hold. */
-import type { Job, JobOp } from '../../config/model.ts';
+import type { Job, JobOp, OpInput } from '../../config/model.ts';
 import { opcodeReasons } from '../../config/reason-trail.ts';
 import { withoutSecrets } from '../../config/secrets.ts';
 import { opSummary } from '../events.ts';
 import { type Field, field } from './field.ts';
+
+/** Ganeti's summaries of these name no object, and clients compare them whole. */
+const unnamed: ReadonlySet<string> = new Set([
+  ...['OP_TAGS_SET', 'OP_TAGS_DEL', 'OP_INSTANCE_RENAME', 'OP_GROUP_RENAME'],
+  ...['OP_CLUSTER_VERIFY', 'OP_CLUSTER_VERIFY_DISKS'],
+]);
+
+const summaryOf = (input: OpInput): string =>
+  opSummary(unnamed.has(input.OP_ID) ? { OP_ID: input.OP_ID } : input);
 
 type Moment = readonly [seconds: number, microseconds: number];
 
@@ -50,7 +59,7 @@ export const job_fields: readonly Field<JobRow>[] = [
     'Summary',
     'other',
     'List of per-opcode summaries',
-    ofOps(({ input }) => opSummary(input)),
+    ofOps(({ input }) => summaryOf(input)),
   ),
   field('priority', 'Priority', 'number', 'Current job priority (19 to -20)', priority),
   field('archived', 'Archived', 'bool', 'Whether job is archived', ({ archived }) => archived === true),

@@ -23,6 +23,8 @@ export const network_fields: readonly Field<NetworkRow>[] = [
   field('external_reservations', 'ExternalReservations', 'text', 'External reservations', (row) =>
     row.external_reservations.join(', '),
   ),
+  field('reserved_ranges', 'ReservedRanges', 'other', 'Reserved IPv4 ranges', (row) => row.reserved_ranges),
+  field('reserved_ranges6', 'ReservedIPv6', 'other', 'Reserved IPv6 ranges', (row) => row.reserved_ranges6),
   field(
     'group_list',
     'GroupList',

@@ -23,8 +23,12 @@ export interface NetworkRow extends Network {
   readonly reserved_count: number | null;
   /** `X` for each IPv4 address that is taken, `.` for each that is free; null: it has none, or more than a /16. */
   readonly map: string | null;
-  /** Addresses that no instance is given, the network's own and gateways as well: ranges in a network beyond a /16, and of IPv6. */
+  /** IPv4 addresses that no instance is given, the network's own and the gateway as well. Clients expect single ones, so at most 65,536. */
   readonly external_reservations: readonly string[];
+  /** All of them as ranges. */
+  readonly reserved_ranges: readonly string[];
+  /** The same for IPv6. */
+  readonly reserved_ranges6: readonly string[];
   readonly groups: readonly (readonly [group: string, mode: string, link: string, vlan: string])[];
   /** Names. */
   readonly instances: readonly string[];
@@ -38,6 +42,7 @@ export function networkRow(state: StateView, network: Network): NetworkRow {
   const prefix = network.network === null ? null : prefixRange(network.network);
   const small = prefix !== null && countOf([prefix]) <= most_shown;
   const reserved = reservedRanges(network);
+  const reserved4 = reserved.filter(({ first }) => isIPv4Value(first));
   const cluster = state.get('cluster', 'cluster')!;
   return {
     ...network,
@@ -47,10 +52,10 @@ export function networkRow(state: StateView, network: Network): NetworkRow {
       return small ? mapOf(prefix, reserved, used) : null;
     },
     get external_reservations() {
-      return reserved.flatMap((range) =>
-        small && isIPv4Value(range.first) ? valuesOf(range).map(addressText) : [rangeText(range)],
-      );
+      return valuesOf(reserved4).take(Number(most_shown)).map(addressText).toArray();
     },
+    reserved_ranges: reserved4.map(rangeText),
+    reserved_ranges6: reserved.filter(({ first }) => !isIPv4Value(first)).map(rangeText),
     groups: state
       .list('groups')
       .filter(({ networks }) => networks?.[uuid] !== undefined)
@@ -62,8 +67,8 @@ export function networkRow(state: StateView, network: Network): NetworkRow {
   };
 }
 
-function valuesOf({ first, last }: Range): readonly bigint[] {
-  return Array.from({ length: Number(last - first) + 1 }, (_, at) => first + BigInt(at));
+function* valuesOf(ranges: readonly Range[]): Generator<bigint> {
+  for (const { first, last } of ranges) for (let value = first; value <= last; value++) yield value;
 }
 
 function mapOf(prefix: Range, reserved: readonly Range[], used: ReadonlyMap<string, unknown>): string {

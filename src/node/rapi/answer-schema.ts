@@ -48,6 +48,8 @@ const shapes: ReadonlyMap<string, object> = new Map([
     'sinst_list',
     'node_list',
     'inst_list',
+    'reserved_ranges',
+    'reserved_ranges6',
     'summary',
     'opstatus',
   ),

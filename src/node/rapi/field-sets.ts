@@ -27,6 +27,7 @@ export const field_sets = {
   network: [
     ...['name', 'network', 'gateway', 'network6', 'gateway6', 'mac_prefix', 'free_count'],
     ...['reserved_count', 'map', 'group_list', 'inst_list', 'external_reservations', ...common],
+    ...['reserved_ranges', 'reserved_ranges6'],
   ],
   filter: ['watermark', 'priority', 'predicates', 'action', 'reason_trail', 'uuid'],
 } as const satisfies Partial<Record<QueryKind, readonly string[]>>;

@@ -21,7 +21,7 @@ const result = () => rowOf('filter', field_sets.filter);
 async function filterOf(request: RapiRequest, cluster: ClusterApi) {
   const uuid = request.path['uuid']!;
   const [row] = await cluster.rows(request, 'filter', field_sets.filter, ['==', 'uuid', uuid]);
-  if (!row) throw new HttpError(404, `Not Found: filter ${uuid}`);
+  if (!row) throw new HttpError(404, 'Not Found');
   return row;
 }
 

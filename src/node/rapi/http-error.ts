@@ -32,11 +32,14 @@ const entities: Readonly<Record<string, string>> = {
   "'": '&#x27;',
 };
 
-/** Clients make their exception of exactly these keys; the text is escaped as for HTML. */
+/**
+ * Clients make their exception of exactly these keys; the text is escaped as for HTML. Some tell that an object does not
+ * exist by the whole body of a 404, so that never says more than Ganeti's does.
+ */
 export function errorBody({ status, message }: HttpError) {
   return {
     code: status,
-    message: message.replace(/[&<>"']/g, (char) => entities[char]!),
+    message: status === 404 ? 'Not Found' : message.replace(/[&<>"']/g, (char) => entities[char]!),
     explain: explanations[status] ?? '',
   };
 }

@@ -100,21 +100,21 @@ const reinstall: Resource = {
   about: 'Stops the instance, installs its OS anew and starts it unless `start` is false',
   query: ['os', 'nostartup', 'reason'],
   opcodes: ['OP_INSTANCE_SHUTDOWN', 'OP_INSTANCE_REINSTALL', 'OP_INSTANCE_STARTUP'],
-  schema: () =>
-    objectOf({ os: { type: 'string' }, osparams: { type: 'object' }, start: { type: 'boolean' } }),
+  // Ganeti ignores other keys here, and clients send some, such as `clear_osparams`.
+  schema: () => ({
+    ...objectOf({ os: { type: 'string' }, osparams: { type: 'object' }, start: { type: 'boolean' } }),
+    additionalProperties: true,
+  }),
   answer(request, cluster) {
     const { query } = request;
     const old_way = query.has('os') || query.has('nostartup');
-    if (old_way && request.body !== undefined)
+    if (old_way && Object.keys(dictBody(request.body)).length > 0)
       throw new HttpError(400, "Can't combine query and body parameters");
     const {
       start = true,
       os,
       osparams,
-      ...more
     } = old_way ? { os: query.text('os'), start: !query.flag('nostartup') } : dictBody(request.body);
-    const unknown = Object.keys(more)[0];
-    if (unknown !== undefined) throw new HttpError(400, `Invalid body parameters: ${unknown} is not known`);
     if (typeof start !== 'boolean')
       throw new HttpError(
         400,
@@ -158,7 +158,8 @@ const replaceDisks: Resource = {
       ),
       ...(query.has('early_release') ? { early_release: query.flag('early_release') } : {}),
     });
-    const { disks, ...body }: Dict = request.body === undefined ? from_query() : dictBody(request.body);
+    const sent = dictBody(request.body);
+    const { disks, ...body }: Dict = Object.keys(sent).length === 0 ? from_query() : sent;
     const params = disks === undefined ? body : { ...body, disks: diskNumbers(disks) };
     const op = fillOpcode('OP_INSTANCE_REPLACE_DISKS', params, { instance_name: request.path['name'] });
     return cluster.submit(request, sourceOf(replaceDisks.path), [op]);
@@ -179,11 +180,8 @@ const console = get(
   `${base}/{name}/console`,
   'Where the console is',
   async (request, cluster) => {
-    const { name, oper_state, console } = await findRow(request, cluster, 'instance', [
-      'oper_state',
-      'console',
-    ]);
-    if (oper_state !== true) throw new HttpError(503, `Instance console unavailable: ${name} does not run`);
+    const { oper_state, console } = await findRow(request, cluster, 'instance', ['oper_state', 'console']);
+    if (oper_state !== true) throw new HttpError(503, 'Instance console unavailable');
     return console;
   },
   {

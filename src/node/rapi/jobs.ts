@@ -26,7 +26,7 @@ export async function jobRow(
   fields: readonly string[],
 ): Promise<Dict> {
   const [row] = await cluster.rows(request, 'job', fields, null, [String(idOf(request))]);
-  if (!row) throw new HttpError(404, `Not Found: job ${idOf(request)}`);
+  if (!row) throw new HttpError(404, 'Not Found');
   return row;
 }
 

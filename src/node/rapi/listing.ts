@@ -22,7 +22,7 @@ export async function findRow(
   const found = await cluster.rows(request, kind, ['name', 'uuid', ...fields], filter);
   const exact = found.find(({ name, uuid }) => name === wanted || uuid === wanted);
   const row = exact ?? (found.length === 1 ? found[0] : undefined);
-  if (!row) throw new HttpError(404, `Not Found: ${kind} ${wanted}`);
+  if (!row) throw new HttpError(404, 'Not Found');
   return row;
 }
 

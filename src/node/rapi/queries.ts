@@ -11,7 +11,7 @@ import { get, type Resource } from './resource.ts';
 function kindOf({ path }: RapiRequest): QueryKind {
   const kind = query_kinds.find((each) => each === path['name']);
   if (kind) return kind;
-  throw new HttpError(404, `Not Found: ${path['name']}, expected one of ${query_kinds.join(', ')}`);
+  throw new HttpError(404, 'Not Found');
 }
 
 function fieldsOf(request: RapiRequest, given: unknown): readonly string[] {

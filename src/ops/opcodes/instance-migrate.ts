@@ -21,6 +21,7 @@ import { canMigrate } from '../can-migrate.ts';
 import { copyBehind } from '../maintenance/trouble.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../params.ts';
+import { neverCopied } from '../second-copy.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { fetchMemory } from './fetch-memory.ts';
@@ -168,6 +169,13 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
     if (given.allow_failover || alwaysFailsOver(ctx, facts)) return { failover: against };
     throw new OpError('OpPrereqError', `${against}; use \`instance failover\``, 'wrong_state');
   }
+  const never = neverCopied(ctx, facts.uuid);
+  if (never !== null)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} cannot be migrated: ${never}, so its second copy is never up to date; use the disk template sharedfile or diskless with this hypervisor`,
+      'wrong_state',
+    );
   const instance = needInstance(state, facts.uuid);
   const cluster = clusterOf(state);
   const disks = facts.disks.map((disk) => ({ dev_type: disk.template }));
@@ -207,6 +215,7 @@ async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number
     const text = facts.disk_template === mirror_template ? copyBehind(ctx.state, facts.uuid) : null;
     if (text === null || cannotMigrate(ctx, facts) !== null) return true;
     if (by_reports && isUnreported(ctx, facts)) return true;
+    if (neverCopied(ctx, facts.uuid) !== null) return true;
     ctx.progress({ text: `waits: ${text}`, done: 0, total: null, unit: '', eta_s: null });
     return false;
   };

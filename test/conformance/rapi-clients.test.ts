@@ -1,0 +1,71 @@
+/** What third-party clients of Ganeti's remote API depend on, tried on a cluster of two fake nodes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { waitUntil, withLab } from '../cluster/support.ts';
+import { skeinPeer } from './ganeti/peer.ts';
+
+interface Job {
+  readonly status: string;
+  readonly summary: readonly string[];
+  readonly opresult: readonly unknown[];
+}
+
+test('what clients depend on', { timeout: 300_000 }, async (t) => {
+  const peer = await skeinPeer(await withLab(t, { nodes: 2, namespaces: false }));
+  const get = async (path: string) => (await peer.ask({ method: 'GET', path })).body;
+  async function job(method: string, path: string, body?: unknown, expected = 'success'): Promise<Job> {
+    const answer = await peer.ask({ method, path, body });
+    assert.equal(answer.status, 200, JSON.stringify(answer.body));
+    const ended = await waitUntil(async () => {
+      const now = (await get(`/2/jobs/${answer.body}`)) as Job;
+      return ['success', 'error'].includes(now.status) ? now : null;
+    }, `the job of ${method} ${path}`);
+    assert.equal(ended.status, expected, JSON.stringify(ended.opresult));
+    return ended;
+  }
+  const create = (name: string, more: object) =>
+    job('POST', '/2/instances', {
+      ...{ __version__: 1, mode: 'create', name, os_type: 'noop', hypervisor: 'fake', pnode: 'n1' },
+      ...{ disks: [{ size: 4 }], nics: [], beparams: { memory: 32 }, wait_for_sync: false, ...more },
+    });
+  await create('web', { disk_template: 'file' });
+
+  await t.test('a 404 has exactly the body of Ganeti', async () => {
+    const body = { code: 404, message: 'Not Found', explain: 'Nothing matches the given URI' };
+    for (const kind of ['instances', 'nodes', 'groups', 'networks', 'filters'])
+      assert.deepEqual(await get(`/2/${kind}/nosuch`), body, kind);
+  });
+
+  await t.test('reinstall ignores keys that it does not know', async () => {
+    await job('POST', '/2/instances/web/reinstall', { os: 'noop', clear_osparams: true });
+  });
+
+  await t.test('external_reservations has single IPv4 addresses only', async () => {
+    await job('POST', '/2/networks', {
+      ...{ network_name: 'wide', network: '10.0.0.0/8', network6: '2001:db8::/64' },
+      add_reserved_ips: ['10.0.0.5-10.0.0.6', '2001:db8::10-2001:db8::1f'],
+    });
+    assert.partialDeepStrictEqual(await get('/2/networks/wide'), {
+      external_reservations: '10.0.0.0, 10.0.0.5, 10.0.0.6, 10.255.255.255',
+      reserved_ranges: ['10.0.0.0', '10.0.0.5-10.0.0.6', '10.255.255.255'],
+      reserved_ranges6: ['2001:db8::', '2001:db8::10-2001:db8::1f'],
+    });
+  });
+
+  await t.test('the summary of a tag job has no name', async () => {
+    assert.deepEqual((await job('PUT', '/2/instances/web/tags?tag=a')).summary, ['TAGS_SET']);
+    assert.deepEqual((await job('DELETE', '/2/instances/web/tags?tag=a')).summary, ['TAGS_DEL']);
+  });
+
+  await t.test('a new cluster can prepare an export', async () => {
+    const { opresult } = await job('PUT', '/2/instances/web/prepare-export?mode=remote');
+    assert.match(JSON.stringify(opresult), /handshake.*x509_ca/);
+  });
+
+  await t.test('migrating a mirrored instance of the fake hypervisor fails with the reason', async () => {
+    await job('PUT', '/2/modify', { enabled_disk_templates: ['file', 'sharedfile', 'diskless', 'drbd'] });
+    await create('twin', { disk_template: 'drbd', snode: 'n2' });
+    const { opresult } = await job('PUT', '/2/instances/twin/migrate', {}, 'error');
+    assert.match(JSON.stringify(opresult), /hypervisor fake copies no disks/);
+  });
+});
