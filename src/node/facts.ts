@@ -4,17 +4,13 @@
 import type { BackupDriver, HypervisorDriver, OsDefinition, OsDriver } from '../drivers/types.ts';
 import type { LiveNode } from '../ops/types.ts';
 import type { EndedGuests } from './ended-guests.ts';
-import type { Measures, Space } from './host.ts';
+import type { Measures } from './host.ts';
+import { lastKnown } from './last-known.ts';
 import type { Env } from './real-env.ts';
-import { within } from './within.ts';
 
 /** How long the lists may be old. */
 const os_max_age_ms = 30_000;
 const backups_max_age_ms = 2_000;
-/** How long storage is waited for. An agent that has just started renews its lease only once it has facts. */
-const storage_patience_ms = 3_000;
-
-type FactsEnv = Pick<Env, 'now_ms' | 'after' | 'log'>;
 
 export interface Facts {
   collect(storage_dir: string): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
@@ -29,37 +25,8 @@ export function usableNames(definitions: readonly OsDefinition[]): readonly stri
     );
 }
 
-/**
- * A value that is read from storage, which may hang or fail. The last one stands until there is a new one, and only the
- * caller that starts a reading waits for it.
- */
-function lastKnown<T>(env: FactsEnv, what: string, first: T, max_age_ms: number) {
-  let value = first;
-  let read_at_ms = Number.NEGATIVE_INFINITY;
-  let reading = false;
-  let failed = false;
-  return async (read: () => Promise<T>): Promise<T> => {
-    if (reading || env.now_ms() - read_at_ms < max_age_ms) return value;
-    read_at_ms = env.now_ms();
-    reading = true;
-    const done = read()
-      .then((found) => {
-        value = found;
-        failed = false;
-      })
-      .finally(() => {
-        reading = false;
-      });
-    await within(env.after, done, storage_patience_ms, 'it').catch((error: Error) => {
-      if (!failed) env.log('warn', `cannot read ${what}`, { error: error.message });
-      failed = true;
-    });
-    return value;
-  };
-}
-
 export function createFacts(
-  env: FactsEnv,
+  env: Pick<Env, 'now_ms' | 'after' | 'log'>,
   measures: Measures,
   hypervisors: ReadonlyMap<string, HypervisorDriver>,
   os: OsDriver,
@@ -67,20 +34,32 @@ export function createFacts(
   ailing: () => string,
   lookForEnded: EndedGuests['look'],
 ): Facts {
-  const osNames = lastKnown<readonly string[]>(env, 'the OS definitions', [], os_max_age_ms);
-  const backupNames = lastKnown<readonly string[]>(env, 'the list of backups', [], backups_max_age_ms);
-  const space = lastKnown<Space>(env, 'the free disk space', { total: 0, free: 0 }, 0);
+  const { now_ms } = env;
+  const patience_ms = measures.storage_patience_ms;
+  const listBackups = lastKnown(env, patience_ms, 'the list of backups', [], () => backup.list());
+  const listOs = lastKnown(env, patience_ms, 'the OS definitions', [], () => os.list());
+  const spaceIn = lastKnown(env, patience_ms, 'the free disk space', { total: 0, free: 0 }, (dir: string) =>
+    measures.disk(dir),
+  );
+  let names: readonly string[] = [];
+  let backups: readonly string[] = [];
+  let backups_at_ms = Number.NEGATIVE_INFINITY;
+  let names_at_ms = Number.NEGATIVE_INFINITY;
   return {
     async collect(storage_dir) {
-      const [backups, names, disk] = await Promise.all([
-        backupNames(() => backup.list()),
-        osNames(async () => usableNames(await os.list())),
-        space(() => measures.disk(storage_dir)),
-      ]);
+      if (now_ms() - backups_at_ms > backups_max_age_ms) {
+        backups_at_ms = now_ms();
+        backups = await listBackups();
+      }
+      if (now_ms() - names_at_ms > os_max_age_ms) {
+        names_at_ms = now_ms();
+        names = usableNames(await listOs());
+      }
       const ended = lookForEnded();
       const guests = [];
       for (const driver of hypervisors.values()) guests.push(...(await driver.list()));
       const memory = measures.memory();
+      const disk = await spaceIn(storage_dir);
       const wrong = ailing();
       // After the guests were listed: what is missing there has told of its end by now.
       const gone = ended(new Set(guests.map(({ uuid }) => uuid)));

@@ -37,6 +37,8 @@ export interface Measures {
     readonly sockets: number;
   };
   memory(): Space;
+  /** How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations. */
+  readonly storage_patience_ms?: number;
   /** Nothing is free in a directory that does not exist. */
   disk(directory: string): Promise<Space>;
   /** Paths of the files in `directory` and below; none when it does not exist. */

@@ -78,6 +78,8 @@ export function createRealMeasures(
       numa_nodes: new Set(cores.map(({ numa }) => numa)).size,
       sockets: countSockets(online),
     },
+    // Well within a lease: an agent that has just started renews it only once it has facts.
+    storage_patience_ms: 3_000,
     memory() {
       const text = readFileSync('/proc/meminfo', 'latin1');
       const field = (name: string) =>
