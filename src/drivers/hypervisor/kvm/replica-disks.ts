@@ -31,6 +31,10 @@ interface BlockJob {
 
 interface BlockNode {
   readonly 'node-name': string;
+  readonly drv: string;
+  readonly file: string;
+  /** Since QEMU 10.0. False on a migration's target that has not yet taken over the disk. */
+  readonly active?: boolean;
   readonly 'dirty-bitmaps'?: readonly { readonly name?: string; readonly count: number }[];
 }
 
@@ -85,11 +89,16 @@ export async function failedDisks(
 export async function beginReplicas(client: QmpClient, disks: readonly GuestDisk[]): Promise<void> {
   if (!disks.some(isMirrored)) return;
   const begun = new Set((await jobsOf(client)).map(({ device }) => device));
-  const nodes = new Set((await nodesOf(client)).map((node) => node['node-name']));
+  const nodes = new Map((await nodesOf(client)).map((node) => [node['node-name'], node]));
   for (const [index, disk] of disks.entries()) {
     const { mirror } = disk;
     const name = jobName(disks, index);
     if (mirror === undefined || !isMirrored(disk) || begun.has(name)) continue;
+    // After a migration only `cont` would activate the disk, and QEMU 10 puts no mirror on an inactive one.
+    if (nodes.get(diskName(disks, index))?.active === false) {
+      const active = { 'node-name': diskName(disks, index), active: true };
+      await client.execute('blockdev-set-active', active, command_timeout_ms);
+    }
     if (!nodes.has(name)) {
       const server = { type: 'unix', path: mirror.socket };
       const node = { driver: 'nbd', 'node-name': name, server, export: disk.uuid };
@@ -135,18 +144,44 @@ export async function replicasOf(
   if (!disks.some(isMirrored)) return [];
   const jobs = await jobsOf(client);
   const nodes = await nodesOf(client);
+  const jobs_after = await jobsOf(client);
   const failed = await failedDisks(client, disks, command_timeout_ms);
   return disks.flatMap((disk, index): readonly MirrorJob[] => {
     if (!isMirrored(disk)) return [];
     const job = jobs.find(({ device }) => device === jobName(disks, index));
     if (job === undefined) return [{ disk: disk.uuid, state: 'none', left_bytes: 0, since: 0 }];
-    // The mirror's own has no name.
-    const bitmaps = nodes.find((node) => node['node-name'] === diskName(disks, index))?.['dirty-bitmaps'];
-    const left_bytes = bitmaps?.find(({ name }) => name === undefined || name === '')?.count ?? job.len;
+    const left_bytes = dirtyBytes(nodes, diskName(disks, index));
+    if (left_bytes === undefined) {
+      // A job that is ending, or has ended since it was listed, has released its bitmap.
+      if (!jobs_after.some((each) => each.device === job.device && isCopying(each)))
+        return [{ disk: disk.uuid, state: 'none', left_bytes: 0, since: 0 }];
+      throw new DriverError(
+        'unsupported',
+        `QEMU reports no dirty bitmap for the mirror of disk ${index}, so it is unknown whether the copies are in sync`,
+        'this version of QEMU may need a newer version of Skein',
+      );
+    }
     const since = disk.mirror?.epoch ?? 0;
     const own = failed.includes(disk.uuid) ? ({ own_failed: true } as const) : {};
     return [{ disk: disk.uuid, state: stateOf(job, left_bytes), left_bytes, since, ...own }];
   });
+}
+
+const isCopying = ({ status }: BlockJob): boolean =>
+  !['waiting', 'pending', 'aborting', 'concluded', 'null'].includes(status);
+
+/**
+ * How much of a disk its mirror has yet to copy; undefined if QEMU does not say. The mirror's bitmap has no name. Before
+ * QEMU 8.2 it is on the disk's node, since then on the mirror's filter node, which reports the file of the disk below it.
+ */
+function dirtyBytes(nodes: readonly BlockNode[], disk_node: string): number | undefined {
+  const disk = nodes.find((node) => node['node-name'] === disk_node);
+  if (disk === undefined) return undefined;
+  const filters = nodes.filter(({ drv, file }) => drv === 'mirror_top' && file === disk.file);
+  const counts = [disk, ...filters]
+    .flatMap((node) => node['dirty-bitmaps'] ?? [])
+    .flatMap(({ name, count }) => (name ? [] : [count]));
+  return counts.length === 0 ? undefined : Math.max(...counts);
 }
 
 function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
