@@ -54,11 +54,11 @@ import { kvmArguments } from './kvm-arguments.ts';
 import { validateKvmParameters } from './kvm-parameters.ts';
 import { doorOf, forgetKey, openDoor, send, stay, type Talk } from './migration.ts';
 import { closeDisks } from './migration-disks.ts';
-import { query } from './migration-info.ts';
+import { hasEnded, query } from './migration-info.ts';
 import { plugProblem, withSlots } from './pci-slots.ts';
 import { cpuOf, createPlatformCheck } from './platform.ts';
 import { createPoolUsers } from './pool-users.ts';
-import { isPostcopy, isWhole, listenAgain, sendRest } from './postcopy.ts';
+import { isWhole, listenAgain, sendRest } from './postcopy.ts';
 import { createQemuChoice } from './qemu-choice.ts';
 import type { QmpClient } from './qmp.ts';
 import {
@@ -70,6 +70,7 @@ import {
   standStill,
   withRenewed,
 } from './replica-disks.ts';
+import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
 import { prepareScreen, screenAddress, screenPort } from './screen.ts';
 
@@ -175,6 +176,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   const query_timeout_ms = options.query_timeout_ms ?? default_query_timeout_ms;
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto');
   const checkPlatform = createPlatformCheck(run_dir);
+  const rescue = createRescueMonitors();
   const turns = createTurns();
   const last_state = new Map<string, GuestInfo['state']>();
   /** What else their monitors said last. */
@@ -366,7 +368,17 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       await cpus.bind(guest);
       const disks = listen.with_disks ? diskNames(guest.disks) : [];
       const multifd = String(guest.hvparams['migration_caps']).includes('multifd');
-      return await openDoor(client, files, disks, listen.host, listen.port, listen.postcopy, multifd);
+      const refusal = await openDoor(
+        client,
+        files,
+        disks,
+        listen.host,
+        listen.port,
+        listen.postcopy,
+        multifd,
+      );
+      if (listen.postcopy && refusal === null) await rescue.hold(files);
+      return refusal;
     } finally {
       client.close();
     }
@@ -375,7 +387,10 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   /** It came from another host and runs: from here on a guest like any other. Switches learn where its addresses are. */
   async function settle(client: QmpClient, files: GuestFiles, tell = onWarning): Promise<void> {
     // The rest of its memory may still be on its way, and that connection be made anew.
-    if (!isPostcopy(await query(client))) await forgetKey(files);
+    if (hasEnded(await query(client))) {
+      rescue.release(files);
+      await forgetKey(files);
+    }
     const record = await readGuestRecord(files);
     if (record?.incoming !== true) return;
     const { name, nics, tags } = record.guest;
@@ -669,7 +684,11 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     },
 
     reset: (name, key) =>
-      onGuest(name, command_timeout_ms, (client, files) => resetOnce(client, files, key, command_timeout_ms)),
+      onGuest(name, command_timeout_ms, (client, files) => {
+        // Both use the second monitor, which serves one client at a time.
+        rescue.release(files);
+        return resetOnce(client, files, key, command_timeout_ms);
+      }),
 
     pause: (name, timeout_ms) =>
       onGuest(name, timeout_ms, async (client) => {
@@ -731,10 +750,17 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       return send(talkTo(name), files, disks, door, { ...limits, live }, onProgress, signal);
     },
     sendRest: (name, ...given) => sendRest(talkTo(name), guestFiles(run_dir, name), ...given),
-    listenAgain: (name) => listenAgain(talkTo(name), guestFiles(run_dir, name)),
+    listenAgain(name) {
+      const files = guestFiles(run_dir, name);
+      // Not in turn: whoever has the turn may be waiting for QEMU's main loop.
+      return listenAgain(async (act) => await act(await rescue.hold(files)), files);
+    },
     async isWhole(name, timeout_ms) {
       const is_whole = await isWhole(talkTo(name), timeout_ms);
-      if (is_whole) await forgetKey(guestFiles(run_dir, name));
+      if (is_whole) {
+        rescue.release(guestFiles(run_dir, name));
+        await forgetKey(guestFiles(run_dir, name));
+      }
       return is_whole;
     },
     stay: (name) => stay(talkTo(name), guestFiles(run_dir, name)),

@@ -1,6 +1,7 @@
 /** What QEMU says of a migration, on either side of it, and where the guest is sent to. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DriverError } from '../../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import type { QmpClient } from './qmp.ts';
 
@@ -24,6 +25,37 @@ export const command_timeout_ms = 5_000;
 
 export const query = async (client: QmpClient): Promise<MigrationInfo> =>
   ((await client.execute('query-migrate', undefined, command_timeout_ms)) ?? {}) as MigrationInfo;
+
+const ended_statuses: ReadonlySet<string | undefined> = new Set([
+  undefined,
+  'none',
+  'completed',
+  'failed',
+  'cancelled',
+]);
+const known_statuses: ReadonlySet<string | undefined> = new Set([
+  ...ended_statuses,
+  ...['setup', 'active', 'pre-switchover', 'device', 'wait-unplug', 'cancelling', 'failing'],
+  ...['postcopy-device', 'postcopy-active', 'postcopy-paused', 'postcopy-recover-setup', 'postcopy-recover'],
+]);
+
+/** A status that a newer QEMU has added never counts as an end. */
+export const hasEnded = ({ status }: MigrationInfo): boolean => ended_statuses.has(status);
+
+export const isKnown = ({ status }: MigrationInfo): boolean => known_statuses.has(status);
+
+export const unknownStatus = ({ status }: MigrationInfo): DriverError =>
+  new DriverError(
+    'unsupported',
+    `QEMU reports the migration status "${status}", which Skein does not know`,
+    'this version of QEMU may need a newer version of Skein',
+  );
+
+/** A figure that QEMU must report in this status. */
+export function reported(field: string, value: number | undefined): number {
+  if (value !== undefined) return value;
+  throw new DriverError('unsupported', `QEMU's answer to query-migrate lacks the field "${field}"`);
+}
 
 export const uriHost = (host: string): string => (host.includes(':') ? `[${host}]` : host);
 

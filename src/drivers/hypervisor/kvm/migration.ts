@@ -34,10 +34,14 @@ import {
 } from './migration-disks.ts';
 import {
   command_timeout_ms,
+  hasEnded,
+  isKnown,
   type MigrationInfo,
   query,
   readSentTo,
+  reported,
   sentToFile,
+  unknownStatus,
   uriHost,
 } from './migration-info.ts';
 import { isHandedOver, isPostcopy, isTimeForPostcopy, postcopyRefusal, preparePostcopy } from './postcopy.ts';
@@ -66,17 +70,13 @@ const end_timeout_ms = 30_000;
 const cancel_timeout_ms = 1_000;
 const unlimited_mib_s = 1_000_000;
 
-const under_way: ReadonlySet<string> = new Set([
-  'setup',
-  'active',
-  'pre-switchover',
-  'device',
-  'wait-unplug',
-  'cancelling',
-  'postcopy-active',
-  'postcopy-recover',
-]);
-const isUnderWay = ({ status }: MigrationInfo): boolean => status !== undefined && under_way.has(status);
+/**
+ * With a return path two of QEMU's threads use one TLS session, and GnuTLS can crash when TLS 1.3 renews an AES key after
+ * about 64 GB (QEMU issue 1937). ChaCha20 keys are not renewed. It is slower, so other migrations keep AES.
+ */
+const without_aes = 'NORMAL:-AES-256-GCM:-AES-128-GCM:-AES-128-CCM';
+
+const isUnderWay = (info: MigrationInfo): boolean => !hasEnded(info) && info.status !== 'postcopy-paused';
 
 const keyFile = (files: GuestFiles): string => join(files.migration_key, 'keys.psk');
 
@@ -122,6 +122,7 @@ async function useKey(
   files: GuestFiles,
   key: string,
   endpoint: 'server' | 'client',
+  return_path: boolean,
 ): Promise<void> {
   await mkdir(files.migration_key, { recursive: true, mode: 0o700 });
   await writeFile(keyFile(files), `${user}:${key}\n`, { mode: 0o600 });
@@ -138,6 +139,7 @@ async function useKey(
       id: credentials,
       endpoint,
       dir: await handIn(files, files.migration_key, ['keys.psk', 'dh-params.pem']),
+      ...(return_path ? { priority: without_aes } : {}),
       ...(endpoint === 'client' ? { username: user } : {}),
     },
     command_timeout_ms,
@@ -174,7 +176,7 @@ export async function openDoor(
 ): Promise<string | null> {
   if ((await query(client))['socket-address'] !== undefined)
     return postcopy ? await postcopyRefusal(client) : null;
-  await useKey(client, files, randomBytes(32).toString('hex'), 'server');
+  await useKey(client, files, randomBytes(32).toString('hex'), 'server', postcopy);
   // What the copy's disks hold is looked at when it goes on, not before: until then they are the other host's.
   await setCapabilities(client, { 'late-block-activate': true, multifd: multifd && !postcopy });
   const refusal = postcopy ? await preparePostcopy(client, files, host, port) : null;
@@ -304,7 +306,10 @@ async function sendAll(
   if (!same) await stay(talk, files);
   const first = await talk(look);
   if (!same || !(isUnderWay(first.info) || isSent(first))) {
-    await talk((client) => useKey(client, files, door.key, 'client'));
+    const return_path = [postcopy_capability, 'return-path'].some((name) =>
+      limits.capabilities.includes(name),
+    );
+    await talk((client) => useKey(client, files, door.key, 'client', return_path));
     const ports = door.disks_port === null ? [door.port] : [door.port, door.disks_port];
     await writeFile(sentToFile(files), JSON.stringify({ host: door.host, ports }));
     await sendDisks(talk, files, disks, door, limits, onProgress, signal);
@@ -316,16 +321,18 @@ async function sendAll(
   for (;;) {
     const now = await talk(look);
     if (isHandedOver(now.info, now.status)) {
-      const { 'total-time': total_ms = 0, ram } = now.info;
+      const total_ms = reported('total-time', now.info['total-time']);
       // Since it was asked to stand still, at most; an agent that died had asked.
       const stood_ms = limits.live ? Date.now() - (ends_ahead_ms ?? Date.now()) : total_ms;
-      return { total_ms, stood_ms, sent_bytes: ram?.transferred ?? 0, postcopy: true };
+      return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred), postcopy: true };
     }
     if (isSent(now)) {
-      const { 'total-time': total_ms = 0, downtime = 0, ram } = now.info;
-      const stood_ms = limits.live ? downtime : total_ms;
-      return { total_ms, stood_ms, sent_bytes: ram?.transferred ?? 0 };
+      const total_ms = reported('total-time', now.info['total-time']);
+      const stood_ms = limits.live ? reported('downtime', now.info.downtime) : total_ms;
+      return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred) };
     }
+    // Giving up once post-copy may have begun could cost the guest, so then an unknown status counts as under way.
+    if (!isKnown(now.info) && ends_ahead_ms === null && !isPostcopy(now.info)) throw unknownStatus(now.info);
     // "completed" a moment before the guest's own state says so is seen again with the next look.
     if (!isUnderWay(now.info) && now.info.status !== 'completed')
       throw new DriverError(
@@ -365,20 +372,42 @@ async function sendAll(
   }
 }
 
+/**
+ * False if QEMU refuses, as QEMU 10 does in post-copy. Cutting the connection would then cost the guest. So the rest is
+ * sent at full speed: the copy has not run, and the guest can continue here once the migration has completed.
+ */
+async function cancel(client: QmpClient): Promise<boolean> {
+  try {
+    await client.execute('migrate_cancel', undefined, command_timeout_ms);
+    return true;
+  } catch (error) {
+    if (isTimeout(error)) throw error;
+    const info = await query(client);
+    if (!isPostcopy(info) && !hasEnded(info)) throw error;
+    await client.execute('migrate-set-parameters', { 'max-postcopy-bandwidth': 0 }, command_timeout_ms);
+    return false;
+  }
+}
+
 /** As {@link import('../../types.ts').HypervisorDriver.stay}. */
 export async function stay(talk: Talk, files: GuestFiles): Promise<'runs' | 'stands' | 'lost'> {
-  const begun_ms = Date.now();
+  let begun_ms = Date.now();
   let asked = false;
+  /** Bytes sent so far by a post-copy that QEMU refused to cancel; null: it has not refused. */
+  let finishing: number | null = null;
   let cut = false;
   let postcopy = false;
   for (;;) {
     try {
-      const { info, status } = await talk(async (client) => {
+      const { info, status, refused } = await talk(async (client) => {
         const now = await look(client);
-        if (isUnderWay(now.info) && !asked)
-          await client.execute('migrate_cancel', undefined, command_timeout_ms);
-        return now;
+        return { ...now, refused: isUnderWay(now.info) && !asked && !(await cancel(client)) };
       });
+      const sent_bytes = info.ram?.transferred ?? 0;
+      if (refused || (finishing !== null && sent_bytes !== finishing)) {
+        finishing = sent_bytes;
+        begun_ms = Date.now();
+      }
       postcopy ||= isPostcopy(info);
       if (info.status === 'postcopy-paused') return 'lost';
       if (!isUnderWay(info)) {
@@ -391,7 +420,7 @@ export async function stay(talk: Talk, files: GuestFiles): Promise<'runs' | 'sta
       if (cut || !isTimeout(error)) throw error;
     }
     const waited_ms = Date.now() - begun_ms;
-    if (!cut && waited_ms > cancel_timeout_ms) {
+    if (!cut && waited_ms > (finishing === null ? cancel_timeout_ms : stalled_ms)) {
       await cutConnections(files);
       cut = true;
     }

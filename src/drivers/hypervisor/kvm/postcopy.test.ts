@@ -9,7 +9,7 @@ import { type GuestSpec, type MigrationLimits, postcopy_capability } from '../..
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
 import { query } from './migration-info.ts';
-import { isHandedOver, isTimeForPostcopy } from './postcopy.ts';
+import { isHandedOver, isTimeForPostcopy, isWhole, sendRest } from './postcopy.ts';
 import type { QmpClient } from './qmp.ts';
 import { consoleOf, type Rig, type Side, setUp, stateOn, ticks } from './test-migration.ts';
 
@@ -105,6 +105,48 @@ test('a guest goes on before its memory is there, and finds all of it as it was,
   );
 });
 
+test('a broken connection is made anew while the main loop of the copy waits for a page', {
+  skip,
+}, async (t) => {
+  const rig = await setUp(t, 'churn', false);
+  const { source, target, guest } = rig;
+  await handOver(rig);
+  await target.driver.arrive(guest.name, 10_000, new Map());
+  await target.driver.resume(guest.name);
+  for (const side of [source, target]) {
+    const tls = { path: '/objects/migration-tls', property: 'priority' };
+    assert.match(
+      String(await talkTo(side, guest, (client) => client.execute('qom-get', tls))),
+      /-AES-256-GCM/,
+    );
+  }
+  await talkTo(source, guest, (client) => client.executeNow('migrate-pause'));
+  // The main loop reads all of the guest's memory, as a device might read some of it.
+  const all = { val: 0, size: guest.memory_mib << 20, filename: '/dev/null' };
+  await assert.rejects(
+    talkTo(target, guest, (client) => client.execute('pmemsave', all, 500)),
+    /not answered/,
+  );
+  await source.driver.sendRest(guest.name, () => target.driver.listenAgain(guest.name), nothing, never);
+  assert.equal(await target.driver.isWhole(guest.name, 5_000), true);
+  await ticks(target, guest);
+  assert.match(await consoleOf(target, guest), /^\.+$/);
+});
+
+test('a status that Skein does not know never ends a post-copy', async () => {
+  const saying = (...statuses: string[]) => {
+    const client = { execute: async () => ({ status: statuses.shift() }) } as unknown as QmpClient;
+    return <T>(act: (client: QmpClient) => Promise<T>) => act(client);
+  };
+  const talk = saying('postcopy-recover-setup', 'postcopy-device', 'something-new', 'completed');
+  await sendRest(talk, guestFiles('/nowhere', 'web'), async () => 0, nothing, never);
+  await assert.rejects(
+    isWhole(saying('something-new'), 0),
+    /status "something-new", which Skein does not know/,
+  );
+  await assert.rejects(isWhole(saying('postcopy-new'), 0), /status "postcopy-new"/);
+});
+
 test('a guest that writes faster than it can be sent goes on elsewhere after its first full pass', {
   skip,
 }, async (t) => {
@@ -145,7 +187,10 @@ test('where QEMU may not use userfaultfd, its host says so, and the guest comes 
   const { source, target, guest, copy } = await setUp(t, 'churn', false);
   const kvm_path = join(source.dir, 'qemu');
   const program = await findProgram('qemu-system-x86_64');
-  await writeFile(kvm_path, `#!/bin/sh\nexec setpriv --bounding-set=-sys_ptrace ${program} "$@"\n`, {
+  // Newer versions of QEMU prefer the device, which needs no capability.
+  const hide = '[ ! -e /dev/userfaultfd ] || mount --bind /dev/null /dev/userfaultfd';
+  const run = `exec setpriv --bounding-set=-sys_ptrace ${program} "$@"`;
+  await writeFile(kvm_path, `#!/bin/sh\nexec unshare --mount sh -c '${hide}; ${run}' sh "$@"\n`, {
     mode: 0o755,
   });
   const without = { ...copy, hvparams: { ...copy.hvparams, kvm_path } };

@@ -11,7 +11,16 @@ import { DriverError, postcopy_capability, type SentSoFar } from '../../types.ts
 import type { GuestFiles } from './guest-directory.ts';
 import { pause } from './guest-monitor.ts';
 import { freePort, ports_tried } from './migration-disks.ts';
-import { command_timeout_ms, type MigrationInfo, query, readSentTo, uriHost } from './migration-info.ts';
+import {
+  command_timeout_ms,
+  hasEnded,
+  isKnown,
+  type MigrationInfo,
+  query,
+  readSentTo,
+  unknownStatus,
+  uriHost,
+} from './migration-info.ts';
 import type { QmpClient } from './qmp.ts';
 
 type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
@@ -22,13 +31,9 @@ const retry_ms = 1_000;
 const stalled_ms = 10_000;
 /** The guest waits meanwhile. Longer than T: a host that is lost is known to be by then. */
 const give_up_ms = 30_000;
-const still_to_come: ReadonlySet<string | undefined> = new Set([
-  'postcopy-active',
-  'postcopy-paused',
-  'postcopy-recover',
-]);
 
-export const isPostcopy = ({ status }: MigrationInfo): boolean => still_to_come.has(status);
+/** By the prefix, because QEMU keeps adding phases. */
+export const isPostcopy = ({ status }: MigrationInfo): boolean => status?.startsWith('postcopy-') === true;
 
 /**
  * Whether a guest need not wait any longer for its memory to be sent ahead. One that runs meanwhile: once all was sent, and what it has
@@ -99,7 +104,8 @@ export async function sendRest(
   for (;;) {
     const info = await ask(talk);
     if (info?.status === 'completed') return;
-    if (info !== null && !isPostcopy(info))
+    if (info !== null && !isKnown(info)) why = unknownStatus(info).message;
+    if (info !== null && hasEnded(info))
       throw new DriverError(
         'failed',
         `post-copy ${info.status ?? 'has not begun'}: ${info['error-desc'] ?? 'QEMU gives no reason'}`,
@@ -162,7 +168,9 @@ export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number
 export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> {
   for (const until_ms = Date.now() + timeout_ms; ; ) {
     const info = await ask(talk);
-    if (info !== null && !isPostcopy(info)) return info.status !== 'failed';
+    if (info !== null && hasEnded(info)) return info.status !== 'failed';
+    // An answer of false would have the guest restarted.
+    if (info !== null && !isKnown(info) && Date.now() >= until_ms) throw unknownStatus(info);
     // Nobody connects any more.
     if (info?.status === 'postcopy-paused' || Date.now() >= until_ms) return false;
     await pause(look_ms);

@@ -1,0 +1,36 @@
+/**
+ * A monitor connection that is opened before a post-copy begins and kept until it is over. QEMU's main loop may wait for a
+ * page that a broken connection does not deliver. A new monitor connection cannot be negotiated then, but one that is
+ * already open still takes out-of-band commands. It uses the guest's second monitor, so the first stays free.
+ */
+import type { GuestFiles } from './guest-directory.ts';
+import { command_timeout_ms } from './migration-info.ts';
+import { connectQmp, type QmpClient } from './qmp.ts';
+
+export interface RescueMonitors {
+  /** The open connection, or a new one, as after a restart of the agent. */
+  hold(files: GuestFiles): Promise<QmpClient>;
+  release(files: GuestFiles): void;
+}
+
+export function createRescueMonitors(): RescueMonitors {
+  const held = new Map<string, Promise<QmpClient>>();
+  return {
+    hold({ reset_qmp: path }) {
+      const known = held.get(path);
+      if (known !== undefined) return known;
+      const client = connectQmp(path, { timeout_ms: command_timeout_ms });
+      held.set(path, client);
+      const forget = () => held.get(path) === client && held.delete(path);
+      client.then(({ closed }) => closed).then(forget, forget);
+      return client;
+    },
+    release({ reset_qmp: path }) {
+      held.get(path)?.then(
+        (client) => client.close(),
+        () => undefined,
+      );
+      held.delete(path);
+    },
+  };
+}
