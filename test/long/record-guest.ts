@@ -22,19 +22,20 @@ export function recordOffset(n: number): number {
 /** 16-bit code for address 0x7c00. n is at 0x7e00, the sector in memory (buf) at 0x8000. */
 const code = [
   'fa31c08ed88ec08ed0bc007c', // cli; xor ax,ax; mov ds,ax; mov es,ax; mov ss,ax; mov sp,0x7c00
-  'fbfc8816cf7cb442e86d0072fe', // sti; cld; mov [drv],dl; mov ah,0x42; call head; jc $$
-  '66a1008066a3007eb046e87100', // mov eax,[buf]; mov [n],eax; mov al,'F'; call say
+  'fbfc8816d47cb442e86d0072fe', // sti; cld; mov [drv],dl; mov ah,0x42; call head; jc $$
+  '66a1008066a3007eb046e87600', // mov eax,[buf]; mov [n],eax; mov al,'F'; call say
   '66a16c04', // next: mov eax,[0x46c]
   'f4663b066c0474f866a1007e6640', // .w: hlt; cmp eax,[0x46c]; je .w; mov eax,[n]; inc eax
   'bf0080b98000', // mov di,buf; mov cx,128
   '66ab6669c00d661900', // .f: stosd; imul eax,eax,1664525
   '66055ff36e3ce2ef66a10080', // add eax,1013904223; loop .f; mov eax,[buf]
-  '6625ffff03006640664066a3d87c', // and eax,0x3ffff; inc eax; inc eax; mov [lba],eax
+  '6625ffff03006640664066a3dd7c', // and eax,0x3ffff; inc eax; inc eax; mov [lba],eax
   'b80043e826007214b80043e81500720c', // mov ax,0x4300; call disk; jc bad; mov ax,0x4300; call head; jc bad
-  '66ff06007eb041e81c00eba9', // inc dword [n]; mov al,'A'; call say; jmp next
-  'b045e81500eba2', // bad: mov al,'E'; call say; jmp next
-  '66c706d87c01000000', // head: mov dword [lba],1
-  '8a16cf7cbed07ccd13c3', // disk: mov dl,[drv]; mov si,dap; int 0x13; ret
+  '66ff06007eb041e82100eba9', // inc dword [n]; mov al,'A'; call say; jmp next
+  'b045e81a00eba2', // bad: mov al,'E'; call say; jmp next
+  '66c706dd7c01000000', // head: mov dword [lba],1
+  'c606d77c01', // disk: mov byte [dap+2],1 (a failed request leaves the sector count at 0)
+  '8a16d47cbed57ccd13c3', // mov dl,[drv]; mov si,dap; int 0x13; ret
   'e82400b020e81f00668b1e007e', // say: call putc; mov al,' '; call putc; mov ebx,[n]
   'b90800', // mov cx,8
   '66c1c30488d8240f04303c39', // .h: rol ebx,4; mov al,bl; and al,15; add al,'0'; cmp al,'9'

@@ -24,6 +24,7 @@ export function writerGuest(image_bytes: number): Buffer {
     ...[0x83, 0x06, ...word(buffer_address), 0x01], // add word [buffer],1
     ...[0x83, 0x16, ...word(buffer_address + 2), 0x00], // adc word [buffer+2],0
     ...[0xbe, ...word(load_address + at.packet)], // mov si,packet
+    ...[0xc6, 0x44, 0x02, 0x01], // mov byte [si+2],1: a failed write leaves the sector count at 0
     ...[0x8a, 0x16, ...word(load_address + at.drive)], // mov dl,[drive]
     ...[0xb8, 0x00, 0x43], // mov ax,0x4300: extended write
     ...[0xcd, 0x13], // int 0x13
