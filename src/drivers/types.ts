@@ -440,6 +440,18 @@ export interface Helper {
   readonly image: string;
 }
 
+export interface Accelerator {
+  /** `tcg` is QEMU's emulation of the processor. */
+  readonly accel: 'kvm' | 'tcg';
+  /** Why this one. */
+  readonly reason: string;
+}
+
+export interface HostAccelerator extends Accelerator {
+  /** Emulated guests are no fault on this host, as in a lab. */
+  readonly emulation_allowed: boolean;
+}
+
 /** What a running guest has of its host, and must find again on a host that it migrates to. */
 export interface GuestPlatform {
   readonly accel: 'kvm' | 'tcg';
@@ -456,6 +468,7 @@ export interface GuestInfo {
   readonly memory_mib: number;
   readonly vcpus: number;
   readonly pid: number;
+  readonly accel?: Accelerator['accel'];
   /** Where VNC or SPICE listens. */
   readonly screen_port?: number;
   /** Disks, by index, that are full: it stands still with a write that found no room ({@link HypervisorDriver.tryAgain}). */
@@ -539,6 +552,8 @@ export interface HypervisorDriver {
    */
   checkPlatform?(hvparams: GuestSpec['hvparams'], running?: GuestPlatform): Promise<void>;
   platformOf?(name: string): Promise<GuestPlatform>;
+  /** What new guests get, as last found by {@link capabilities} or a start; undefined before that. */
+  accelerator?(): HostAccelerator | undefined;
   /**
    * Runs already with this uuid and epoch: fine. With an older epoch: refuses. `paused`: created but its CPUs do not run.
    * `here`: refuses unless it is there already.

@@ -39,6 +39,8 @@ export interface AgentOptions {
   readonly restricted_dir: string;
   /** Whether other members may have commands run and files put here. */
   readonly remote_commands: boolean;
+  /** Guests may be emulated where KVM does not work, as in a lab. Absent: `cluster verify` reports them. */
+  readonly emulation_allowed?: true;
   /** Directories of OS definitions that are looked into before the usual ones. */
   readonly os_paths: readonly string[];
   /** Fake guests for tests and dry runs. */
@@ -140,6 +142,7 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
     health_program: env['SKEIN_HEALTH_PROGRAM'] || '/etc/skein/health',
     restricted_dir: env['SKEIN_RESTRICTED_DIR'] || '/etc/ganeti/restricted-commands',
     remote_commands: env['SKEIN_REMOTE_COMMANDS'] !== 'no',
+    ...(env['SKEIN_ALLOW_EMULATION'] === 'yes' && { emulation_allowed: true as const }),
     vif_script: env['SKEIN_VIF_SCRIPT'] || '/etc/ganeti/kvm-vif-bridge',
     hooks_dir: env['SKEIN_HOOKS_DIR'] || '/etc/ganeti/hooks',
     os_paths: (env['SKEIN_OS_PATH'] ?? '').split(delimiter).filter((path) => path !== ''),

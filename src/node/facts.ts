@@ -61,6 +61,7 @@ export function createFacts(
       const memory = measures.memory();
       const disk = await spaceIn(storage_dir);
       const wrong = ailing();
+      const accelerator = hypervisors.get('kvm')?.accelerator?.();
       // After the guests were listed: what is missing there has told of its end by now.
       const gone = ended(new Set(guests.map(({ uuid }) => uuid)));
       return {
@@ -71,6 +72,7 @@ export function createFacts(
         total_disk_mib: disk.total,
         free_disk_mib: disk.free,
         os: names,
+        ...(accelerator && { accelerator }),
         ...(backups.length === 0 ? {} : { backups }),
         ...(wrong === '' ? {} : { ailing: wrong }),
         ...(gone.length === 0 ? {} : { ended: gone }),
@@ -81,6 +83,7 @@ export function createFacts(
           state: guest.state,
           memory_mib: guest.memory_mib,
           vcpus: guest.vcpus,
+          ...(guest.accel && { accel: guest.accel }),
           ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
           ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),
         })),

@@ -76,6 +76,7 @@ export function createDrivers(
       createKvmDriver({
         run_dir: join(options.run_dir, 'kvm'),
         spice_dir: options.data_dir,
+        emulation_allowed: options.emulation_allowed === true,
         keeper: guardedKeeper(keeper, (spec) => refusal(spec.tag)),
         network,
         onWarning: (text) => env.log('warn', 'guests', { text }),

@@ -368,7 +368,10 @@ export interface NodeVerifyReport {
     epoch: number;
     state: string;
     full_disks?: readonly number[];
+    accel?: 'kvm' | 'tcg';
   }[];
+  /** What new KVM guests get. Absent: not known. */
+  readonly accelerator?: import('../drivers/types.ts').HostAccelerator;
   /** Files under the storage directories that no disk of the configuration names. */
   readonly orphan_files: readonly string[];
   readonly missing_disks: readonly { instance: string; disk: string; path: string }[];
@@ -454,6 +457,8 @@ export interface LiveNode {
   readonly total_memory_mib: number;
   readonly free_memory_mib: number;
   readonly cpus: number;
+  /** What new KVM guests get. Absent: not known. */
+  readonly accelerator?: import('../drivers/types.ts').HostAccelerator;
   /** What the CPUs are made of. Absent: not known. */
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
@@ -467,6 +472,7 @@ export interface LiveNode {
     readonly state: string;
     readonly memory_mib: number;
     readonly vcpus: number;
+    readonly accel?: 'kvm' | 'tcg';
     /** Where VNC or SPICE listens. */
     readonly screen_port?: number;
     /** Disks, by index, that are full: it stands still until there is room. */

@@ -94,11 +94,20 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   for (const [hypervisor, driver] of world.drivers.hypervisors) {
     const able = await driver.capabilities();
     hypervisors[hypervisor] = { available: able.available, reason: able.reason };
-    for (const { name, uuid, epoch, state, full_disks } of await driver.list())
-      guests.push({ name, uuid, epoch, state, ...(full_disks === undefined ? {} : { full_disks }) });
+    for (const { name, uuid, epoch, state, full_disks, accel } of await driver.list())
+      guests.push({
+        name,
+        uuid,
+        epoch,
+        state,
+        ...(accel && { accel }),
+        ...(full_disks === undefined ? {} : { full_disks }),
+      });
   }
+  const accelerator = world.drivers.hypervisors.get('kvm')?.accelerator?.();
   return {
     guests,
+    ...(accelerator && { accelerator }),
     orphan_files,
     missing_disks,
     ...(missing_detached.length > 0 && { missing_detached }),

@@ -76,6 +76,14 @@ const identity: readonly Field<InstanceRow>[] = [
     (row) => (row.runs ? row.ofGuest(({ screen_port }) => screen_port ?? null) : null),
     live,
   ),
+  field(
+    'accelerator',
+    'Accelerator',
+    'text',
+    'What the guest runs under: kvm, or tcg (emulation)',
+    (row) => row.ofGuest(({ accel }) => accel ?? null),
+    live,
+  ),
   field('os', 'OS', 'text', 'Operating system', ({ instance }) => instance.os),
 ];
 

@@ -175,6 +175,20 @@ const reports: readonly Field<NodeRow>[] = [
     'Number of physical CPU sockets (if exported by hypervisor)',
     ({ sockets }) => sockets,
   ),
+  reported(
+    'accelerator',
+    'Accelerator',
+    'text',
+    'What new guests run under: kvm, or tcg (emulation)',
+    ({ accelerator }) => accelerator?.accel ?? null,
+  ),
+  reported(
+    'accelerator_reason',
+    'AcceleratorReason',
+    'text',
+    'Why the node uses this accelerator',
+    ({ accelerator }) => accelerator?.reason ?? null,
+  ),
   reported('ctotal', 'CTotal', 'number', 'Number of logical processors', ({ cpus }) => cpus),
   // None is kept from the guests.
   reported(

@@ -12,6 +12,7 @@ import { diskTroubles } from '../disk-troubles.ts';
 import { violators } from '../policy-check.ts';
 import type { LiveNode, NodeVerifyReport } from '../types.ts';
 import { clusterOf, guardWouldChange, isLost } from './lookup.ts';
+import { verifyAccelerator } from './verify-accelerator.ts';
 
 /** [type, error code, object type, object name, text] */
 export type Finding = readonly ['ERROR' | 'WARNING', string, string, string, string];
@@ -148,6 +149,7 @@ export function verifyNodes(
     const skew_s = Math.abs(report.wall_time - now_s);
     if (skew_s > clock_skew_s)
       say('ENODETIME', `has a clock that is ${Math.round(skew_s)} s off: expected at most ${clock_skew_s} s`);
+    found.push(...verifyAccelerator(state, { uuid, name }, report));
     found.push(...verifyGuests(state, uuid, name, owned.get(uuid) ?? [], report, now_s));
   }
   found.push(...verifyEqual(answered), ...verifyLevel(state, reports));

@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
+import { waitFor } from '../../testing/wait-for.ts';
 import { probeAccelerator, tryAccelerator } from './accel-probe.ts';
 import { bootSector } from './boot-sector.ts';
+import { createQemuChoice } from './qemu-choice.ts';
 
 const qemu = await findProgram('qemu-system-x86_64');
 const skip = qemu === null ? 'needs qemu-system-x86_64 (Debian package qemu-system-x86)' : false;
@@ -62,5 +64,25 @@ for (const [what, script, reason] of [
     const answer = await probeAccelerator({ qemu: fake, run_dir, timeout_ms: 500 });
     assert.equal(answer.accel, 'tcg');
     assert.match(answer.reason, reason);
+  });
+}
+
+test('one slow or failed start does not settle it', async (t) => {
+  const run_dir = await setUp(t);
+  const fake = await fakeQemu(run_dir, `[ $(wc -l <${run_dir}/calls) -gt 1 ] && echo ACCELERATOR WORKS`);
+  assert.equal((await probeAccelerator({ qemu: fake, run_dir })).accel, 'kvm');
+});
+
+for (const [emulation_allowed, later] of [
+  [false, 'kvm'],
+  [true, 'tcg'],
+] as const) {
+  test(`when KVM begins to work, guests get ${later} if emulation_allowed is ${emulation_allowed}`, async (t) => {
+    const run_dir = await setUp(t);
+    const fake = await fakeQemu(run_dir, `cat ${run_dir}/module`);
+    const choice = createQemuChoice(run_dir, 'auto', emulation_allowed);
+    assert.equal((await choice.accelerator(fake, {})).accel, 'tcg');
+    await writeFile(join(run_dir, 'module'), 'ACCELERATOR WORKS');
+    await waitFor(later, 10_000, async () => (await choice.accelerator(fake, {})).accel === later);
   });
 }

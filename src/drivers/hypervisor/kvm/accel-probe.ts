@@ -1,19 +1,13 @@
 /**
  * Which accelerator to use: KVM where it works, otherwise TCG. Found by trying, since /dev/kvm may exist and its
- * guests hang all the same: a boot sector must print its line under KVM within five seconds. The answer is kept per
- * boot of the host, so that the try is paid once.
+ * guests hang all the same: a boot sector must print its line under KVM within five seconds. Success is remembered until
+ * the host reboots. A failure is not: the host may have been busy, or the kernel module may be loaded later.
  */
 import { readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommand } from '../../process/run-command.ts';
-import { DriverError } from '../../types.ts';
+import { type Accelerator, DriverError } from '../../types.ts';
 import { bootSector } from './boot-sector.ts';
-
-export interface Accelerator {
-  readonly accel: 'kvm' | 'tcg';
-  /** Why this one. */
-  readonly reason: string;
-}
 
 export interface AccelProbeOptions {
   /** An absolute path of a QEMU system emulator. */
@@ -21,6 +15,8 @@ export interface AccelProbeOptions {
   /** Where the answer and the boot sector are kept; must exist. */
   readonly run_dir: string;
   readonly timeout_ms?: number;
+  /** Emulation is good enough, as in a lab: one failure settles it until the host reboots. */
+  readonly emulation_allowed?: boolean;
 }
 
 const default_timeout_ms = 5_000;
@@ -101,23 +97,28 @@ export async function tryAccelerator(options: AccelProbeOptions, accel: 'kvm' | 
   }
 }
 
+/** Why KVM is of no use; '' if it works. */
+async function kvmProblem(options: AccelProbeOptions): Promise<string> {
+  const began_ms = performance.now();
+  const problem = await tryAccelerator(options, 'kvm');
+  const kvm_ms = performance.now() - began_ms;
+  if (problem !== '' || kvm_ms <= kvm_suspicious_ms) return problem;
+  const tcg_began_ms = performance.now();
+  const tcg_problem = await tryAccelerator(options, 'tcg');
+  const tcg_ms = performance.now() - tcg_began_ms;
+  if (tcg_problem !== '' || tcg_ms >= kvm_ms) return '';
+  return `it is slower (${Math.round(kvm_ms)} ms for a test guest) than TCG (${Math.round(tcg_ms)} ms)`;
+}
+
 /** KVM if a guest runs under it, else TCG. Rejects with `missing-program` when there is no QEMU. */
 export async function probeAccelerator(options: AccelProbeOptions): Promise<Accelerator> {
   const key = `${await bootId()} ${options.qemu}`;
   const path = join(options.run_dir, 'accelerator.json');
   const known = await cached(path, key);
-  if (known !== null) return known;
-  const began_ms = performance.now();
-  let problem = await tryAccelerator(options, 'kvm');
-  const kvm_ms = performance.now() - began_ms;
-  if (problem === '' && kvm_ms > kvm_suspicious_ms) {
-    const tcg_began_ms = performance.now();
-    const tcg_problem = await tryAccelerator(options, 'tcg');
-    const tcg_ms = performance.now() - tcg_began_ms;
-    if (tcg_problem === '' && tcg_ms < kvm_ms) {
-      problem = `it is slower (${Math.round(kvm_ms)} ms for a test guest) than TCG (${Math.round(tcg_ms)} ms)`;
-    }
-  }
+  if (known !== null && (known.accel === 'kvm' || options.emulation_allowed)) return known;
+  let problem = await kvmProblem(options);
+  // The first start of QEMU after a boot can be slow.
+  if (problem !== '' && !options.emulation_allowed) problem = await kvmProblem(options);
   const answer: Accelerator =
     problem === ''
       ? { accel: 'kvm', reason: 'a test guest ran under KVM' }

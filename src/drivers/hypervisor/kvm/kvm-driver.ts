@@ -84,6 +84,8 @@ export interface KvmDriverOptions {
   readonly network: ReadonlyMap<string, NetworkDriver>;
   /** `auto` (the default) finds out by trying. */
   readonly accel?: 'auto' | 'kvm' | 'tcg';
+  /** Guests may be emulated where KVM does not work, as in a lab, and nobody is warned of it. */
+  readonly emulation_allowed?: boolean;
   /** From the process's start to running CPUs. */
   readonly start_timeout_ms?: number;
   /** For each guest when they are listed. */
@@ -174,7 +176,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
   const { run_dir, keeper, network } = options;
   const start_timeout_ms = options.start_timeout_ms ?? default_start_timeout_ms;
   const query_timeout_ms = options.query_timeout_ms ?? default_query_timeout_ms;
-  const choice = createQemuChoice(run_dir, options.accel ?? 'auto');
+  const choice = createQemuChoice(run_dir, options.accel ?? 'auto', options.emulation_allowed);
   const checkPlatform = createPlatformCheck(run_dir);
   const rescue = createRescueMonitors();
   const turns = createTurns();
@@ -619,6 +621,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       memory_mib,
       vcpus,
       pid: process.pid,
+      ...(record && { accel: record.accel }),
       ...last_seen.get(name),
       ...why,
     };
@@ -640,6 +643,12 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       const version = stdout.split('\n')[0] ?? '';
       const details = { qemu, version, accel, accel_reason: reason, network: [...network.keys()] };
       return { available: true, reason: '', details };
+    },
+
+    accelerator() {
+      const known = choice.known();
+      const emulation_allowed = options.emulation_allowed === true || options.accel === 'tcg';
+      return known && { ...known, emulation_allowed };
     },
 
     validate(hvparams) {

@@ -1,41 +1,63 @@
-/** Which QEMU a guest runs in, and under which accelerator. The answer of the probe is asked for once. */
+/** Which QEMU a guest runs in, and under which accelerator. KVM is tried anew for as long as it fails. */
 import { mkdir } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { findProgram, missingProgram } from '../../process/program-path.ts';
-import { DriverError, type GuestSpec } from '../../types.ts';
-import { type Accelerator, probeAccelerator } from './accel-probe.ts';
+import { type Accelerator, DriverError, type GuestSpec } from '../../types.ts';
+import { probeAccelerator } from './accel-probe.ts';
 
 export interface QemuChoice {
   /** The emulator's absolute path; rejects with `missing-program`. */
   qemu(hvparams: GuestSpec['hvparams']): Promise<string>;
   /** Rejects with `unsupported` when the guest insists on KVM and it does not work. */
   accelerator(qemu: string, hvparams: GuestSpec['hvparams']): Promise<Accelerator>;
+  /** The last answer for the default emulator, without trying; undefined before the first. */
+  known(): Accelerator | undefined;
 }
 
 /** Ganeti's default; a wrapper on some systems and absent on others: the emulator itself is meant. */
 const default_kvm_path = '/usr/bin/kvm';
 const emulator = 'qemu-system-x86_64';
 
-/** Creates the choice; `accel` other than `auto` is taken without trying. */
-export function createQemuChoice(run_dir: string, accel: 'auto' | 'kvm' | 'tcg'): QemuChoice {
-  const probes = new Map<string, Promise<Accelerator>>();
+/** How long a caller waits for a new try of KVM after one that failed. A KVM that works answers sooner. */
+const retry_patience_ms = 2_000;
 
-  async function probe(qemu: string): Promise<Accelerator> {
-    const running = probes.get(qemu);
-    if (running !== undefined) return await running;
-    const begun = mkdir(run_dir, { recursive: true, mode: 0o700 }).then(() =>
-      probeAccelerator({ qemu, run_dir }),
-    );
-    probes.set(qemu, begun);
+/** Creates the choice; `accel` other than `auto` is taken without trying. */
+export function createQemuChoice(
+  run_dir: string,
+  accel: 'auto' | 'kvm' | 'tcg',
+  emulation_allowed = false,
+): QemuChoice {
+  const running = new Map<string, Promise<Accelerator>>();
+  const answers = new Map<string, Accelerator>();
+
+  async function tryNow(qemu: string): Promise<Accelerator> {
     try {
-      return await begun;
-    } catch (error) {
-      // What failed may work next time: a program was installed, a disk has room again.
-      probes.delete(qemu);
-      throw error;
+      await mkdir(run_dir, { recursive: true, mode: 0o700 });
+      const answer = await probeAccelerator({ qemu, run_dir, emulation_allowed });
+      answers.set(qemu, answer);
+      return answer;
+    } finally {
+      running.delete(qemu);
     }
   }
 
+  async function probe(qemu: string): Promise<Accelerator> {
+    const last = answers.get(qemu);
+    if (last !== undefined && (last.accel === 'kvm' || emulation_allowed)) return last;
+    const begun = running.get(qemu) ?? tryNow(qemu);
+    running.set(qemu, begun);
+    if (last === undefined) return await begun;
+    // Where KVM hangs, no start waits for that again. The try goes on, and its answer counts for the next one.
+    return await Promise.race([begun, setTimeout(retry_patience_ms, last, { ref: false })]);
+  }
+
   return {
+    known: () =>
+      accel === 'auto'
+        ? [...answers].find(([qemu]) => basename(qemu) === emulator)?.[1]
+        : { accel, reason: 'configured' },
+
     async qemu(hvparams) {
       const configured = hvparams.kvm_path;
       const wanted = typeof configured === 'string' && configured !== '' ? configured : default_kvm_path;
