@@ -5,6 +5,7 @@
 import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from './apply-mirror.ts';
 import { refuseUnreached, withGivenAddresses } from './apply-network.ts';
 import { refuseUnseen } from './apply-recover.ts';
+import { detachRetired } from './apply-retired.ts';
 import type { Command, OwnerResult } from './commands.ts';
 import { born, type Draft, touched } from './draft.ts';
 import { isActive } from './job-status.ts';
@@ -212,6 +213,8 @@ export function applyInstanceRemove(draft: Draft, command: Of<'instance-remove'>
   const instance = draft.instance(command.uuid);
   checkEpoch(instance, command.if_epoch);
   for (const disk of instance.disks) draft.delete('disks', disk);
+  // Only where its node is lost are there any left: the log keeps track of their files.
+  for (const { uuid } of instance.retired?.disks ?? []) detachRetired(draft, instance, uuid, command.time);
   draft.delete('instances', instance.uuid);
   return null;
 }
@@ -238,7 +241,7 @@ export function ownerNode(
   draft: Draft,
   uuid: string,
   boot: number,
-  instance: Pick<Instance, 'name' | 'nics'>,
+  instance: Pick<Instance, 'name' | 'nics' | 'retired'>,
 ): Node {
   const node = draft.node(uuid);
   if (node.offline) refuse('denied', `node ${node.name} is offline`);

@@ -16,6 +16,7 @@ import {
   changedReserved,
   checkNetwork,
   checkRanges,
+  heldNics,
   isInNetwork,
   isWish,
   nextFree,
@@ -137,10 +138,10 @@ export function applyNetworkDisconnect(draft: Draft, command: Of<'network-discon
 /** @throws a refusal unless nodes of the group reach every network that the instance is in */
 export function refuseUnreached(
   draft: Draft,
-  instance: Pick<Instance, 'name' | 'nics'>,
+  instance: Pick<Instance, 'name' | 'nics' | 'retired'>,
   group: Pick<NodeGroup, 'name' | 'networks'>,
 ): void {
-  for (const { network } of instance.nics) {
+  for (const { network } of heldNics(instance)) {
     if (network === null || group.networks?.[network] !== undefined) continue;
     const { name } = draft.network(network);
     refuse(
@@ -153,7 +154,7 @@ export function refuseUnreached(
 /** The instance's NICs as they go into the state: each with addresses that nobody else has, in one spelling. */
 export function withGivenAddresses(
   draft: Draft,
-  instance: Pick<Instance, 'uuid' | 'name' | 'nics'>,
+  instance: Pick<Instance, 'uuid' | 'name' | 'nics' | 'retired'>,
 ): readonly Nic[] {
   /** Its own, as they are given, by network. */
   const own = new Map<string, string[]>();
@@ -190,9 +191,13 @@ export function withGivenAddresses(
   return named.map((nic) => {
     if (nic.network === null) return nic;
     const network = draft.network(nic.network);
+    // Another NIC of its running guest has these.
+    const others = instance.retired?.nics.filter(({ uuid }) => uuid !== nic.uuid) ?? [];
+    const retired = addressesInUse([{ name: instance.name, nics: others }], network.uuid);
     const addresses = addressesOf(nic).map((address) => {
       if (!isWish(address)) return address;
-      const free = nextFree(network, (each) => ownerOf(network.uuid, each) !== undefined, address);
+      const isUsed = (each: string) => ownerOf(network.uuid, each) !== undefined || retired.has(each);
+      const free = nextFree(network, isUsed, address);
       return take(
         network,
         free ?? refuse('full', `network ${network.name} has no free address for ${address}`),

@@ -71,6 +71,7 @@ import {
 import { applyOpEnd, applyOpLog, applyOpStart } from './apply-op.ts';
 import { applyFilterRemove, applyFilterSet, applyQueueDrain } from './apply-queue.ts';
 import { applyClusterRecover, applyNodeSeen, applyNodeWord } from './apply-recover.ts';
+import { applyDevicesRelease, applyDevicesRetire } from './apply-retired.ts';
 import { applyStepBegin, applyStepEnd } from './apply-step.ts';
 import { applyTags } from './apply-tags.ts';
 import { applyTokenAdd, applyTokenRevoke } from './apply-token.ts';
@@ -185,6 +186,10 @@ function dispatch(
       return applyDiskRemove(draft, command);
     case 'instance-nics':
       return applyInstanceNics(draft, command);
+    case 'devices-retire':
+      return applyDevicesRetire(draft, command);
+    case 'devices-release':
+      return applyDevicesRelease(draft, command);
     case 'instance-owner':
       return applyInstanceOwner(draft, command);
     case 'migration-begin':

@@ -327,6 +327,15 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     uuid: is.id,
     nics: is.nics,
   }),
+  'devices-retire': z.strictObject({
+    type: z.literal('devices-retire'),
+    ...at,
+    uuid: is.id,
+    if_epoch: is.ordinal,
+    disks: z.array(z.strictObject({ uuid: is.id, keep: z.boolean() })).max(limits.disks_per_instance),
+    nics: z.array(is.id).max(limits.nics_per_instance),
+  }),
+  'devices-release': z.strictObject({ type: z.literal('devices-release'), ...at, uuid: is.id }),
   'instance-owner': z.strictObject({
     type: z.literal('instance-owner'),
     ...at,

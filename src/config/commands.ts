@@ -282,6 +282,7 @@ export type Command =
         | 'owner_log'
         | 'migration'
         | 'released'
+        | 'retired'
         | 'last_epoch'
         | 'home'
       >;
@@ -359,6 +360,17 @@ export type Command =
       readonly uuid: string;
       readonly nics: readonly Nic[];
     }
+  /** Keeps these disks and NICs, by uuid and as they are now, for the guest that runs. Result: null. */
+  | {
+      readonly type: 'devices-retire';
+      readonly time: number;
+      readonly uuid: string;
+      readonly if_epoch: number;
+      readonly disks: NonNullable<Instance['retired']>['disks'];
+      readonly nics: readonly string[];
+    }
+  /** Frees all that `devices-retire` has kept. Result: null. */
+  | { readonly type: 'devices-release'; readonly time: number; readonly uuid: string }
   /** Gives the instance to `owner.node` for its boot `owner.boot`, under an epoch that was never named before. Refused unless the epoch is `if_epoch` and the new owner's boot is its current one; with evidence `migrated`, unless that is where its migration goes. Ends a migration. Result: the new {@link Owner}. */
   | {
       readonly type: 'instance-owner';

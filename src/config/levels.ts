@@ -20,7 +20,7 @@ export interface KnownLevels {
 export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 
 /** What this version can be part of. */
-export const known_levels: KnownLevels = { oldest: 1, newest: 2 };
+export const known_levels: KnownLevels = { oldest: 1, newest: 3 };
 
 /** A command, or what a field of one asks for. */
 type Feature =
@@ -51,6 +51,8 @@ const since: { readonly [type in Feature]?: number } = {
   'a uid pool': 2,
   'a zeroing image': 2,
   'an install image': 2,
+  'devices-retire': 3,
+  'devices-release': 3,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -63,6 +65,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['cluster', 2, 'uids in a pool', 'uid_pool'],
   ['cluster', 2, 'zeroing images', 'zeroing_image'],
   ['cluster', 2, 'install images', 'install_image'],
+  ['instances', 3, 'disks or NICs that wait for the next start of their instance', 'retired'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

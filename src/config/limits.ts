@@ -26,6 +26,8 @@ export const limits = {
   tag_chars: 128,
   tags_per_object: 4_096,
 
+  /** Disks and NICs of one instance that wait for its next start to be freed. */
+  retired_devices: 64,
   nics_per_instance: 8,
   addresses_per_nic: 16,
   /** Of reserved addresses, in a network. */

@@ -385,6 +385,12 @@ export interface Instance extends Item, Tagged {
   /** uuids in order. */
   readonly disks: readonly string[];
   readonly nics: readonly Nic[];
+  /** What it has lost, or had otherwise, and its guest may use until it ends (apply-retired.ts). Absent: nothing. */
+  readonly retired?: {
+    /** `keep`: it is detached then, not deleted. */
+    readonly disks: readonly { readonly uuid: string; readonly keep: boolean }[];
+    readonly nics: readonly Nic[];
+  };
   readonly owner: Owner;
   /**
    * The owner's keeper ends the guest by itself once its lease has run out: only then may silence alone have it started

@@ -59,6 +59,11 @@ export function addressesOf(nic: Pick<Nic, 'ip' | 'more_ips'>): readonly string[
   return [...(nic.ip === null ? [] : [nic.ip]), ...(nic.more_ips ?? [])];
 }
 
+/** The NICs whose addresses an instance holds: its own, and those that its guest uses until its next start. */
+export function heldNics({ nics, retired }: Pick<Instance, 'nics' | 'retired'>): readonly Nic[] {
+  return retired === undefined ? nics : [...nics, ...retired.nics];
+}
+
 /** The NIC with these addresses in place of its own. */
 export function withAddresses(nic: Nic, addresses: readonly string[]): Nic {
   const { more_ips: _before, ...rest } = nic;
@@ -70,13 +75,14 @@ export function withAddresses(nic: Nic, addresses: readonly string[]): Nic {
 
 /** Names of the instances that have an address of the network, by that. */
 export function addressesInUse(
-  instances: Iterable<Pick<Instance, 'name' | 'nics'>>,
+  instances: Iterable<Pick<Instance, 'name' | 'nics' | 'retired'>>,
   network_uuid: string,
 ): Map<string, string> {
   const used = new Map<string, string>();
-  for (const { name, nics } of instances) {
-    for (const nic of nics) {
-      if (nic.network === network_uuid) for (const address of addressesOf(nic)) used.set(address, name);
+  for (const instance of instances) {
+    for (const nic of heldNics(instance)) {
+      if (nic.network !== network_uuid) continue;
+      for (const address of addressesOf(nic)) used.set(address, instance.name);
     }
   }
   return used;

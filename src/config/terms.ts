@@ -1,7 +1,7 @@
 /** What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands for one. */
 import { isFinal } from './job-status.ts';
 import type { Disk, Instance, Tables } from './model.ts';
-import { addressesOf } from './pool.ts';
+import { addressesOf, heldNics } from './pool.ts';
 
 /** The tables that have terms. */
 export type Indexed = 'instances' | 'disks' | 'jobs';
@@ -20,11 +20,12 @@ export type Term =
   | 'behind'
   | 'open';
 
-function instanceTerms({ name, nics, owner, home }: Instance): readonly Term[] {
+function instanceTerms(instance: Instance): readonly Term[] {
+  const { name, owner, home } = instance;
   const terms: Term[] = [`name ${name}`, `owner ${owner.node}`];
   if (home !== undefined) terms.push(`home ${home}`);
   for (const { index } of name.matchAll(/\./g)) terms.push(`short ${name.slice(0, index)}`);
-  for (const nic of nics) {
+  for (const nic of heldNics(instance)) {
     terms.push(`mac ${nic.mac}`);
     if (nic.network === null) {
       if (addressesOf(nic).length > 0) terms.push('unmanaged');

@@ -333,6 +333,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
             uuid: args.instance,
             name: args.name,
             epoch: node.guests.get(String(args.name)),
+            disks: instance?.disks.map((disk) => ({ uuid: disk })) ?? [],
+            nics: [],
             hvparams: {},
           },
         };

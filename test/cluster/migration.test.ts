@@ -152,6 +152,27 @@ describe('live migration', { timeout: 480_000 }, () => {
     await cliOk(lab, leader, ['instance', 'remove', '-f', '--shutdown-timeout', '1', 'local1']);
   });
 
+  test('a disk that is removed for the next start comes along, and one that was attached stops it', async () => {
+    const [home = '', target = ''] = othersThan(lab, leader);
+    const run = (...argv: readonly string[]) =>
+      cliOk(lab, leader, ['instance', ...argv, 'local2'], { timeout_ms: 120_000 });
+    await addGuest(lab, leader, 'local2', home, { template: 'file' });
+    await run('modify', '--no-hotplug', '--disk', 'add:size=4,name=data');
+    await run('reboot', '--shutdown-timeout', '0');
+    const [, path = ''] = (await rowOf(lab, leader, 'instance', 'local2'))['disk.paths'] as string[];
+    const isOn = (node: string) =>
+      existsSync(join(lab.node(node).disk_dir!, relative(join(lab.dir, 'file'), path)));
+    await run('modify', '--no-hotplug', '--disk', 'data:detach');
+    await run('migrate', '-f', '-n', target);
+    assert.deepEqual([isOn(home), isOn(target)], [false, true]);
+
+    await run('reboot', '--shutdown-timeout', '0');
+    await run('modify', '--no-hotplug', '--disk', 'attach:name=data');
+    const refused = await submitAndWait(lab, leader, { ...migrateTo(home), instance_name: 'local2' });
+    assert.match(JSON.stringify(refused.ops[0]?.result), /a migration would not copy its data/);
+    await run('remove', '-f', '--shutdown-timeout', '0');
+  });
+
   test('what is down is refused, or moved all the same where that is allowed', async () => {
     const { node } = await runsOnce(lab, leader, instance);
     const [target = ''] = othersThan(lab, leader, node);

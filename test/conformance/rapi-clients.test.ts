@@ -1,6 +1,9 @@
 /** What third-party clients of Ganeti's remote API depend on, tried on a cluster of two fake nodes. */
 import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
+import type { GuestSpec } from '../../src/drivers/types.ts';
 import { waitUntil, withLab } from '../cluster/support.ts';
 import { skeinPeer } from './ganeti/peer.ts';
 
@@ -10,8 +13,13 @@ interface Job {
   readonly opresult: readonly unknown[];
 }
 
+/** What the fake hypervisor runs. */
+const fakeGuest = (run_dir: string, name: string): GuestSpec =>
+  JSON.parse(readFileSync(join(run_dir, 'fake', `${name}.json`), 'utf8')).guest;
+
 test('what clients depend on', { timeout: 300_000 }, async (t) => {
-  const peer = await skeinPeer(await withLab(t, { nodes: 2, namespaces: false }));
+  const lab = await withLab(t, { nodes: 2, namespaces: false });
+  const peer = await skeinPeer(lab);
   const get = async (path: string) => (await peer.ask({ method: 'GET', path })).body;
   async function job(method: string, path: string, body?: unknown, expected = 'success'): Promise<Job> {
     const answer = await peer.ask({ method, path, body });
@@ -60,6 +68,35 @@ test('what clients depend on', { timeout: 300_000 }, async (t) => {
   await t.test('a new cluster can prepare an export', async () => {
     const { opresult } = await job('PUT', '/2/instances/web/prepare-export?mode=remote');
     assert.match(JSON.stringify(opresult), /handshake.*x509_ca/);
+  });
+
+  await t.test('hotplug: false waits for the next start, also over a migration', async () => {
+    await job('POST', '/2/networks', { network_name: 'lan', network: '192.0.2.0/29' });
+    const reached = { group_name: 'default', network_mode: 'routed', network_link: 'main' };
+    await job('PUT', '/2/networks/lan/connect', reached);
+    const nics = [{ network: 'lan', ip: '192.0.2.1' }];
+    await create('db', { disk_template: 'sharedfile', disks: [{ size: 4 }, { size: 4 }], nics });
+    const { path } = fakeGuest(lab.node('n1').run_dir, 'db').disks[1]!;
+    const changes = { disks: [['remove', 1, {}]], nics: [['modify', 0, { ip: '192.0.2.2' }]] };
+    await job('PUT', '/2/instances/db/modify', { ...changes, hotplug: false });
+    assert.partialDeepStrictEqual(await get('/2/instances/db'), { 'nic.ips': ['192.0.2.2'] });
+    const take = (expected: string) =>
+      job('PUT', '/2/instances/web/modify', { nics: [['add', -1, nics[0]]] }, expected);
+    const hardware = () => {
+      const guest = fakeGuest(lab.node('n2').run_dir, 'db');
+      return [guest.disks.length, guest.nics[0]?.ip, existsSync(path)];
+    };
+
+    await job('PUT', '/2/instances/db/migrate', { target_node: 'n2' });
+    // Starting a guest that runs changes nothing.
+    await job('PUT', '/2/instances/db/startup');
+    assert.deepEqual(hardware(), [2, '192.0.2.1', true]);
+    assert.match(JSON.stringify((await take('error')).opresult), /taken by instance db/);
+    assert.partialDeepStrictEqual(await get('/2/networks/lan'), { map: 'XXX....X' });
+
+    await job('POST', '/2/instances/db/reboot');
+    assert.deepEqual(hardware(), [1, '192.0.2.2', false]);
+    await take('success');
   });
 
   await t.test('migrating a mirrored instance of the fake hypervisor fails with the reason', async () => {

@@ -8,6 +8,7 @@ import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Instance, Migration } from '../../config/model.ts';
 import type { HypervisorDriver, MigrationDoor, NicSpec } from '../../drivers/types.ts';
 import { clusterOf } from '../../ops/opcodes/lookup.ts';
+import { isRunningAs } from '../../ops/opcodes/retired-devices.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs, nicSpecs } from '../guest-spec.ts';
 import { RpcError } from '../mesh-types.ts';
@@ -49,7 +50,9 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const { hypervisor, disk_template } = instance;
   migrationHere(world, guest.uuid, guest.epoch);
   const storage = storageOf(world.drivers, disk_template);
-  if (with_disks) for (const spec of diskSpecs(world.state, instance)) await storage.create(spec);
+  const held = [...instance.disks, ...(instance.retired?.disks ?? []).map(({ uuid }) => uuid)];
+  if (with_disks)
+    for (const spec of diskSpecs(world.state, { ...instance, disks: held })) await storage.create(spec);
   const node = world.state.get('nodes', world.node_uuid);
   if (!node) throw new Error('this node is not in the configuration');
   const address = node.secondary_ip || node.primary_ip;
@@ -65,9 +68,12 @@ export const receiveInstance: Actions['instance.receive'] = async (
 
 /** The guest's NICs; those in a network may reach it by another link here than where it comes from. */
 function nicsHere(world: ActionWorld, instance: Instance, nics: readonly NicSpec[]): readonly NicSpec[] {
-  const here = new Map(nicSpecs(world.state, instance, world.node_uuid).map((nic) => [nic.uuid, nic]));
   return nics.map((nic) => {
-    const spec = here.get(nic.uuid);
+    // A change that waits for the next start does not take effect here.
+    const configured =
+      instance.retired?.nics.find((each) => isRunningAs(each, nic)) ??
+      instance.nics.find(({ uuid }) => uuid === nic.uuid);
+    const [spec] = nicSpecs(world.state, { nics: configured ? [configured] : [] }, world.node_uuid);
     if (spec?.network === undefined) return nic;
     return { ...nic, mode: spec.mode, link: spec.link, vlan: spec.vlan };
   });

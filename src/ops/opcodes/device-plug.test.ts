@@ -82,8 +82,9 @@ test("what could not be plugged after all is the instance's, and the job says fr
   assert.deepEqual(leftovers(world), []);
 });
 
-test('where nothing can be plugged: refused, or at the next start, but nothing is taken from a guest then', async () => {
+test('where nothing can be plugged: refused, or at the next start; below feature level 3 nothing is taken then', async () => {
   const world = led({ hypervisor: 'lxc' });
+  world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 2 } });
   const before = world.state.tableHashes();
   const table: readonly (readonly [Record<string, unknown>, RegExp])[] = [
     [{ disks: [add] }, /web is up: nothing can be plugged .*\(nothing is .* container\).*shutdown web/],
@@ -118,4 +119,30 @@ test('a mirrored disk comes while the guest runs, on both nodes, or not at all; 
   const { mirror } = world.state.get('disks', disk)!;
   assert.deepEqual([mirror?.nodes.length, mirror?.in_sync], [2, [node_uuid(1)]]);
   for (const node of mirror!.nodes) assert.ok(world.nodes.get(node)?.disks.has(disk), node);
+});
+
+test('a disk that goes at the next start is kept until the guest has stopped', async () => {
+  for (const OP_ID of ['OP_INSTANCE_SHUTDOWN', 'OP_INSTANCE_REMOVE']) {
+    const world = led();
+    await modify(world, { disks: [add, add] });
+    const [first = '', second = '', third = ''] = web(world).disks;
+    const disks = [
+      ['remove', 2, {}],
+      ['detach', 1, {}],
+    ];
+    await modify(world, { disks, hotplug: false });
+    const files = world.nodes.get(node_uuid(1))!.disks;
+    assert.deepEqual([web(world).disks, [...files]], [[first], [first, second, third]]);
+    assert.ok(!verbs(world).includes('instance.unplug'));
+    assert.match(String(await runOp(world, { OP_ID: 'OP_DISK_REMOVE', disk: second })), /no detached disk/);
+    assert.throws(
+      () => world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 2 } }),
+      /wait for the next start/,
+    );
+    await runOp(world, { OP_ID, instance_name: 'web' });
+    assert.deepEqual([files.has(second), files.has(third)], [true, false]);
+    assert.equal(world.state.get('disks', second)?.detached?.node, node_uuid(1));
+    assert.equal(world.state.get('disks', third), undefined);
+    assert.deepEqual(leftovers(world), []);
+  }
 });

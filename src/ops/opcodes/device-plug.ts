@@ -1,13 +1,14 @@
 /**
  * When the guest of an instance gets and loses what `instance modify` changes of its disks and NICs: while it runs, if its
- * hypervisor can do that, or at its next start. What it has and is to lose cannot wait for that: its host would go on with a disk
- * that is removed, or an address that is somebody else's by then.
+ * hypervisor can do that, or at its next start. What it is to lose then stays reserved until it has ended
+ * (src/config/apply-retired.ts).
  */
 import { mirror_template } from '../../config/apply-mirror.ts';
+import { levelHas } from '../../config/levels.ts';
 import type { RunContext } from '../op-context.ts';
 import { type NodeVerbs, OpError } from '../types.ts';
 import { type DeviceChange, gives, takes } from './device-changes.ts';
-import { factsOfAny, type InstanceFacts } from './lookup.ts';
+import { clusterOf, factsOfAny, type InstanceFacts } from './lookup.ts';
 
 export interface PlugWish {
   /** null: as if it were true, which is Ganeti's default since 3.1. */
@@ -61,7 +62,10 @@ export async function whenToPlug(
   given: Changes & PlugWish,
 ): Promise<Plugging> {
   if (areNamesOnly(given)) return down;
-  const facts = await ctx.learn('guest', () => factsOfAny(ctx.state, instance));
+  const facts = await ctx.learn('guest', () => ({
+    ...factsOfAny(ctx.state, instance),
+    may_retire: levelHas(clusterOf(ctx.state).feature_level, 'devices-retire'),
+  }));
   if (facts.admin_state !== 'up') return down;
   const change = changeOf(given);
   if (!change.disks && !change.nics) return later;
@@ -76,8 +80,12 @@ export async function whenToPlug(
   const too_old = mirrored && problem === null && !able.includes('mirrored');
   if (problem === null && !too_old) return { when: 'now', reconnects: able.includes('reconnect') };
   const loses = [...given.disks, ...given.nics].some(takes);
-  if (loses || given.nics.some((each) => each.verb === 'modify' && !names_only(each)))
-    throw refusal(facts, `what its guest has cannot be taken from it or changed now (${problem})`);
+  const takes_away = loses || given.nics.some((each) => each.verb === 'modify' && !names_only(each));
+  if (takes_away && !facts.may_retire)
+    throw refusal(
+      facts,
+      `what its guest has cannot be taken from it or changed now (${problem}), and a change at its next start needs feature level 3 (skein cluster upgrade)`,
+    );
   // The log would wait for copies that nobody makes.
   if (mirrored)
     throw refusal(

@@ -11,11 +11,15 @@ export async function announceRemoval(
   ctx: RunContext,
   former: readonly PlacedDisk[],
   nodes: readonly string[],
+  prefix = '',
 ): Promise<void> {
   const args = { disks: former };
   const undo = { verb: 'disk.discard', args } as const;
   for (const [at, node] of nodes.entries()) {
-    const told = await ctx.step(`announce-${at}`, node, 'disk.discard', args, { undo, tolerate_lost: true });
+    const told = await ctx.step(`${prefix}announce-${at}`, node, 'disk.discard', args, {
+      undo,
+      tolerate_lost: true,
+    });
     if (told) continue;
     const name = ctx.state.get('nodes', node)?.name ?? node;
     await ctx.log(
@@ -34,10 +38,17 @@ export async function removeFormer(
   former: readonly PlacedDisk[],
   owner: string,
   others: readonly string[],
+  prefix = '',
 ): Promise<void> {
   const discard = async (name: string, node: string): Promise<boolean> => {
     try {
-      const done = await ctx.step(name, node, 'disk.discard', { disks: former }, { tolerate_lost: true });
+      const done = await ctx.step(
+        `${prefix}${name}`,
+        node,
+        'disk.discard',
+        { disks: former },
+        { tolerate_lost: true },
+      );
       return done === true;
     } catch (error) {
       if (!(error instanceof OpError)) throw error;
@@ -48,7 +59,7 @@ export async function removeFormer(
   const gone = await discard('discard', owner);
   for (const [at, node] of others.entries()) await discard(`discard-other-${at}`, node);
   if (gone || !former.every(({ template }) => isReachableEverywhere({ disk_template: template }, []))) return;
-  const instead = await ctx.learn('instead', () =>
+  const instead = await ctx.learn(`${prefix}instead`, () =>
     ctx.state
       .list('nodes')
       .filter(({ uuid }) => uuid !== owner && ctx.ports.live(uuid) !== undefined)

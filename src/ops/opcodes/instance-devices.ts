@@ -84,6 +84,8 @@ export interface DevicePlan {
   /** NICs that change and stay: their cables are pulled before. Absent in an older log. */
   readonly cables?: readonly string[];
   readonly coming: readonly string[];
+  /** What a guest that runs keeps until its next start, instead of `removed` and `handed.detach`. Absent: nothing. */
+  readonly retire?: Pick<Extract<Command, { type: 'devices-retire' }>, 'disks' | 'nics'>;
 }
 
 /** For use inside `learn`. null: nothing changes. */
@@ -107,11 +109,14 @@ export function planDevices(
   const group = groupOfNode(ctx.state, node);
   checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
   const kept = new Set(disks?.after.map(({ uuid }) => uuid));
-  const { attach = [], detach = [], loose = [], sources = {} } = disks ?? {};
+  const { attach = [], loose = [], sources = {} } = disks ?? {};
+  const later = when === 'next-start';
+  const detach = later ? [] : (disks?.detach ?? []);
   const gained = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
   const made = gained.filter(({ uuid }) => !attach.some((each) => each.uuid === uuid));
   const lost = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
-  const removed = lost.filter(({ spec }) => !detach.some(({ uuid }) => uuid === spec.uuid));
+  const isDetached = (disk: string): boolean => disks?.detach.some(({ uuid }) => uuid === disk) === true;
+  const removed = later ? [] : lost.filter(({ spec }) => !isDetached(spec.uuid));
   const lost_nics = nics === null ? [] : instance.nics.filter((nic) => !hasAsIs(nics.after, nic));
   const modeOf = (nic: Nic): string => fillNicParams(clusterOf(ctx.state), nic, group).mode;
   /** Whether the guest may keep it: to it, only what is at the other end of the cable is another. */
@@ -135,6 +140,13 @@ export function planDevices(
     leaving: uuids(...lost.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
     cables: uuids(...lost_nics.filter(stays)),
     coming: uuids(...gained, ...new_nics),
+    ...(later &&
+      lost.length + lost_nics.length > 0 && {
+        retire: {
+          disks: lost.map(({ spec: { uuid } }) => ({ uuid, keep: isDetached(uuid) })),
+          nics: lost_nics.map(({ uuid }) => uuid),
+        },
+      }),
   };
   if (attach.length + detach.length === 0) return plan;
   const handing = { ...plan, handed: { attach, detach }, loose, sources };
@@ -321,11 +333,12 @@ function holders({ facts, second }: DevicePlan): readonly string[] {
 
 export function deviceCommands(
   ctx: RunContext,
-  { facts, disks, nics, handed }: DevicePlan,
+  { facts, disks, nics, handed, retire }: DevicePlan,
 ): readonly Command[] {
   const { uuid, owner } = facts;
   const time = ctx.wall();
   return [
+    ...(retire ? [{ type: 'devices-retire', time, uuid, if_epoch: owner.epoch, ...retire } as const] : []),
     ...(disks === null
       ? []
       : [{ type: 'disks-set', time, uuid, if_epoch: owner.epoch, disks, ...handed } as const]),
@@ -351,6 +364,8 @@ export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<v
       );
   if (plan.when === 'next-start')
     await ctx.log('the running guest has it so after its next start (skein instance reboot)', 'warning');
+  if (plan.retire)
+    await ctx.log('the disks and addresses that the running guest still uses stay reserved until it stops');
   await plug(ctx, plan.facts, plan.coming);
   if (plan.when === 'now' && plan.made.some(({ mirror }) => mirror !== undefined))
     await ctx.log(

@@ -14,8 +14,9 @@
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Migration, Owner, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
+import { heldNics } from '../../config/pool.ts';
 import { isReachableEverywhere } from '../../config/protected.ts';
-import type { GuestPlatform, NicLink } from '../../drivers/types.ts';
+import type { GuestPlatform, GuestSpec, NicLink } from '../../drivers/types.ts';
 import { type MigrationLimits, postcopy_capability } from '../../drivers/types.ts';
 import { canMigrate } from '../can-migrate.ts';
 import { copyBehind } from '../maintenance/trouble.ts';
@@ -23,7 +24,7 @@ import type { RunContext } from '../op-context.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../params.ts';
 import { neverCopied } from '../second-copy.ts';
 import { summary } from '../summary.ts';
-import { type Opcode, OpError } from '../types.ts';
+import { type Opcode, OpError, type PlacedDisk } from '../types.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { startGuest } from './instance-steps.ts';
@@ -196,7 +197,7 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
     with_disks,
     mirrored,
     memory_mib: Number(fillBeParams(cluster, instance).maxmem),
-    nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
+    nics: heldNics(instance).map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
     limits: limitsOf(hvparams, given.mode),
     port: Number(hvparams['migration_port'] ?? 0),
     warning,
@@ -272,7 +273,7 @@ function whyNoPostcopy({ limits, mirrored, with_disks }: Plan): string | null {
 
 async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
   const { facts, target, with_disks } = plan;
-  const own_disks = with_disks ? facts.disks : [];
+  const own_disks = with_disks ? heldDisks(facts) : [];
   const { uuid, hypervisor, owner } = facts;
   const named = { instance: uuid, name: facts.name, hypervisor };
 
@@ -281,6 +282,7 @@ async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
     undo: { verb: 'instance.stay', args: { instance: uuid, epoch: owner.epoch, disks: own_disks } },
   });
   await checkTarget(ctx, plan, guest.hvparams, platform);
+  if (with_disks) await refuseUnsentData(ctx, facts, guest);
   const begin = { type: 'migration-begin', time: ctx.wall(), uuid, if_epoch: owner.epoch } as const;
   const [begun] = await ctx.commit(
     'begin',
@@ -371,6 +373,29 @@ async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
   if (plan.mirrored) await awaitSecond(ctx, facts);
 }
 
+/** Its own disks, and those that its guest uses until its next start. */
+function heldDisks({ disks, retired }: InstanceFacts): readonly PlacedDisk[] {
+  return [...disks, ...(retired?.disks ?? []).map(({ template, spec }) => ({ template, spec }))];
+}
+
+/**
+ * The hypervisor sends only the disks that the guest has. One that it gets at its next start is made anew on the target, which
+ * will do if it was never changed since it was added; one that was attached has data.
+ */
+async function refuseUnsentData(ctx: RunContext, facts: InstanceFacts, guest: GuestSpec): Promise<void> {
+  const unsent = heldDisks(facts).filter(({ spec }) => !guest.disks.some(({ uuid }) => uuid === spec.uuid));
+  if (unsent.length === 0) return;
+  await ctx.learn('unsent', () => {
+    const used = unsent.find(({ spec }) => ctx.state.get('disks', spec.uuid)?.serial_no !== 1);
+    if (used === undefined) return null;
+    throw new OpError(
+      'OpPrereqError',
+      `the running guest of instance ${facts.name} does not have disk ${used.spec.uuid}, so a migration would not copy its data; restart it first: skein instance reboot ${facts.name}`,
+      'wrong_state',
+    );
+  });
+}
+
 /** The next one who moves it, or takes a host down, needs both copies. */
 async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceFacts): Promise<void> {
   const alone_ms = await ctx.learn('second', async () => {
@@ -403,7 +428,7 @@ async function checkTarget(
     hvparams: { ...hvparams },
     ...(platform && { platform }),
     nics,
-    new_disks: with_disks ? facts.disks : [],
+    new_disks: with_disks ? heldDisks(facts) : [],
   });
   if (problems.length === 0) return;
   throw new OpError(

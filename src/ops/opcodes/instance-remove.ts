@@ -10,6 +10,7 @@ import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
 import { commitAdminState } from './instance-steps.ts';
 import { factsOfAny, type InstanceFacts, instance_ref, instanceLocks, refOf } from './lookup.ts';
+import { releaseRetired } from './retired-devices.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -63,6 +64,7 @@ export const instanceRemove: Opcode<RemoveParams> = {
     } else {
       // A guest that lost a disk is not given back.
       ctx.pointOfNoReturn();
+      await releaseRetired(ctx, facts, 'stopped-');
       await removeEverything(ctx, facts, stopped.cleaned === true, given.ignore_failures);
     }
     await removeFromConfig(ctx, facts);

@@ -1,10 +1,12 @@
 /**
  * What several opcodes do with an instance: give it its node's present boot, start, stop, change its admin state.
  */
+
 import type { Command } from '../../config/commands.ts';
 import type { AdminState, Evidence, Instance, Owner, Params } from '../../config/model.ts';
 import type { RunContext } from '../op-context.ts';
 import type { InstanceFacts } from './lookup.ts';
+import { releaseRetired, releaseUnused } from './retired-devices.ts';
 
 /**
  * An owner is good for one boot, and whether its keeper guards the guest is good for one epoch: after a restart of the
@@ -84,6 +86,7 @@ export async function startGuest(
   const args = { instance: uuid, epoch, hvparams: { ...options.hvparams }, paused, ...once };
   const cleanup = { verb: 'instance.cleanup', args: { instance: uuid, name, hypervisor } } as const;
   await ctx.step('start', node, 'instance.start', args, options.undo ? { undo: cleanup } : {});
+  await releaseUnused(ctx, facts, node);
 }
 
 /** Answers false when the node was lost instead. */
@@ -103,5 +106,6 @@ export async function stopGuest(
     tolerate_lost: true,
     ...(restart_epoch === null ? {} : { undo: restart }),
   });
+  if (result !== null) await releaseRetired(ctx, facts, 'stopped-');
   return result !== null;
 }

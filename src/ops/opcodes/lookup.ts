@@ -199,6 +199,11 @@ export interface InstanceFacts {
     /** Nodes that have another copy of it. Absent: none. */
     readonly others?: readonly string[];
   }[];
+  /** As in {@link Instance}. */
+  readonly retired?: {
+    readonly disks: readonly { readonly template: string; readonly spec: DiskSpec; readonly keep: boolean }[];
+    readonly nics: Instance['nics'];
+  };
 }
 
 /** @throws OpError for a forthcoming one, too: no host can be asked to do anything with it */
@@ -236,6 +241,15 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
     ...(instance.forthcoming && { forthcoming: true }),
     ...(instance.released === undefined ? {} : { released: instance.released.text }),
     disks: instance.disks.map((uuid, index) => diskOf(state, instance, uuid, index)),
+    ...(instance.retired && {
+      retired: {
+        ...instance.retired,
+        disks: instance.retired.disks.map(({ uuid, keep }, at) => ({
+          ...diskOf(state, instance, uuid, instance.disks.length + at),
+          keep,
+        })),
+      },
+    }),
   };
 }
 

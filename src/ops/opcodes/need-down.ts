@@ -1,7 +1,9 @@
 /** For ops that change what a guest must not be running with: its disks' content, their place, its name. */
+
 import type { RunContext } from '../op-context.ts';
 import { OpError } from '../types.ts';
 import type { InstanceFacts } from './lookup.ts';
+import { releaseRetired } from './retired-devices.ts';
 
 /** What the configuration says. @throws OpError unless it is to be down, on a node that can be asked */
 export function refuseUnlessDown({ name, admin_state, node_name, node_offline }: InstanceFacts): void {
@@ -29,7 +31,7 @@ export async function awaitDown(ctx: RunContext, facts: InstanceFacts): Promise<
     { instance: uuid, hypervisor },
     { tolerate_lost: true },
   );
-  if (found?.runs === false) return;
+  if (found?.runs === false) return releaseRetired(ctx, facts, 'down-');
   const why = found === null ? `node ${node_name} is lost` : `it runs on node ${node_name}`;
   throw new OpError('OpPrereqError', `instance ${name} is not known to be down: ${why}`, 'wrong_state');
 }

@@ -79,6 +79,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
       if (!state.get('disks', uuid))
         say('EINSTANCEMISSINGDISK', `has disk ${uuid}, which is not in the configuration`);
     }
+    for (const { uuid } of instance.retired?.disks ?? []) disks.add(uuid);
     for (const { mac } of instance.nics) {
       const other = macs.get(mac);
       if (other !== undefined) say('ECLUSTERCFG', `has MAC address ${mac}, which instance ${other} has too`);
