@@ -16,6 +16,13 @@ export const flag = (params: Params, name: string, fallback: boolean): boolean =
   return typeof value === 'boolean' ? value : fallback;
 };
 
+/** The newest revision of the virtual hardware (hardware-revision.ts). */
+export const hardware_revision = 2;
+/** Whether a guest was booted with the devices, names and addresses that Ganeti gives. */
+export const likeGaneti = (params: Params): boolean => params['hardware_revision'] === hardware_revision;
+
+export const scsiController = (params: Params): string => (likeGaneti(params) ? 'scsi' : 'scsi0');
+
 /** QEMU splits options at commas; a doubled one is a comma. */
 export const escaped = (value: string): string => value.replaceAll(',', ',,');
 
@@ -96,7 +103,7 @@ export function diskParts(
     serial: disk.uuid.replaceAll('-', '').slice(0, 20),
     'write-cache': str(hvparams, 'disk_cache', 'default') === 'writethrough' ? 'off' : 'on',
     ...addressOf(disk),
-    ...(type.startsWith('scsi') ? { bus: 'scsi0.0' } : {}),
+    ...(type.startsWith('scsi') ? { bus: `${scsiController(hvparams)}.0` } : {}),
     ...(boot === null ? {} : { bootindex: boot }),
   };
   return { file, node: diskNode(guest, index), device };
@@ -140,6 +147,11 @@ export function nicParts(
     ...(boot === null && type !== 'ne2k_isa' ? { romfile: '' } : {}),
   };
   if (tap === null) return { netdev: { type: 'user', id }, device };
-  const netdev = { type: 'tap', id, ifname: tap, script: 'no', downscript: 'no', ...(queues && { queues }) };
+  const netdev = {
+    ...{ type: 'tap', id, ifname: tap, script: 'no', downscript: 'no' },
+    ...(queues && { queues }),
+    // The guest sees this: without the header, its NIC offers no offloading.
+    ...(likeGaneti(hvparams) && !flag(hvparams, 'vnet_hdr', true) && { vnet_hdr: false }),
+  };
   return { netdev: vhost ? { ...netdev, vhost } : netdev, device };
 }

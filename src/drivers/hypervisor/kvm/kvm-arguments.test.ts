@@ -80,6 +80,13 @@ test('reboot_behavior=exit and kvm_extra', () => {
   assert.deepEqual(argv({ kvm_extra: ' -device  pvpanic ' }).slice(-2), ['-device', 'pvpanic']);
 });
 
+test('vnet_hdr=false reaches the tap, except for a guest that was booted without it', () => {
+  const netdev = (hvparams: GuestSpec['hvparams']) =>
+    String(values(argv(hvparams, { nics: [nicSpec({ mode: 'bridged' })] }), '-netdev'));
+  assert.match(netdev({ vnet_hdr: false, hardware_revision: 2 }), /,vnet_hdr=off$/);
+  assert.doesNotMatch(netdev({ vnet_hdr: false }), /vnet_hdr/);
+});
+
 test('KVM passes the host processor through, and vhost only there', () => {
   const nics = [nicSpec({ mode: 'bridged', link: 'br0' })];
   const list = argv({ vhost_net: true }, { nics }, 'kvm');

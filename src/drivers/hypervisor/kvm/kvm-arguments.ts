@@ -1,14 +1,33 @@
 /**
  * From the description of a guest to QEMU's command line: a pure function. Every guest starts with its CPUs stopped
- * (`-S`) so that its start is confirmed over QMP, never detaches, and has no device that it was not given.
+ * (`-S`) so that its start is confirmed over QMP, and never detaches. Its devices depend on its hardware revision
+ * (hardware-revision.ts).
  */
 
 import type { GuestSpec } from '../../types.ts';
 import { cdrom_images, imageSource } from './cdrom-image.ts';
-import { bootIndex, diskParts, escaped, flag, nicParts, str } from './guest-devices.ts';
+import {
+  bootIndex,
+  diskParts,
+  escaped,
+  flag,
+  likeGaneti,
+  nicParts,
+  scsiController,
+  str,
+} from './guest-devices.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { helperDisk } from './helper-guest.ts';
-import { peripherals } from './peripherals.ts';
+import { type IdePosition, idePositions } from './ide-positions.ts';
+import {
+  type ExtraOption,
+  extraOptions,
+  property,
+  splitAtSpaces,
+  withAccelerator,
+  wordsOf,
+} from './kvm-extra.ts';
+import { chipsetUsb, floppy, hostUsb, peripherals, separateAgents, sound } from './peripherals.ts';
 
 export interface KvmArguments {
   readonly qemu: string;
@@ -34,15 +53,18 @@ function machine(params: Params): readonly string[] {
   return ['-machine', flag(params, 'acpi', true) ? type : `${type},acpi=off`];
 }
 
-function processor({ accel, guest }: KvmArguments): readonly string[] {
+function processor(input: KvmArguments): readonly string[] {
+  const { accel, guest } = input;
   const { hvparams } = guest;
   const type = str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
   const topology = (['sockets', 'cores', 'threads'] as const)
     .map((level) => [level, Number(hvparams[`cpu_${level}`] ?? 0)] as const)
     .filter(([, number]) => number > 0)
     .map(([level, number]) => `,${level}=${number}`);
+  // QEMU uses the first -accel that works, and would ignore the properties of one in kvm_extra.
+  const in_extra = likeGaneti(hvparams) && extra(input).some(({ name }) => name === '-accel');
   return [
-    ...['-accel', accel === 'kvm' ? 'kvm' : `tcg,tb-size=${tcg_buffer_mib}`],
+    ...(in_extra ? [] : ['-accel', accel === 'kvm' ? 'kvm' : `tcg,tb-size=${tcg_buffer_mib}`]),
     ...(type === '' ? [] : ['-cpu', type]),
     ...['-smp', `${guest.vcpus}${topology.join('')}`],
     ...['-m', `size=${guest.memory_mib}M`],
@@ -50,48 +72,58 @@ function processor({ accel, guest }: KvmArguments): readonly string[] {
   ];
 }
 
-function disks({ guest }: KvmArguments): readonly string[] {
-  const controller = str(guest.hvparams, 'scsi_controller_type', 'lsi');
+function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
+  const controller = str(hvparams, 'scsi_controller_type', 'lsi');
   const driver = controller === 'lsi' ? 'lsi53c895a' : controller;
   const on_scsi =
-    (guest.disks.length > 0 && str(guest.hvparams, 'disk_type').startsWith('scsi')) ||
-    str(guest.hvparams, 'cdrom_disk_type').startsWith('scsi');
-  return [
-    ...(on_scsi ? ['-device', JSON.stringify({ driver, id: 'scsi0' })] : []),
-    ...guest.disks.flatMap((_disk, index) => {
-      const { file, node, device } = diskParts(guest, index);
-      const nodes = [file, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
-      return [...nodes, '-device', JSON.stringify(device)];
-    }),
-  ];
+    ((disks.length > 0 || likeGaneti(hvparams)) && str(hvparams, 'disk_type').startsWith('scsi')) ||
+    str(hvparams, 'cdrom_disk_type').startsWith('scsi');
+  if (!on_scsi) return [];
+  const id = scsiController(hvparams);
+  // QEMU creates the devices that are given as JSON after all others, and so after those in kvm_extra.
+  return ['-device', likeGaneti(hvparams) ? `${driver},id=${id}` : JSON.stringify({ driver, id })];
 }
 
-function cdroms({ guest }: KvmArguments): readonly string[] {
-  const argv: string[] = [];
-  const type = str(guest.hvparams, 'cdrom_disk_type', 'ide');
-  for (const [index, name] of cdrom_images.entries()) {
-    const path = str(guest.hvparams, name);
-    if (path === '') continue;
-    const node = `cdrom${index}`;
-    const boot = bootIndex(guest.hvparams, 'cdrom', index);
-    argv.push('-blockdev', JSON.stringify({ ...imageSource(path), 'node-name': node, 'read-only': true }));
-    argv.push(
-      '-device',
-      JSON.stringify({
-        driver: { ide: 'ide-cd', paravirtual: 'virtio-blk-pci', scsi: 'scsi-cd' }[type] ?? type,
-        id: `dev-${node}`,
-        drive: node,
-        ...(boot === null ? {} : { bootindex: boot }),
-      }),
-    );
-  }
-  return argv;
+/** @param positions of IDE disks, in order; QEMU places those that have none */
+function disks(guest: GuestSpec, positions: readonly IdePosition[] = []): readonly string[] {
+  return guest.disks.flatMap((_disk, index) => {
+    const { file, node, device } = diskParts(guest, index);
+    const nodes = [file, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
+    return [...nodes, '-device', JSON.stringify({ ...device, ...positions[index] })];
+  });
+}
+
+interface Cdrom {
+  readonly index: number;
+  readonly path: string;
+  readonly driver: string;
+}
+
+function cdromsOf(params: Params): readonly Cdrom[] {
+  return cdrom_images.flatMap((name, index) => {
+    const path = str(params, name);
+    const type = str(params, 'cdrom_disk_type', 'ide');
+    const driver = { ide: 'ide-cd', paravirtual: 'virtio-blk-pci', scsi: 'scsi-cd' }[type] ?? type;
+    return path === '' ? [] : [{ index, path, driver }];
+  });
+}
+
+function cdrom(params: Params, { index, path, driver }: Cdrom, position?: IdePosition): readonly string[] {
+  const node = `cdrom${index}`;
+  const boot = bootIndex(params, 'cdrom', index);
+  const device = { driver, id: `dev-${node}`, drive: node, ...(boot !== null && { bootindex: boot }) };
+  return [
+    ...['-blockdev', JSON.stringify({ ...imageSource(path), 'node-name': node, 'read-only': true })],
+    ...['-device', JSON.stringify({ ...device, ...position })],
+  ];
 }
 
 function nic({ accel, guest, taps }: KvmArguments, index: number): readonly string[] {
   const { netdev, device } = nicParts(guest, index, taps[index] ?? null, accel);
   const { type, ...options } = netdev;
-  const words = Object.entries(options).map(([key, value]) => `${key}=${value === true ? 'on' : value}`);
+  const words = Object.entries(options).map(
+    ([key, value]) => `${key}=${value === true ? 'on' : value || 'off'}`,
+  );
   return ['-netdev', [type, ...words].join(','), '-device', JSON.stringify(device)];
 }
 
@@ -111,9 +143,11 @@ function kernel({ guest }: KvmArguments): readonly string[] {
 }
 
 function display(params: Params): readonly string[] {
-  const usual = params['spice_bind'] ? 'qxl' : params['vnc_bind_address'] ? 'std' : 'none';
+  // In revision 2 the default is QEMU's, which gives way to a display device in kvm_extra.
+  const without_spice = likeGaneti(params) ? '' : params['vnc_bind_address'] ? 'std' : 'none';
+  const vga = str(params, 'vga', params['spice_bind'] ? 'qxl' : without_spice);
   const keymap = str(params, 'keymap');
-  return ['-display', 'none', '-vga', str(params, 'vga', usual), ...(keymap === '' ? [] : ['-k', keymap])];
+  return ['-display', 'none', ...(vga === '' ? [] : ['-vga', vga]), ...(keymap === '' ? [] : ['-k', keymap])];
 }
 
 function channels({ guest, files }: KvmArguments): readonly string[] {
@@ -139,30 +173,89 @@ function channels({ guest, files }: KvmArguments): readonly string[] {
   ];
 }
 
-/** QEMU's argument list for a guest whose parameters were validated. `kvm_extra` is split at white space. */
+const nics = (input: KvmArguments): readonly string[] =>
+  input.guest.nics.flatMap((_spec, index) => nic(input, index));
+
+/** QEMU takes only one. */
+const balloon = (guest: GuestSpec): readonly string[] =>
+  guest.balloon && !str(guest.hvparams, 'kvm_extra').includes('virtio-balloon')
+    ? ['-device', 'virtio-balloon-pci,id=balloon0']
+    : [];
+
+/** Revision 1. Running guests depend on this order, which gives devices their PCI slots. */
+function namedDevices(input: KvmArguments): readonly string[] {
+  const { guest } = input;
+  const { hvparams } = guest;
+  return [
+    '-nodefaults',
+    ...helperDisk(guest),
+    ...scsi(guest),
+    ...disks(guest),
+    ...cdromsOf(hvparams).flatMap((each) => cdrom(hvparams, each)),
+    ...nics(input),
+    ...display(hvparams),
+    ...peripherals(hvparams, input.files.guest_agent),
+    ...splitAtSpaces(str(hvparams, 'kvm_extra')),
+    ...balloon(guest),
+  ];
+}
+
+/** A `kvm_extra` that was written for revision 1 may name its buses. */
+const renamed_buses = { usb0: 'usb-bus', agents0: 'qga0' };
+
+/** `kvm_extra` in revision 2. */
+function extra({ guest, accel }: KvmArguments): readonly ExtraOption[] {
+  const options = withAccelerator(extraOptions(str(guest.hvparams, 'kvm_extra')), accel);
+  const renamed = Object.entries(renamed_buses).filter(
+    ([old]) => !options.some((option) => option.name === '-device' && property(option, 'id') === old),
+  );
+  return options.map(({ name, value }) => ({
+    name,
+    value: renamed.reduce((text, [old, now]) => text?.replace(`bus=${old}.0`, `bus=${now}.0`), value),
+  }));
+}
+
+/**
+ * Revision 2: Ganeti's devices in Ganeti's order, so that they get the same PCI slots. Without `-nodefaults`, QEMU adds a
+ * display, a parallel port, and empty floppy and CD-ROM drives, each unless the command line has such a device.
+ */
+function ganetiDevices(input: KvmArguments): readonly string[] {
+  const { guest } = input;
+  const { hvparams } = guest;
+  const cdroms = cdromsOf(hvparams);
+  const on_ide = cdroms.filter(({ driver }) => driver === 'ide-cd');
+  const ide_disks = str(hvparams, 'disk_type') === 'ide' ? guest.disks.length : 0;
+  const positions = idePositions(hvparams, on_ide.length + ide_disks);
+  return [
+    ...display(hvparams),
+    ...floppy(hvparams),
+    ...sound(hvparams),
+    ...scsi(guest),
+    ...balloon(guest),
+    ...chipsetUsb(hvparams),
+    ...separateAgents(hvparams, input.files.guest_agent),
+    ...extra(input).flatMap(wordsOf),
+    ...helperDisk(guest),
+    ...disks(guest, positions.slice(on_ide.length)),
+    ...cdroms.flatMap((each) => cdrom(hvparams, each, positions[on_ide.indexOf(each)])),
+    ...hostUsb(hvparams),
+    ...(guest.nics.length === 0 ? ['-nic', 'none'] : nics(input)),
+  ];
+}
+
+/** QEMU's argument list for a guest whose parameters were validated. */
 export function kvmArguments(input: KvmArguments): readonly string[] {
   const { qemu, guest } = input;
-  const extra = str(guest.hvparams, 'kvm_extra');
   return [
     ...[qemu, '-name', `guest=${escaped(guest.name)},debug-threads=on`, '-uuid', guest.uuid],
-    ...['-nodefaults', '-no-user-config', '-S', '-msg', 'timestamp=on'],
+    ...['-no-user-config', '-S', '-msg', 'timestamp=on'],
     ...machine(guest.hvparams),
     ...processor(input),
     ...['-rtc', flag(guest.hvparams, 'use_localtime', false) ? 'base=localtime' : 'base=utc'],
     ...(str(guest.hvparams, 'reboot_behavior', 'reboot') === 'exit' ? ['-no-reboot'] : []),
     ...kernel(input),
-    ...helperDisk(guest),
-    ...disks(input),
-    ...cdroms(input),
-    ...guest.nics.flatMap((_spec, index) => nic(input, index)),
-    ...display(guest.hvparams),
-    ...peripherals(guest.hvparams, input.files.guest_agent),
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
-    ...(extra === '' ? [] : extra.trim().split(/\s+/)),
-    // Last, so that it moves no other device to another slot. QEMU takes only one.
-    ...(guest.balloon && !extra.includes('virtio-balloon')
-      ? ['-device', 'virtio-balloon-pci,id=balloon0']
-      : []),
+    ...(likeGaneti(guest.hvparams) ? ganetiDevices(input) : namedDevices(input)),
   ];
 }

@@ -48,6 +48,7 @@ import {
   queryStatus,
   withMonitor,
 } from './guest-monitor.ts';
+import { withHardware } from './hardware-revision.ts';
 import { asBooted } from './helper-guest.ts';
 import { createHotplug } from './hotplug.ts';
 import { kvmArguments } from './kvm-arguments.ts';
@@ -675,7 +676,7 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       turns.take(guest.name, async () => {
         if (here && (await kept(guest.name)) === undefined)
           throw new DriverError('not-found', `${guest.name} ended meanwhile`);
-        await start(withSlots(asBooted(guest)), paused, null);
+        await start(withSlots(withHardware(asBooted(guest))), paused, null);
       }),
     stop,
     async endHelper(name, id, timeout_ms) {

@@ -8,6 +8,8 @@ import { cpu_mask_grammar, parseCpuMask } from '../../cpu-mask.ts';
 import { DriverError, type GuestSpec } from '../../types.ts';
 import { cdrom_images, isUrl } from './cdrom-image.ts';
 import { changesUser, isConfined } from './confinement.ts';
+import { likeGaneti } from './guest-devices.ts';
+import { extraOptions, extraWords, splitAtSpaces } from './kvm-extra.ts';
 import { send_capabilities } from './migration.ts';
 import { usbDevices } from './peripherals.ts';
 import { sound_cards, soundCards } from './sound-cards.ts';
@@ -53,18 +55,8 @@ const address: Rule = {
 };
 
 const boot_devices = ['disk', 'network', 'cdrom', 'floppy'];
-/** Options that would take the process out of its keeper's hands, or change what its start means. With two dashes too. */
-const forbidden_extra = [
-  '-daemonize',
-  '-S',
-  '-incoming',
-  '-pidfile',
-  '-runas',
-  '-run-with',
-  '-chroot',
-  '-qmp',
-  '-preconfig',
-];
+/** Options that defeat fencing: QEMU would escape its keeper, or something other than the agent would decide when it runs. */
+const forbidden_extra = ['-daemonize', '-incoming', '-runas', '-run-with', '-qmp', '-preconfig'];
 
 export const kvm_rules: Readonly<Record<string, Rule>> = {
   acpi: bool,
@@ -114,9 +106,10 @@ export const kvm_rules: Readonly<Record<string, Rule>> = {
     expected: `text without ${forbidden_extra.join(', ')}`,
     accepts: (value) =>
       text.accepts(value) &&
-      !String(value)
-        .split(/\s+/)
-        .some((word) => forbidden_extra.includes(word.replace(/^--/, '-'))),
+      // Split both ways, because a guest of hardware revision 1 is split at spaces.
+      ![...extraWords(String(value)), ...splitAtSpaces(String(value))].some((word) =>
+        forbidden_extra.includes(word.replace(/^--/, '-')),
+      ),
   },
   kvm_pci_reservations: count(0, 32),
   machine_version: {
@@ -255,6 +248,12 @@ export function kvmConflicts(params: GuestSpec['hvparams'], disk_template: strin
       name: 'use_chroot',
       text: 'hypervisor parameter use_chroot=true: expected another disk template than mirror with it: QEMU could not reach the second copy',
     });
+  const extra = extraOptions(String(params['kvm_extra'] ?? ''));
+  if (disk_template === 'mirror' && extra.some(({ name }) => name === '-chroot'))
+    found.push({
+      name: 'kvm_extra',
+      text: 'hypervisor parameter kvm_extra has -chroot: expected another disk template than mirror with it: QEMU could not reach the second copy',
+    });
   return [...found, ...conflictsAmong(params)];
 }
 
@@ -263,6 +262,11 @@ export function validateKvmParameters(hvparams: GuestSpec['hvparams']): void {
   for (const [name, value] of Object.entries(hvparams)) {
     // What belongs to SPICE alone means nothing while SPICE is off, which its address decides.
     if (name.startsWith('spice_') && !hvparams['spice_bind']) continue;
+    if (name === 'hardware_revision') {
+      if (likeGaneti(hvparams)) continue;
+      const message = `the guest has virtual hardware of revision ${value}, which this host does not know`;
+      throw new DriverError('invalid', message, 'upgrade Skein on this host');
+    }
     const rule = kvm_rules[name];
     if (rule === undefined) {
       throw new DriverError(
@@ -281,12 +285,6 @@ export function validateKvmParameters(hvparams: GuestSpec['hvparams']): void {
     throw new DriverError(
       'invalid',
       `hypervisor parameter disk_aio="native": expected disk_cache=none with it, not ${JSON.stringify(get('disk_cache') ?? 'default')}`,
-    );
-  }
-  if (!get('kernel_path') && get('initrd_path')) {
-    throw new DriverError(
-      'invalid',
-      `hypervisor parameter initrd_path=${JSON.stringify(get('initrd_path'))}: expected kernel_path with it`,
     );
   }
 }

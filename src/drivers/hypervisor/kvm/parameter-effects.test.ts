@@ -254,7 +254,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
 
   test('a guest that was started without a balloon is described without, and says what to do', async (t) => {
     const { start, ask, driver } = await host(t);
-    await start({});
+    await start({ machine_version: 'isapc' });
     assert.equal((await driver.describe(name)).balloon, undefined);
     await assert.rejects(ask('query-balloon'), /DeviceNotActive/);
     await assert.rejects(driver.balloon(name, 2), /started without a balloon/);

@@ -7,6 +7,7 @@
 
 import type { GuestSpec, PlugChange } from '../../types.ts';
 import { isConfined } from './confinement.ts';
+import { claimedPciSlots, extraOptions } from './kvm-extra.ts';
 import { soundCards } from './sound-cards.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -35,11 +36,20 @@ function ownSlots(params: Params): number {
     ...soundCards(String(params['soundhw'] ?? '')),
     ...(cdrom === 'paravirtual' ? [params['cdrom_image_path'], params['cdrom2_image_path']] : []),
   ];
+  // Revision 2 always has a display, and a controller for each of the two agents.
+  if (params['hardware_revision']) others.push(!others[0], params['use_guest_agent'] && params['spice_bind']);
   return chipset_and_balloon + others.filter(Boolean).length;
 }
 
 function firstSlot(params: Params): number {
   return Math.max(least_reserved, ownSlots(params), Number(params['kvm_pci_reservations'] ?? 12));
+}
+
+/** The slots that disks and NICs may have, in ascending order. */
+function usableSlots(params: Params): number[] {
+  const claimed = claimedPciSlots(extraOptions(String(params['kvm_extra'] ?? '')));
+  const first = firstSlot(params);
+  return [...Array(slot_count).keys()].filter((slot) => slot >= first && !claimed.includes(slot));
 }
 
 /** Numbers a device in the names that QEMU knows it by. Without slots nothing comes or goes, and its place among the others does. */
@@ -52,16 +62,14 @@ export function withSlots(guest: GuestSpec): GuestSpec {
   const { hvparams } = guest;
   const disks = disksHaveSlots(hvparams) ? guest.disks.length : 0;
   const nics = nicsHaveSlots(hvparams) ? guest.nics.length : 0;
-  const first = firstSlot(hvparams);
-  if (!busHasSlots(hvparams) || first + disks + nics > slot_count) return guest;
+  const usable = usableSlots(hvparams);
+  if (!busHasSlots(hvparams) || disks + nics > usable.length) return guest;
   const wanted = guest.nics.map(({ wanted_slot = 0 }, index, all) =>
-    wanted_slot < first || all.findIndex((nic) => nic.wanted_slot === wanted_slot) < index
+    !usable.includes(wanted_slot) || all.findIndex((nic) => nic.wanted_slot === wanted_slot) < index
       ? null
       : wanted_slot,
   );
-  const free = Array.from({ length: slot_count - first }, (_, at) => first + at).filter(
-    (slot) => nics === 0 || !wanted.includes(slot),
-  );
+  const free = usable.filter((slot) => nics === 0 || !wanted.includes(slot));
   return {
     ...guest,
     disks: disks === 0 ? guest.disks : guest.disks.map((disk) => ({ ...disk, slot: free.shift()! })),
@@ -75,10 +83,7 @@ export function withSlots(guest: GuestSpec): GuestSpec {
 /** Slots that nothing has, for disks from the first one, for NICs from the last one. */
 export function freeSlots({ hvparams, disks, nics }: Pick<GuestSpec, 'hvparams'> & Devices): number[] {
   const taken = new Set([...disks, ...nics].map(({ slot }) => slot));
-  const first = firstSlot(hvparams);
-  return Array.from({ length: Math.max(0, slot_count - first) }, (_, at) => first + at).filter(
-    (slot) => !taken.has(slot),
-  );
+  return usableSlots(hvparams).filter((slot) => !taken.has(slot));
 }
 
 /** Why it cannot be while the guest runs; null: it can. */
