@@ -1,10 +1,9 @@
 /**
- * All tests: units first, then the simulators' swarm, then the clusters of real processes. These wait most of the time: two
- * files at once take half as long, and more of them would make a slow machine look like lost nodes.
- * `node scripts/test.ts [unit|simulator|cluster] [file…]`. Ends with the runner's own counts, summed over all.
+ * Runs suites of tests (docs/testing.md): `node scripts/test.ts [SUITE…] [FILE…]`, by default the quick suite `unit`.
+ * Ends with one line of counts over all of them.
  *
- * What tests draw at random is drawn from SKEIN_TEST_SEED, and that from what is committed in src, unless it is set: other
- * cases with every change of the code, the same ones wherever it is tested.
+ * Random cases are drawn from SKEIN_TEST_SEED. Unless it is set, it comes from what is committed in src, so every change
+ * of the code gets other cases, and the same code gets the same cases everywhere.
  */
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
@@ -13,36 +12,72 @@ import { finished } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { fileURLToPath } from 'node:url';
+import { installPackages, missingPackages } from './packages.ts';
 
-const suites: Record<
-  string,
-  { readonly files: readonly string[]; readonly concurrency: number; readonly timeout_ms: number }
-> = {
-  unit: {
-    // Those that take minutes begin first, lest one processor waits for the other at the end.
+interface Suite {
+  /** Patterns, in the order in which files begin: the slowest first, so that both processors finish together. */
+  readonly files: readonly string[];
+  readonly concurrency: number;
+  readonly timeout_ms: number;
+}
+
+/** A file belongs to the first suite here that matches it. Most tests of real agents wait, so two run at once. */
+const suites: Readonly<Record<string, Suite>> = {
+  peers: {
     files: [
-      'test/conformance/htools-hspace.test.ts',
-      'test/conformance/**/*.test.ts',
-      'src/**/*.test.ts',
-      'cli/**/*.test.ts',
-      'sim/**/*.test.ts',
-      'scripts/**/*.test.ts',
-      'bench/**/*.test.ts',
-      'test/long/**/*.test.ts',
-    ],
-    concurrency: 2,
-    timeout_ms: 180_000,
-  },
-  simulator: { files: ['test/simulator/**/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
-  cluster: {
-    files: [
-      'test/cluster/{drain,failover,ganeti,guests,jobs-leader-death,migration,mirror}.test.ts',
-      'test/cluster/**/*.test.ts',
+      'test/cluster/ganeti*.test.ts',
+      'test/conformance/{htools-*,rapi-client,ganeti-*,arithmetic}.test.ts',
     ],
     concurrency: 2,
     timeout_ms: 600_000,
   },
+  unit: {
+    files: [
+      'sim/scenarios/*.test.ts',
+      'test/smoke/*.test.ts',
+      '{src,cli,scripts,bench}/**/*.test.ts',
+      'test/conformance/**/*.test.ts',
+    ],
+    concurrency: 2,
+    timeout_ms: 300_000,
+  },
+  swarm: { files: ['test/simulator/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
+  simulator: { files: ['sim/**/*.test.ts'], concurrency: 2, timeout_ms: 180_000 },
+  cluster: {
+    files: [
+      'test/cluster/{drain,failover,guests,jobs-leader-death,migration,mirror}.test.ts',
+      'test/cluster/**/*.test.ts',
+      'test/long/**/*.test.ts',
+    ],
+    concurrency: 2,
+    timeout_ms: 600_000,
+  },
+  package: { files: ['test/package/*.test.ts'], concurrency: 1, timeout_ms: 600_000 },
+  hosts: { files: ['test/hosts/*.test.ts'], concurrency: 1, timeout_ms: 2_400_000 },
 };
+
+function filesOf(name: string): readonly string[] {
+  const taken = new Set<string>();
+  for (const [each, { files }] of Object.entries(suites)) {
+    const own = files.flatMap((pattern) => globSync(pattern).sort()).filter((file) => !taken.has(file));
+    if (each === name) return own;
+    for (const file of own) taken.add(file);
+  }
+  return [];
+}
+
+/** Without root, the tests that need a missing package skip themselves and say so. */
+function preparePackages(): void {
+  const missing = missingPackages();
+  if (missing.length === 0) return;
+  const names = missing.map(({ name }) => name).join(' ');
+  if (process.getuid?.() !== 0) {
+    process.stdout.write(`Tests that need root or these Debian packages are skipped: ${names}\n`);
+    return;
+  }
+  process.stdout.write(`Installing Debian packages: ${names}\n`);
+  installPackages(missing);
+}
 
 /** 1 outside of a git checkout. */
 function seedOfCommit(): number {
@@ -61,8 +96,8 @@ interface Counts {
 
 /** By the runner's own API: the command sorts files by name, and what takes longest would begin last. */
 async function runSuite(name: string, only: readonly string[]): Promise<Counts> {
-  const { concurrency, timeout_ms, ...suite } = suites[name]!;
-  const found = only.length > 0 ? only : suite.files.flatMap((pattern) => globSync(pattern).sort());
+  const { concurrency, timeout_ms } = suites[name]!;
+  const found = only.length > 0 ? only : filesOf(name);
   const files = [...new Set(found)].map((file) => resolve(file));
   const counts: Counts = { pass: 0, fail: 0, skipped: 0 };
   if (files.length === 0) return counts;
@@ -81,14 +116,17 @@ async function runSuite(name: string, only: readonly string[]): Promise<Counts> 
   return counts;
 }
 
-const [wanted, ...only] = process.argv.slice(2);
-const names = wanted === undefined ? Object.keys(suites) : [wanted];
+const words = process.argv.slice(2);
+const only = words.filter((word) => word.endsWith('.ts'));
+const wanted = words.filter((word) => !only.includes(word));
+const names = wanted.length > 0 ? wanted : ['unit'];
 for (const name of names) {
   if (!suites[name]) {
     process.stderr.write(`unknown suite "${name}"; known: ${Object.keys(suites).join(', ')}\n`);
     process.exit(2);
   }
 }
+preparePackages();
 process.env.SKEIN_TEST_SEED ??= String(seedOfCommit());
 process.stdout.write(`SKEIN_TEST_SEED=${process.env.SKEIN_TEST_SEED}\n`);
 const total: Counts = { pass: 0, fail: 0, skipped: 0 };
