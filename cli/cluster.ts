@@ -1,7 +1,7 @@
 /** `skein cluster`: its founding, its parameters, its health and its end. */
 import type { Job, OpInput } from '../src/config/model.ts';
 import { ApiCallError } from '../src/node/api-client.ts';
-import type { ClusterInitParams } from '../src/node/api-types.ts';
+import { type ClusterInitParams, default_host_settings } from '../src/node/api-types.ts';
 import { type BalanceOptions, balanceCommand, balancingChange, describeBalance } from './cluster-balance.ts';
 import { type CapacityOptions, capacity } from './cluster-capacity.ts';
 import { registerConf } from './cluster-conf.ts';
@@ -10,6 +10,7 @@ import { registerSecret } from './cluster-secret.ts';
 import { collect } from './collect.ts';
 import { confirm } from './confirm.ts';
 import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
+import { warnOfHostProblems } from './host.ts';
 import { printInfo } from './info.ts';
 import { addIPolicyOptions, type IPolicyOptions, ipolicyOf, specOptions } from './ipolicy-options.ts';
 import { parseKeyValues, parseWhole, parseYesNo } from './key-values.ts';
@@ -21,7 +22,7 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from './submit.ts';
 
 interface InitOptions extends IPolicyOptions {
   readonly nodeName?: string;
-  readonly primaryIp: string;
+  readonly primaryIp?: string;
   readonly secondaryIp?: string;
   /** What Ganeti's further options say. */
   readonly params?: SubmitOptions['params'];
@@ -87,7 +88,7 @@ async function init(session: Session, name: string, options: InitOptions): Promi
   const params: ClusterInitParams = {
     cluster_name: name,
     node_name: options.nodeName ?? status.name,
-    primary_ip: options.primaryIp,
+    ...(options.primaryIp === undefined ? {} : { primary_ip: options.primaryIp }),
     master_ip: options.masterIp,
     master_netdev: options.masterNetdev,
     master_netmask: parseWhole(options.masterNetmask, '--master-netmask', 1),
@@ -103,9 +104,11 @@ async function init(session: Session, name: string, options: InitOptions): Promi
     ...(options.secondaryIp === undefined ? {} : { secondary_ip: options.secondaryIp }),
     ...(options.params === undefined ? {} : { settings: options.params }),
   };
-  const { uuid } = await session.call('cluster.init', params);
+  const { uuid, primary_ip } = await session.call('cluster.init', params);
+  await warnOfHostProblems(session);
+  const node = primary_ip === undefined ? params.node_name : `${params.node_name} (${primary_ip})`;
   if (session.globals.json) session.printJson({ cluster_name: name, uuid });
-  else session.print(`Cluster ${name} was founded on ${params.node_name}. Next: skein node add`);
+  else session.print(`Created cluster ${name} on ${node}. Next: skein node add`);
 }
 
 export function clusterModifyOp(options: ModifyOptions): OpInput {
@@ -242,24 +245,32 @@ async function destroy(session: Session, sure: boolean, options: SubmitOptions):
 
 export const register: Register = (program, wrap) => {
   const cluster = program.command('cluster').description('the cluster as a whole');
-  addIPolicyOptions(cluster.command('init'), true)
-    .description('found a cluster on this host, which must be in none')
+  const init_command = cluster
+    .command('init')
+    .description('create a new cluster with this host as its first node')
     .argument('<cluster-name>')
-    .requiredOption('--primary-ip <address>', 'where other nodes reach this host')
+    .option('--primary-ip <address>', 'where other nodes reach this host (default: its only address)')
     .option('-s, --secondary-ip <address>', 'address of this host for replication')
     .option('--node-name <name>', 'name of this node (default: the agent’s)')
     .option('--master-ip <address>', 'address that the leader holds; none when left out', '')
     .option('--master-netdev <device>', 'where it is put', 'br0')
     .option('--master-netmask <bits>', 'its prefix length', '32')
     .option('--enabled-hypervisors <list>', 'a,b', 'kvm')
-    .option('--enabled-disk-templates <list>', 'a,b', 'sharedfile,file,diskless')
-    .option('--file-storage-dir <dir>', 'for file disks', '/srv/skein/file-storage')
-    .option('--shared-file-storage-dir <dir>', 'for sharedfile disks', '/srv/skein/shared-file-storage')
+    .option('--enabled-disk-templates <list>', 'a,b', 'sharedfile,file,mirror,diskless')
+    .option('--file-storage-dir <dir>', 'for file and mirror disks', default_host_settings.file_storage_dir)
+    .option(
+      '--shared-file-storage-dir <dir>',
+      'for sharedfile disks',
+      default_host_settings.shared_file_storage_dir,
+    )
     .option('--nic-parameters <params>', 'defaults of network interfaces', 'mode=bridged,link=br0')
     .option('-H, --hypervisor-parameters <hv:params>', 'kvm:key=value,…; repeat for more', collect)
     .option('--ha <params>', 'of leases and repair: lease_ms=10000,autorepair=failover,…')
     .option('-C, --candidate-pool-size <n>', 'how many nodes may vote', '5')
-    .action(wrap((session, name: string, options: InitOptions) => init(session, name, options)));
+    .addHelpText('after', '\nExample:\n  skein cluster init --master-ip 192.0.2.10 prod');
+  addIPolicyOptions(init_command, true).action(
+    wrap((session, name: string, options: InitOptions) => init(session, name, options)),
+  );
   cluster
     .command('info')
     .alias('show')

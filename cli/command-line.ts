@@ -84,6 +84,16 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./status.ts')).register,
   },
   {
+    name: 'logs',
+    summary: 'show the log of a node’s agent',
+    load: async () => (await import('./logs.ts')).register,
+  },
+  {
+    name: 'host',
+    summary: 'check whether this host is ready to run guests',
+    load: async () => (await import('./host.ts')).register,
+  },
+  {
     name: 'watch',
     summary: 'events of the cluster as they happen',
     load: async () => (await import('./watch.ts')).register,

@@ -133,9 +133,9 @@ test('the commands send what was typed; a group has no standard spec', async () 
   agent.handle('status', () => ({ name: 'n1' }));
   agent.handle('cluster.init', () => ({ uuid: 'c' }));
   await run('cluster', 'init', 'prod', '--primary-ip', '192.0.2.1', '--ipolicy-vcpu-ratio', '8');
-  assert.deepEqual(agent.requests.at(-1)?.params.ipolicy, { 'vcpu-ratio': 8 });
+  assert.deepEqual(agent.requests.at(-2)?.params.ipolicy, { 'vcpu-ratio': 8 });
   await run('cluster', 'init', 'prod', '--primary-ip', '192.0.2.1');
-  assert.equal('ipolicy' in agent.requests.at(-1)!.params, false);
+  assert.equal('ipolicy' in agent.requests.at(-2)!.params, false);
 });
 
 test('policies are shown, and show-ispecs-cmd prints what sets the same again', async () => {

@@ -51,6 +51,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/placement/'),
       all('src/ganeti/'),
       all('src/node/api-client.ts'),
+      all('src/drivers/host/host-check.ts'),
       typesOf('src/config/'),
       all('sim/history/'),
     ],

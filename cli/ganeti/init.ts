@@ -14,7 +14,6 @@ async function addressOf(name: string, option: string): Promise<string> {
 }
 
 export function lookUpAddresses(init: Command | undefined): void {
-  for (const option of init?.options ?? []) option.mandatory = false;
   init?.hook('preAction', async () => {
     if (init.getOptionValue('primaryIp') === undefined)
       init.setOptionValue('primaryIp', await addressOf(hostname(), '--primary-ip'));

@@ -272,7 +272,7 @@ test('gnt-cluster init and gnt-node add hand on what modify would set', async ()
   agent.handle('cluster.init', () => ({ uuid: 'c' }));
   agent.handle('token.create', () => ({ token: 't', id: 'i', expires: 1 }));
   await run('gnt-cluster init --primary-ip 192.0.2.1 -s 10.0.0.1 -m aa:00:01 -I hail -B vcpus=2 192.0.2.9');
-  const { secondary_ip, settings } = agent.requests.at(-1)!.params;
+  const { secondary_ip, settings } = agent.requests.at(-2)!.params;
   assert.equal(secondary_ip, '10.0.0.1');
   assert.deepEqual(settings, { mac_prefix: 'aa:00:01', default_iallocator: 'hail', beparams: { vcpus: 2 } });
   await run(

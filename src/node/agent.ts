@@ -17,9 +17,11 @@ import type { CrashPoint } from './crash-point.ts';
 import { endGuests } from './end-guests.ts';
 import { found } from './founding.ts';
 import type { Host } from './host.ts';
+import { hostCheckMethod } from './host-methods.ts';
 import { joinCluster, parseJoining } from './joining.ts';
 import type { KeeperClient } from './keeper-client.ts';
 import { parseLeave, refuseWhileKnown } from './leave-check.ts';
+import { logMethod } from './log-methods.ts';
 import type { HostDrivers } from './make-drivers.ts';
 import { type Member, startMember } from './member.ts';
 import { type MemberFile, readMemberFile, removeMemberFile } from './member-file.ts';
@@ -224,7 +226,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       const started = await beginNew(file);
       const founded = () => started.state.get('cluster', 'cluster') !== undefined;
       await until(started, init_timeout_ms, founded, 'the cluster to be founded');
-      return { uuid: file.cluster_uuid };
+      return { uuid: file.cluster_uuid, primary_ip: started.state.get('nodes', file.node_uuid)?.primary_ip };
     });
 
   const joinThis: ApiHandler = (params) =>
@@ -312,7 +314,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
 
   /** A convenience: an agent whose port is taken does its work all the same. */
   async function startWho(): Promise<WhoServer | null> {
-    const loopback = ownAddresses(options).find((address) => address.startsWith('/ip4/127.'));
+    const loopback = ownAddresses(options.listen).find((address) => address.startsWith('/ip4/127.'));
     try {
       return await startWhoServer(
         who_port,
@@ -343,6 +345,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
 
   const aloneMethods = new Map<string, ApiHandler>([
     ['status', () => status()],
+    ['host.check', hostCheckMethod(deps, () => member?.state.get('cluster', 'cluster'))],
+    ['node.log', logMethod(host, options.name, () => member)],
     ['cluster.init', foundCluster],
     ['cluster.join', joinThis],
     ['cluster.leave', leaveCluster],

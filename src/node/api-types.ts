@@ -3,8 +3,11 @@
  * `{id, result}` or `{id, error}`; a streaming method sends `{id, event}` lines until its `{id, result}`.
  * The CLI is its first user; names of fields are Ganeti's where Ganeti has the thing.
  */
+
 import type { Command } from '../config/commands.ts';
 import type { ApiToken, Evidence, IPolicy, Job, JobFilter, OpInput } from '../config/model.ts';
+import type { Finding, HostCheckSettings } from '../drivers/host/host-check.ts';
+import type { LogCursor, LogPage } from '../drivers/host/log-file.ts';
 import type { Present } from '../ganeti/trial.ts';
 import type { EvacuationMode, NodeEvacuation } from '../ops/evacuation.ts';
 import type { BalancePlan } from '../placement/balance-plan.ts';
@@ -38,14 +41,26 @@ export interface ApiError {
   readonly next: string;
 }
 
+/** What `cluster init` uses unless it is told otherwise. */
+export const default_host_settings = {
+  bridge: 'br0',
+  file_storage_dir: '/srv/skein/file-storage',
+  shared_file_storage_dir: '/srv/skein/shared-file-storage',
+  qemu: true,
+} as const satisfies HostCheckSettings;
+
 export interface ApiMethods {
+  /** Whether this host is ready to run guests. What is not given comes from the cluster, or from the defaults. */
+  'host.check': { params: Partial<HostCheckSettings>; result: { findings: readonly Finding[] } };
+  /** The last `lines` JSON lines of an agent's log, or those after `cursor`. Needs no leader. */
+  'node.log': { params: { node?: string; lines: number; cursor?: LogCursor }; result: LogPage };
   /** This agent alone, without quorum. */
   status: { params: Record<string, never>; result: AgentStatus };
   /** Creates a cluster of one on a host that is in none. */
-  'cluster.init': { params: ClusterInitParams; result: { uuid: string } };
+  'cluster.init': { params: ClusterInitParams; result: { uuid: string; primary_ip?: string } };
   /** Joins this host to the cluster that made the token. Resolves when it is a member and has caught up. */
   'cluster.join': {
-    params: { token: string; name?: string; timeout_ms?: number };
+    params: { token: string; name?: string; primary_ip?: string; timeout_ms?: number };
     result: { name: string; member: number; cluster_name: string };
   };
   /**
@@ -316,7 +331,8 @@ export interface RaftStatus {
 export interface ClusterInitParams {
   readonly cluster_name: string;
   readonly node_name: string;
-  readonly primary_ip: string;
+  /** Absent: the address that the agent listens on, or the host's only obvious one. */
+  readonly primary_ip?: string;
   readonly master_ip: string;
   readonly master_netdev: string;
   readonly master_netmask: number;

@@ -12,14 +12,14 @@ import type { ClusterInitParams } from './api-types.ts';
 import type { Host } from './host.ts';
 import { initCommand } from './init-command.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
-import { ownAddresses, primaryIp } from './own-address.ts';
+import { chooseAddress } from './own-address.ts';
 import type { Env } from './real-env.ts';
 
 const scalar = z.union([z.string(), z.number(), z.boolean(), z.null()]);
 const init_schema = z.object({
   cluster_name: z.string().min(1).max(255),
   node_name: z.string().min(1).max(255),
-  primary_ip: z.string(),
+  primary_ip: z.exactOptional(z.string()),
   secondary_ip: z.exactOptional(z.string()),
   settings: z.exactOptional(z.record(z.string(), z.unknown())),
   master_ip: z.string(),
@@ -55,19 +55,23 @@ export async function found(deps: FoundingDeps, params: unknown): Promise<Member
     );
   }
   const wanted: ClusterInitParams = parsed.data;
-  primaryIp(options);
+  const { primary_ip, addresses } = chooseAddress(options.listen, host.addresses?.() ?? [], {
+    wanted: wanted.primary_ip,
+  });
   const cluster_uuid = env.uuid();
   const node_uuid = env.uuid();
-  const addresses = [...ownAddresses(options)];
-  const command = initCommand(wanted, {
-    time: env.wall_s(),
-    cluster_uuid,
-    group_uuid: env.uuid(),
-    node_uuid,
-    peer_id: host.peer_id,
-    addresses,
-    boot: deps.boot,
-  });
+  const command = initCommand(
+    { ...wanted, primary_ip },
+    {
+      time: env.wall_s(),
+      cluster_uuid,
+      group_uuid: env.uuid(),
+      node_uuid,
+      peer_id: host.peer_id,
+      addresses,
+      boot: deps.boot,
+    },
+  );
   // Applied on trial: what the state would refuse later must change nothing now.
   const trial = createState().apply(1, command);
   if (!trial.ok) throw new ApiFailure('invalid', trial.error.message, 'skein cluster init --help');
@@ -87,7 +91,7 @@ export async function found(deps: FoundingDeps, params: unknown): Promise<Member
     member: 1,
     node_uuid,
     node_name: wanted.node_name,
-    peers: [{ member: 1, peer_id: host.peer_id, addresses }],
+    peers: [{ member: 1, peer_id: host.peer_id, addresses: [...addresses] }],
     pending_init: command,
   };
   await writeMemberFile(host.membership, file);

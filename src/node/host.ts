@@ -3,6 +3,9 @@
  * measures of itself. The real one is in real-host.ts; a simulation brings its own.
  */
 import type { LogDisk } from '../consensus/types.ts';
+import type { HostAddress } from '../drivers/host/addresses.ts';
+import type { Finding, HostCheckContext, HostCheckSettings } from '../drivers/host/host-check.ts';
+import type { LogCursor, LogPage } from '../drivers/host/log-file.ts';
 import type { FoundName } from '../drivers/types.ts';
 import type { Image } from './image.ts';
 import type { JobArchive } from './job-archive.ts';
@@ -64,6 +67,10 @@ export interface Host {
   /** Absent: it keeps no secrets, as in simulations. */
   readonly sealer?: Sealer;
   readonly measures: Measures;
+  /** These three are absent in simulations. */
+  addresses?(): readonly HostAddress[];
+  check?(settings: HostCheckSettings, context: HostCheckContext): Promise<readonly Finding[]>;
+  readLog?(cursor: LogCursor | null, count: number): Promise<LogPage>;
   /** Holds `member.json` only. */
   readonly membership: Records;
   /** The three stores of a membership, made if missing. */

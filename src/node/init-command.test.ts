@@ -5,9 +5,8 @@ import { default_ha, default_hvparams, scaled_ha } from '../config/defaults.ts';
 import { createState } from '../config/state.ts';
 import { accept, nodeJoin, stateWith, tokenAdd } from '../config/test-fixtures.ts';
 import { ApiFailure } from './api-server.ts';
-import type { ClusterInitParams } from './api-types.ts';
 import { joinSettings } from './first-settings.ts';
-import { haParams, initCommand } from './init-command.ts';
+import { haParams, type InitParams, initCommand } from './init-command.ts';
 
 const facts = {
   time: 1_700_000_000,
@@ -18,7 +17,7 @@ const facts = {
   addresses: ['/ip4/192.0.2.7/tcp/1820'],
   boot: 1,
 };
-const good: ClusterInitParams = {
+const good: InitParams = {
   cluster_name: 'cluster.example',
   node_name: 'n1',
   primary_ip: '192.0.2.7',
@@ -46,7 +45,7 @@ test('what is accepted is a command that an empty state accepts', () => {
 });
 
 test('each bad value is refused by name, with what was expected', () => {
-  const cases: readonly (readonly [Partial<ClusterInitParams>, RegExp])[] = [
+  const cases: readonly (readonly [Partial<InitParams>, RegExp])[] = [
     [{ primary_ip: 'n1' }, /primary_ip "n1": expected an IP address/],
     [{ secondary_ip: 'n1' }, /secondary_ip "n1": expected an IP address/],
     [{ hvparams: { kvm: { disk_type: 'banana' } } }, /disk_type="banana": expected one of paravirtual/],
@@ -65,7 +64,7 @@ test('each bad value is refused by name, with what was expected', () => {
     [{ shared_file_storage_dir: '/srv/../etc' }, /shared_file_storage_dir/],
     [{ ha: { lease: 'short' } }, /ha lease "short"/],
     [{ ha: { leese_ms: 1 } }, /ha parameter "leese_ms" is not known/],
-    [{ ha: { toString: 1 } as unknown as ClusterInitParams['ha'] }, /"toString" is not known/],
+    [{ ha: { toString: 1 } as unknown as InitParams['ha'] }, /"toString" is not known/],
     [{ ha: { lease_ms: '10' } }, /lease_ms: "10" has the wrong type/],
     [{ ha: { lease_ms: -1 } }, /lease_ms: -1, expected more than 0/],
   ];

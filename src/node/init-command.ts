@@ -21,6 +21,9 @@ export interface InitFacts {
   readonly boot: number;
 }
 
+/** With the address chosen. */
+export type InitParams = ClusterInitParams & { readonly primary_ip: string };
+
 const known_hypervisors = ['kvm', 'fake'];
 const known_templates = ['diskless', 'file', 'sharedfile', 'mirror'];
 
@@ -59,7 +62,7 @@ export function haParams(wanted: Readonly<Record<string, string | number>>): HaP
 }
 
 /** @throws ApiFailure `invalid` naming the parameter, its value and what was expected. */
-export function initCommand(params: ClusterInitParams, facts: InitFacts): Command {
+export function initCommand(params: InitParams, facts: InitFacts): Command {
   if (isIP(params.primary_ip) === 0) refuse(`primary_ip "${params.primary_ip}": expected an IP address`);
   const { secondary_ip = params.primary_ip } = params;
   if (isIP(secondary_ip) === 0) refuse(`secondary_ip "${secondary_ip}": expected an IP address`);

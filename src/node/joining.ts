@@ -2,6 +2,7 @@
  * The joiner's side: asks the members that a token names, one after the other, to be let in, and writes what makes
  * this host a member that waits for the log. `member.json` comes last.
  */
+import { isIP } from 'node:net';
 import { z } from 'zod';
 import { known_levels } from '../config/levels.ts';
 import { bootstrapLog } from '../consensus/index.ts';
@@ -11,7 +12,7 @@ import type { Host } from './host.ts';
 import type { JoinAnswer, JoinRequest } from './join-server.ts';
 import { type JoinToken, parseJoinToken } from './join-token.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
-import { ownAddresses, primaryIp } from './own-address.ts';
+import { chooseAddress } from './own-address.ts';
 import type { Env } from './real-env.ts';
 
 /** One member may take this long to answer before the next is asked. */
@@ -31,6 +32,10 @@ const final_codes = {
 const join_schema = z.object({
   token: z.string().max(65_536),
   name: z.string().optional(),
+  primary_ip: z
+    .string()
+    .refine((text) => isIP(text) !== 0, 'expected an IP address')
+    .optional(),
   timeout_ms: z.number().optional(),
 });
 
@@ -49,6 +54,8 @@ export interface JoiningDeps {
 export interface Joining {
   readonly token: JoinToken;
   readonly name: string;
+  /** Absent: it is chosen from the host's addresses. */
+  readonly primary_ip?: string | undefined;
   /** For the whole of it, as the caller asked; null: not said. */
   readonly timeout_ms: number | null;
 }
@@ -59,23 +66,27 @@ export function parseJoining(deps: Pick<JoiningDeps, 'options' | 'env'>, params:
   if (!parsed.success) {
     throw new ApiFailure('invalid', `cluster.join: ${z.prettifyError(parsed.error)}`, 'skein join --help');
   }
-  const { token: text, name = deps.options.name, timeout_ms = null } = parsed.data;
+  const { token: text, name = deps.options.name, primary_ip, timeout_ms = null } = parsed.data;
   try {
-    return { token: parseJoinToken(text, deps.env.wall_s() * 1000), name, timeout_ms };
+    return { token: parseJoinToken(text, deps.env.wall_s() * 1000), name, primary_ip, timeout_ms };
   } catch (error) {
     throw new ApiFailure('invalid', (error as Error).message, new_token);
   }
 }
 
 /** Asks each member that the token names until one answers; a refusal by any is final. Busy ones are asked again. */
-async function askMembers(deps: JoiningDeps, { token, name }: Joining): Promise<JoinAnswer> {
+async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joining): Promise<JoinAnswer> {
   const { options, env } = deps;
+  const own = chooseAddress(options.listen, deps.host.addresses?.() ?? [], {
+    wanted: primary_ip,
+    peers: token.peers.flatMap(({ addresses }) => addresses.map((address) => address.split('/')[2] ?? '')),
+  });
   const request: JoinRequest = {
     token_id: token.id,
     secret: token.secret,
     name,
-    addresses: [...ownAddresses(options)],
-    primary_ip: primaryIp(options),
+    addresses: [...own.addresses],
+    primary_ip: own.primary_ip,
     boot: deps.boot,
     life: deps.life,
     levels: env.levels ?? known_levels,

@@ -5,6 +5,7 @@
 
 import { fileURLToPath } from 'node:url';
 import { LogCorruptError } from '../consensus/index.ts';
+import { createLogWriter } from '../drivers/host/log-file.ts';
 import { startAgent } from './agent.ts';
 import { makeDirectories, parseAgentOptions, UsageError } from './agent-options.ts';
 import { createCrashPoint } from './crash-point.ts';
@@ -14,7 +15,7 @@ import { fatal_status } from './keeper/restart-policy.ts';
 import { connectKeeper } from './keeper-client.ts';
 import { createDrivers } from './make-drivers.ts';
 import { createRealEnv } from './real-env.ts';
-import { createRealHost } from './real-host.ts';
+import { agentLogPath, createRealHost } from './real-host.ts';
 import { version } from './version.ts';
 
 const exit_usage = 2;
@@ -29,7 +30,8 @@ function gateArgv(): readonly string[] {
 
 async function main(): Promise<void> {
   const options = parseAgentOptions(process.argv.slice(2), process.env);
-  const env = createRealEnv(options.name, process.env['SKEIN_LOG'] === 'debug' ? 'debug' : 'info');
+  const level = process.env['SKEIN_LOG'] === 'debug' ? 'debug' : 'info';
+  const env = createRealEnv(options.name, level, createLogWriter(agentLogPath(options)));
   process.on('uncaughtException', (error) => {
     env.log('error', 'uncaught exception', { error: error.stack });
     process.exit(error.name === 'InvariantError' ? fatal_status : (endStatus(error) ?? 1));

@@ -52,6 +52,7 @@ import { createLeaderClient, type LeaderClient } from './leader-client.ts';
 import { type LeaderDuties, startLeaderDuties } from './leader-duties.ts';
 import { createLeaseLoop, type LeaseLoop } from './lease-loop.ts';
 import { createLeftovers } from './leftovers.ts';
+import { readOwnLog } from './log-methods.ts';
 import type { HostDrivers } from './make-drivers.ts';
 import { createMasterRole, type MasterRole } from './master-role.ts';
 import type { MemberFile } from './member-file.ts';
@@ -690,6 +691,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   };
   const catchUp = () => readBarrier(catch_up_timeout_ms, false);
 
+  mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
   serveCommands({ env, mesh, driver: drivers.commands, allowed: options.remote_commands });
   serveConsoles({ env, state, drivers, mesh });
   serveHashes({ state, drivers, mesh, node_uuid: file.node_uuid });

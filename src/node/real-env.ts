@@ -53,13 +53,17 @@ export function bootClock(): () => number {
   };
 }
 
-/** @param name shown in every log line: which agent speaks. */
-export function createRealEnv(name: string, minimum: LogLevel = 'info'): Env {
+/**
+ * @param name shown in every log line: which agent speaks.
+ * @param copy gets each line that goes to standard error
+ */
+export function createRealEnv(name: string, minimum: LogLevel = 'info', copy?: (line: string) => void): Env {
   const now_ms = bootClock();
   const log: Env['log'] = (level, message, fields) => {
     if (level_rank[level] < level_rank[minimum]) return;
-    const line = { time: new Date().toISOString(), level, agent: name, message, ...fields };
-    process.stderr.write(`${JSON.stringify(line)}\n`);
+    const line = JSON.stringify({ time: new Date().toISOString(), level, agent: name, message, ...fields });
+    process.stderr.write(`${line}\n`);
+    copy?.(line);
   };
   return {
     now_ms,

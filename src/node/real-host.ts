@@ -2,6 +2,9 @@
 import { constants, readFileSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { hostAddresses } from '../drivers/host/addresses.ts';
+import { checkHost } from '../drivers/host/host-check.ts';
+import { readLog } from '../drivers/host/log-file.ts';
 import { lookUpName } from '../drivers/network/name-lookup.ts';
 import { countSockets, readCpuTopology } from '../drivers/process/cpu-topology.ts';
 import { readJson, removeDurable, writeDurableJson } from '../drivers/process/durable-file.ts';
@@ -20,6 +23,8 @@ import { createSealer } from './sealing.ts';
 
 const stores = ['log', 'state', 'journal', 'archive'] as const;
 
+export const agentLogPath = (options: AgentOptions): string => join(options.log_dir, 'agent.log');
+
 export function createRealHost(options: AgentOptions, identity: Identity, env: Env): Host {
   const at = (name: (typeof stores)[number]) => join(options.data_dir, name);
   return {
@@ -27,6 +32,9 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
     // The first half of it is the key, the second one its public half.
     sealer: createSealer(identity.private_key.raw.subarray(0, 32)),
     measures: createRealMeasures((message, fields) => env.log('warn', message, fields)),
+    addresses: hostAddresses,
+    check: checkHost,
+    readLog: (cursor, count) => readLog(agentLogPath(options), cursor, count),
     membership: recordsIn(options.data_dir),
     openLogDisk: () => openRealDisk(at('log')),
     openImage: () => openImage(at('state')),

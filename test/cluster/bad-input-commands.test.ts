@@ -234,7 +234,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(2, /unknown hypervisor "nosuch"/, 'cluster', 'modify', '-H', 'nosuch:x=1'),
     refused(13, /will destroy cluster lab/, 'cluster', 'destroy'),
     failed(/the cluster still has 3 instances/, 'cluster', 'destroy', '-f'),
-    refused(2, /--primary-ip <address>' not specified/, 'cluster', 'init', 'again'),
+    refused(1, /is a member of cluster lab already/, 'cluster', 'init', 'again'),
     refused(1, /is a member of cluster lab already/, 'join', 'garbage'),
     refused(1, /node "nosuch" does not exist/, 'raft', 'transfer', 'nosuch'),
   ],

@@ -84,8 +84,7 @@ describe('bad input: membership and lab', () => {
 
   test('cluster init on a host that is in no cluster', { timeout: 120_000 }, () =>
     unchanged('n3', [
-      refused(2, /--primary-ip <address>' not specified/, 'cluster', 'init'),
-      refused(2, /--primary-ip <address>' not specified/, 'cluster', 'init', 'new'),
+      refused(2, /missing required argument 'cluster-name'/, 'cluster', 'init'),
       refused(2, /"" is no host name|cluster_name/, 'cluster', 'init', '', '--primary-ip', '10.77.0.3'),
       refused(2, /"a b" is no host name/, 'cluster', 'init', 'a b', '--primary-ip', '10.77.0.3'),
       refused(

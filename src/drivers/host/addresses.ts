@@ -1,0 +1,40 @@
+/** The IP addresses of this host that another host could use. */
+import { BlockList, isIP } from 'node:net';
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+
+export interface HostAddress {
+  readonly ip: string;
+  readonly device: string;
+  /** Whether `other` is this address, in any spelling. */
+  is(other: string): boolean;
+  /** Whether `other` is in this address's subnet. */
+  isNeighbour(other: string): boolean;
+}
+
+type Interfaces = NodeJS.Dict<readonly Pick<NetworkInterfaceInfo, 'address' | 'cidr' | 'internal'>[]>;
+
+const familyOf = (ip: string): 'ipv4' | 'ipv6' => (isIP(ip) === 6 ? 'ipv6' : 'ipv4');
+
+function isInSubnet(other: string, ip: string, prefix: number): boolean {
+  const subnet = new BlockList();
+  subnet.addSubnet(ip, prefix, familyOf(ip));
+  return isIP(other) === isIP(ip) && subnet.check(other, familyOf(ip));
+}
+
+/** Leaves out loopback and link-local addresses. */
+export function hostAddresses(interfaces: Interfaces = networkInterfaces()): readonly HostAddress[] {
+  return Object.entries(interfaces).flatMap(([device, addresses = []]) =>
+    addresses
+      .filter(({ address, internal }) => !internal && !/^(169\.254\.|fe[89ab].:)/i.test(address))
+      .map(({ address: ip, cidr }): HostAddress => {
+        const bits = isIP(ip) === 6 ? 128 : 32;
+        const prefix = Number(cidr?.split('/')[1] ?? bits);
+        return {
+          ip,
+          device,
+          is: (other) => isInSubnet(other, ip, bits),
+          isNeighbour: (other) => isInSubnet(other, ip, prefix),
+        };
+      }),
+  );
+}

@@ -1,0 +1,193 @@
+/**
+ * Whether this host is ready to run guests. Needs neither an agent nor a cluster, and changes nothing. Storage is
+ * examined by child processes with a timeout, because a share may hang.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { findProgram, missingProgram } from '../process/program-path.ts';
+import { type CommandResult, runCommand } from '../process/run-command.ts';
+
+/** `warning`: guests run, but something is slower or less safe. `error`: guests cannot be created with the defaults. */
+export interface Finding {
+  readonly check: string;
+  readonly status: 'ok' | 'warning' | 'error';
+  readonly message: string;
+  /** A command that fixes the problem. Empty when the status is `ok`. */
+  readonly fix: string;
+}
+
+export interface HostCheckSettings {
+  /** null: no bridge is needed. */
+  readonly bridge: string | null;
+  /** null: the disk template is not enabled. */
+  readonly file_storage_dir: string | null;
+  readonly shared_file_storage_dir: string | null;
+  /** false: only fake guests run here. */
+  readonly qemu: boolean;
+}
+
+export interface HostCheckContext {
+  /** TCP ports that must be free. */
+  readonly ports: readonly number[];
+  /** Why KVM does not work although its device exists; empty if it works. Absent: only the device is checked. */
+  readonly kvmProblem?: () => Promise<string>;
+  /** Tests only: where /dev, /proc and /sys are. */
+  readonly root?: string;
+}
+
+type Result = Omit<Finding, 'check'>;
+
+const ok = (message: string): Result => ({ status: 'ok', message, fix: '' });
+const warning = (message: string, fix: string): Result => ({ status: 'warning', message, fix });
+const error = (message: string, fix: string): Result => ({ status: 'error', message, fix });
+
+const command_timeout_ms = 10_000;
+const oldest_qemu = 7.2;
+const quoted = (word: string): string =>
+  /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+
+const run = (...argv: string[]): Promise<CommandResult> =>
+  runCommand(argv, { timeout_ms: command_timeout_ms, allow_failure: true });
+
+const textOf = (path: string): string => (existsSync(path) ? readFileSync(path, 'utf8') : '');
+
+async function checkQemu(): Promise<Result> {
+  const fix = 'apt-get install qemu-system-x86 qemu-utils';
+  for (const program of ['qemu-system-x86_64', 'qemu-img'])
+    if ((await findProgram(program)) === null) return error(missingProgram(program).message, fix);
+  const { stdout } = await run('qemu-system-x86_64', '--version');
+  const [, version, release] = /version ((\d+\.\d+)\S*)/.exec(stdout) ?? [];
+  if (version === undefined) return error('qemu-system-x86_64 does not report its version', fix);
+  if (Number(release) < oldest_qemu) return error(`QEMU ${version} is older than ${oldest_qemu}`, fix);
+  return ok(`QEMU ${version}`);
+}
+
+async function checkKvm({ root = '', kvmProblem }: HostCheckContext): Promise<Result> {
+  const cpu = textOf(`${root}/proc/cpuinfo`);
+  const module = /AuthenticAMD/.test(cpu) ? 'kvm_amd' : 'kvm_intel';
+  const slow = 'so guests would be emulated, which is slow';
+  if (!existsSync(`${root}/dev/kvm`)) {
+    const first = /\b(vmx|svm)\b/.test(cpu) ? '' : '  # after enabling virtualization in the firmware';
+    return warning(`/dev/kvm does not exist, ${slow}`, `modprobe ${module}${first}`);
+  }
+  if (kvmProblem === undefined) return ok('/dev/kvm exists');
+  const problem = await kvmProblem();
+  if (problem === '') return ok('a test guest ran under KVM');
+  return warning(`KVM does not work (${problem}), ${slow}`, `modprobe -r ${module} && modprobe ${module}`);
+}
+
+async function checkBridge(bridge: string): Promise<Result> {
+  const name = quoted(bridge);
+  const found = await run('ip', '-json', '-details', 'link', 'show', 'dev', bridge);
+  if (found.code !== 0)
+    return error(
+      `the bridge ${bridge} for guests does not exist`,
+      `ip link add ${name} type bridge && ip link set ${name} up  # then add the uplink and make it permanent`,
+    );
+  const [link] = JSON.parse(found.stdout) as { flags: string[]; linkinfo?: { info_kind?: string } }[];
+  if (!['bridge', 'openvswitch'].includes(link?.linkinfo?.info_kind ?? ''))
+    return error(`${bridge} is not a bridge`, 'skein cluster init --nic-parameters link=BRIDGE NAME');
+  return link?.flags.includes('UP')
+    ? ok(`${bridge} is up`)
+    : error(`the bridge ${bridge} is down`, `ip link set ${name} up`);
+}
+
+/** The type of the file system that `directory` is on, or the problem. */
+async function fileSystemOf(directory: string, missing: Result): Promise<string | Result> {
+  if ((await run('test', '-d', directory)).code !== 0) return missing;
+  if ((await run('test', '-w', directory)).code !== 0)
+    return error(`${directory} is not writable`, `mount -o remount,rw ${quoted(directory)}`);
+  const { stdout } = await run('findmnt', '--noheadings', '--output', 'FSTYPE', '--target', directory);
+  return stdout.trim().split('\n').at(-1) ?? '';
+}
+
+async function checkFileStorage(directory: string): Promise<Result> {
+  const missing = error(`${directory} does not exist`, `mkdir -p ${quoted(directory)}`);
+  const type = await fileSystemOf(directory, missing);
+  return typeof type === 'string' ? ok(`${directory} is writable (${type})`) : type;
+}
+
+async function checkSharedStorage(directory: string): Promise<Result> {
+  const fix = `mkdir -p ${quoted(directory)} && mount -t nfs SERVER:/EXPORT ${quoted(directory)}`;
+  const needed = 'only sharedfile disks need it';
+  const type = await fileSystemOf(directory, warning(`${directory} does not exist; ${needed}`, fix));
+  if (typeof type !== 'string') return type;
+  if (/^(ext\d|xfs|btrfs|zfs|tmpfs|overlay)$/.test(type))
+    return warning(`${directory} is on a local file system (${type}), not on a share; ${needed}`, fix);
+  return ok(`${directory} is writable (${type})`);
+}
+
+function checkWatchdog({ root = '' }: HostCheckContext): Result {
+  // Opening the device would start it.
+  if (existsSync(`${root}/dev/watchdog`)) return ok('/dev/watchdog exists');
+  return warning(
+    'there is no watchdog, so nothing resets this host if its kernel hangs',
+    'modprobe ipmi_watchdog  # or iTCO_wdt (Intel), or sp5100_tco (AMD)',
+  );
+}
+
+function isInUse(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'EADDRINUSE'));
+    server.listen(port, () => server.close(() => resolve(false)));
+  });
+}
+
+async function checkPorts({ ports }: HostCheckContext): Promise<Result> {
+  const taken: number[] = [];
+  for (const port of ports) if (await isInUse(port)) taken.push(port);
+  if (taken.length === 0) return ok('no other program uses the ports that Skein needs');
+  return error(
+    `another program listens on TCP port ${taken.join(', ')}`,
+    `ss -ltnp 'sport = :${taken[0]}'  # shows the program to stop`,
+  );
+}
+
+async function checkClock(): Promise<Result> {
+  const fix = 'apt-get install systemd-timesyncd && timedatectl set-ntp true';
+  const asked =
+    (await findProgram('timedatectl')) === null
+      ? null
+      : await run('timedatectl', 'show', '-p', 'NTPSynchronized');
+  if (asked?.code !== 0) return warning('cannot tell whether the clock is synchronized', fix);
+  return asked.stdout.includes('=yes')
+    ? ok('the clock is synchronized')
+    : warning('the clock is not synchronized', fix);
+}
+
+function checkCgroups({ root = '' }: HostCheckContext): Result {
+  if (/ - cgroup2 /.test(textOf(`${root}/proc/self/mountinfo`))) return ok('cgroup v2 is mounted');
+  return error(
+    'cgroup v2 is not mounted, so guests cannot be frozen when this host loses its lease',
+    'mount -t cgroup2 none /sys/fs/cgroup  # or boot with systemd.unified_cgroup_hierarchy=1',
+  );
+}
+
+/** Never rejects: a check that cannot be carried out is a finding. */
+export function checkHost(
+  settings: HostCheckSettings,
+  context: HostCheckContext,
+): Promise<readonly Finding[]> {
+  const { qemu, bridge, file_storage_dir: local, shared_file_storage_dir: shared } = settings;
+  const checks: readonly (readonly [string, false | (() => Result | Promise<Result>)])[] = [
+    ['qemu', qemu && checkQemu],
+    ['kvm', qemu && (() => checkKvm(context))],
+    ['bridge', bridge !== null && (() => checkBridge(bridge))],
+    ['file storage', local !== null && (() => checkFileStorage(local))],
+    ['shared storage', shared !== null && (() => checkSharedStorage(shared))],
+    ['watchdog', () => checkWatchdog(context)],
+    ['ports', () => checkPorts(context)],
+    ['clock', checkClock],
+    ['cgroups', () => checkCgroups(context)],
+  ];
+  const attempt = async (check: string, examine: () => Result | Promise<Result>): Promise<Finding> => {
+    try {
+      return { check, ...(await examine()) };
+    } catch (failure) {
+      const { message, hint } = failure as Error & { hint?: string };
+      return { check, ...error(`the check failed: ${message}`, hint || 'dmesg | tail') };
+    }
+  };
+  return Promise.all(checks.flatMap(([check, examine]) => (examine ? [attempt(check, examine)] : [])));
+}
