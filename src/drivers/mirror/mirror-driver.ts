@@ -9,7 +9,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { default_path, findProgram } from '../process/program-path.ts';
+import { default_path, findProgram, requireProgram } from '../process/program-path.ts';
 import { createTurns } from '../process/turns.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import {
@@ -152,7 +152,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
       name: exportName(spec.disk),
       tag: exportTag(spec, socket),
       argv: [
-        'qemu-storage-daemon',
+        await requireProgram('qemu-storage-daemon'),
         ...['--blockdev', JSON.stringify(file), '--blockdev', JSON.stringify(raw)],
         ...['--nbd-server', `addr.type=unix,addr.path=${socket.replaceAll(',', ',,')},max-connections=0`],
         ...['--export', `type=nbd,id=e,node-name=disk,name=${spec.disk},writable=on,writethrough=on`],

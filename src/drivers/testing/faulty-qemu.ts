@@ -1,6 +1,7 @@
 /** A disk that fails under a real guest. */
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { requireProgram } from '../process/program-path.ts';
 
 /** A `kvm_path`: QEMU with something before each image that answers errors. */
 export async function faultyQemu(dir: string, errors: readonly object[]): Promise<string> {
@@ -14,7 +15,7 @@ while [ $left -gt 0 ]; do
   case $word in '${head}'*) rest=\${word#*,}; word="{\${rest%%,*},"'${faulty}'"\${rest#*,}}" ;; esac
   set -- "$@" "$word"
 done
-exec qemu-system-x86_64 "$@"
+exec '${await requireProgram('qemu-system-x86_64')}' "$@"
 `;
   await writeFile(path, script);
   await chmod(path, 0o700);

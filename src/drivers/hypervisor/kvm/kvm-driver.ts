@@ -114,6 +114,8 @@ const off_look_interval_ms = 300;
 const still_timeout_ms = 5_000;
 const console_check_interval_ms = 60_000;
 const arrival_poll_ms = 10;
+const image_lock_hint =
+  'make sure that no other process uses the image; on NFS the lock of a dead host stays until the server releases it (docs/kvm.md)';
 
 /** Where a copy of a guest waits for its state. */
 interface Listen {
@@ -356,7 +358,8 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
     } catch (error) {
       await undoStart(guest, files, error);
       const known = error instanceof DriverError ? error : new DriverError('failed', String(error));
-      throw new DriverError(known.code, `cannot start ${guest.name}: ${known.message}`, known.hint);
+      const hint = /Failed to get .*lock/.test(known.message) ? image_lock_hint : known.hint;
+      throw new DriverError(known.code, `cannot start ${guest.name}: ${known.message}`, hint);
     } finally {
       starting.delete(guest.name);
       cpus.unclaim(guest.name);

@@ -42,3 +42,13 @@ test('a CPU with more flags will do, but not one of another vendor', () => {
   assert.equal(cpuProblem(cpu, { ...cpu, cpu_flags: ['avx', 'sse2'] }), null);
   assert.match(String(cpuProblem(cpu, { ...cpu, cpu_vendor: 'AuthenticAMD' })), /GenuineIntel.*AuthenticAMD/);
 });
+
+test('a start that fails on an image lock says where such a lock comes from', { skip }, async (t) => {
+  const { source, target, guest } = await setUp(t);
+  await source.driver.stop(guest.name, 0);
+  const unprotected = { ...guest, protected: false };
+  await source.driver.start(unprotected, { paused: true });
+  await assert.rejects(target.driver.start(unprotected, { paused: true }), {
+    hint: /on NFS the lock of a dead host/,
+  });
+});
