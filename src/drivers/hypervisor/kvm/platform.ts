@@ -9,6 +9,7 @@ import { outputTail, runCommand } from '../../process/run-command.ts';
 import { DriverError, type GuestPlatform, type GuestSpec } from '../../types.ts';
 import { str } from './guest-devices.ts';
 import { pause } from './guest-monitor.ts';
+import { extraOptions } from './kvm-extra.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 
 type Accel = GuestPlatform['accel'];
@@ -43,7 +44,7 @@ export async function cpuOf(client: QmpClient): Promise<Cpu> {
 
 /** The options that decide on the machine and the CPU. `kvm_extra` comes last on a guest's command line, so it wins. */
 function trialOptions(hvparams: Params, accel: Accel): readonly string[] {
-  const extra = /(?:^|\s)--?cpu\s+(\S+)/.exec(str(hvparams, 'kvm_extra'))?.[1];
+  const extra = extraOptions(str(hvparams, 'kvm_extra')).findLast(({ name }) => name === '-cpu')?.value;
   const cpu = extra ?? str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
   return [
     ...['-machine', str(hvparams, 'machine_version', 'pc')],

@@ -65,11 +65,11 @@ test('a guest is handed over when memory is sent after it, not when QEMU is only
 const talkTo = <T>({ dir }: Side, { name }: GuestSpec, act: (client: QmpClient) => Promise<T>): Promise<T> =>
   withMonitor(guestFiles(dir, name), 5_000, act);
 
-async function handOver({ source, target, guest, copy }: Rig) {
+async function handOver({ source, target, guest, copy }: Rig, bandwidth_mib_s = limits.bandwidth_mib_s) {
   assert.equal(await target.driver.receive(copy, false, '127.0.0.1', 0, true), null);
   assert.equal(await target.driver.receive(copy, false, '127.0.0.1', 0, true), null, 'twice is once');
   const door = await target.driver.door(guest.name);
-  return source.driver.send(guest.name, door, limits, nothing, never);
+  return source.driver.send(guest.name, door, { ...limits, bandwidth_mib_s }, nothing, never);
 }
 
 test('a guest goes on before its memory is there, and finds all of it as it was, though the connection breaks', {
@@ -110,7 +110,8 @@ test('a broken connection is made anew while the main loop of the copy waits for
 }, async (t) => {
   const rig = await setUp(t, 'churn', false);
   const { source, target, guest } = rig;
-  await handOver(rig);
+  // So slow that memory is still missing when the connection breaks, however busy this machine is.
+  await handOver(rig, 1 / 64);
   await target.driver.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
   for (const side of [source, target]) {
@@ -121,6 +122,8 @@ test('a broken connection is made anew while the main loop of the copy waits for
     );
   }
   await talkTo(source, guest, (client) => client.executeNow('migrate-pause'));
+  const unlimited = { 'max-postcopy-bandwidth': 0, 'max-bandwidth': 1 << 30 };
+  await talkTo(source, guest, (client) => client.execute('migrate-set-parameters', unlimited));
   // The main loop reads all of the guest's memory, as a device might read some of it.
   const all = { val: 0, size: guest.memory_mib << 20, filename: '/dev/null' };
   await assert.rejects(
