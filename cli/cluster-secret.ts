@@ -1,8 +1,10 @@
 /** `skein cluster renew-crypto`: certificates of the remote API, and the secret that clusters have in common between which instances move (docs/moving-in.md). */
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { OpInput } from '../src/config/model.ts';
+import { cleanPem, filledLines } from '../src/text/decode.ts';
+import { input_limits } from '../src/text/input-limits.ts';
+import { readTextFileSync } from '../src/text/read-file.ts';
 import { confirmAsGaneti } from './confirm.ts';
 import { usageError } from './exit-status.ts';
 import type { Wrap } from './register.ts';
@@ -19,17 +21,24 @@ const example = '--cluster-domain-secret FILE, with the one line that the other 
 
 function readText(option: string, path: string, hint: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return readTextFileSync(path, input_limits.small_file);
   } catch (error) {
-    throw usageError(`${option}: ${(error as Error).message}`, hint);
+    throw usageError(`${option} ${path}: ${(error as Error).message}`, hint);
   }
 }
 
 /** @throws CliError that does not tell what is in the file */
 function readSecret(path: string): string {
-  const secret = readText('--cluster-domain-secret', path, example).replace(/\r?\n$/, '');
-  if (/[\r\n]/.test(secret)) throw usageError(`${path}: expected one line`, 'openssl rand -hex 20');
-  return secret;
+  const [first, ...more] = filledLines(readText('--cluster-domain-secret', path, example));
+  if (first === undefined || more.length > 0)
+    throw usageError(`${path}: expected one line`, 'openssl rand -hex 20');
+  const secret = first.line.trim();
+  // Blanks cannot belong to a hexadecimal number, but they might belong to a passphrase.
+  if (secret === first.line || /^[0-9a-f]+$/i.test(secret)) return secret;
+  throw usageError(
+    `${path}: the secret begins or ends with a blank, which may or may not be part of it`,
+    'remove the blank, in the files of both clusters',
+  );
 }
 
 function secretOf({
@@ -49,7 +58,7 @@ function opsOf(options: SecretOptions): OpInput[] {
   const { newRapiCertificate: fresh = false, rapiCertificate: path } = options;
   if (!fresh && path === undefined) return [secret()];
   const given = path !== undefined && {
-    rapi_pem_secret: readText('--rapi-certificate', path, 'cat certificate chain key > FILE'),
+    rapi_pem_secret: cleanPem(readText('--rapi-certificate', path, 'cat certificate chain key > FILE')),
   };
   const both = options.newClusterDomainSecret || options.clusterDomainSecret !== undefined;
   return [

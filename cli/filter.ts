@@ -1,6 +1,7 @@
 /** `skein filter`: rules of the job queue, which hold jobs, refuse them, or limit how many run at a time. */
 import type { Command } from 'commander';
 import type { JobFilter } from '../src/config/model.ts';
+import { parseJson } from '../src/text/decode.ts';
 import { CliError, usageError } from './exit-status.ts';
 import { parseWhole } from './key-values.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from './list.ts';
@@ -29,7 +30,7 @@ function parsePredicates(text: string): readonly unknown[] {
   const example = `--predicates '[["opcode", ["==", "OP_ID", "OP_INSTANCE_CREATE"]]]'`;
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch (error) {
     throw usageError(`--predicates: ${(error as Error).message}`, example);
   }

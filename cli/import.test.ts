@@ -190,3 +190,41 @@ test('job filters come when they are asked for, in their order, and go out again
   });
   assert.match((await run('import', 'ganeti', file)).out, /There is nothing to enter\./);
 });
+
+test('an instance whose network the imported group lacks: a refusal that says what to do', async () => {
+  const [id] = world.submit([
+    { OP_ID: 'OP_NETWORK_ADD', network_name: 'here', network: '198.51.100.0/24' },
+    {
+      OP_ID: 'OP_NETWORK_CONNECT',
+      network_name: 'here',
+      group_name: 'default',
+      network_mode: 'bridged',
+      network_link: 'br0',
+    },
+    {
+      OP_ID: 'OP_INSTANCE_CREATE',
+      instance_name: 'vm',
+      mode: 'create',
+      disk_template: 'diskless',
+      disks: [],
+      nics: [{ network: 'here', ip: 'pool' }],
+      no_install: true,
+      start: false,
+      pnode: world.state.list('nodes')[0]!.name,
+    },
+  ]);
+  await settle(world, () => ended(world, id!));
+  assert.equal(world.job(id!).status, 'success', JSON.stringify(world.job(id!).ops));
+  const { status, err } = await run('import', 'ganeti', 'config.data');
+  assert.equal(status, 1);
+  assert.match(err, /nothing was imported: node .* instance vm is in network here.*\nTry: .*NIC/);
+});
+
+test('config.data is read with a byte order mark and as UTF-16', async () => {
+  const clean = await run('import', 'ganeti', 'config.data');
+  const text = readFileSync(file, 'utf8');
+  for (const encoding of ['utf8', 'utf16le'] as const) {
+    writeFileSync(file, `\ufeff${text}`, encoding);
+    assert.deepEqual(await run('import', 'ganeti', 'config.data'), clean);
+  }
+});

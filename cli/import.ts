@@ -1,10 +1,11 @@
 /** `skein import ganeti`: what a Ganeti cluster would be here, and its entering, job by job. */
-import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { DocumentError, type GanetiDocument, parseDocument, releaseOf } from '../src/ganeti/document.ts';
 import { type ImportPlan, planImport, shownPlan } from '../src/ganeti/import-plan.ts';
 import { takeoverSteps } from '../src/ganeti/takeover-steps.ts';
 import { oneLine } from '../src/text/escape.ts';
+import { input_limits } from '../src/text/input-limits.ts';
+import { readTextFileSync } from '../src/text/read-file.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Register } from './register.ts';
 import type { Session } from './session.ts';
@@ -31,7 +32,7 @@ const columns = [
 function readDocument(path: string, cwd: string): GanetiDocument {
   let text: string;
   try {
-    text = readFileSync(path === '-' ? 0 : resolve(cwd, path), 'utf8');
+    text = readTextFileSync(path === '-' ? 0 : resolve(cwd, path), input_limits.cluster_file);
   } catch (error) {
     throw new CliError(`${path} cannot be read: ${(error as Error).message}`, "Ganeti's config.data");
   }
@@ -83,10 +84,22 @@ function readExtent(text: string | undefined): number | undefined {
   );
 }
 
+function planOrRefuse(...given: Parameters<typeof planImport>): ImportPlan {
+  try {
+    return planImport(...given);
+  } catch (error) {
+    if (!(error instanceof DocumentError)) throw error;
+    throw new CliError(
+      `nothing was imported: ${error.problems.map(oneLine).join('; ')}`,
+      'change or remove what is named (for a network: take the instance’s NIC out of it), then import again',
+    );
+  }
+}
+
 async function importGaneti(session: Session, path: string, options: ImportOptions): Promise<ExitStatus> {
   const extent_mib = readExtent(options.extentSize);
   const document = readDocument(path, session.terminal.cwd);
-  const plan = planImport(document, await session.call('config.get', {}), extent_mib);
+  const plan = planOrRefuse(document, await session.call('config.get', {}), extent_mib);
   if (options.steps === true) {
     const guests = plan.guests.filter(({ node }) => node === (options.node ?? node));
     if (session.globals.json) session.printJson(guests);

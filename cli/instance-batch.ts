@@ -1,7 +1,9 @@
 /** `skein instance batch-create`: many instances from a file, in the form of gnt-instance's and of the remote API. */
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { Job, OpInput } from '../src/config/model.ts';
+import { parseJson } from '../src/text/decode.ts';
+import { input_limits } from '../src/text/input-limits.ts';
+import { readTextFileSync } from '../src/text/read-file.ts';
 import { exit_status, usageError } from './exit-status.ts';
 import { ownTemplates } from './own-templates.ts';
 import type { Wrap } from './register.ts';
@@ -15,7 +17,7 @@ const names: Readonly<Record<string, string>> = { name: 'instance_name', os: 'os
 export function batchCreateOp(text: string, file: string): OpInput {
   let given: unknown;
   try {
-    given = JSON.parse(text, ownTemplates);
+    given = parseJson(text, ownTemplates);
   } catch (error) {
     throw usageError(`${file} is no JSON: ${(error as Error).message}`, example);
   }
@@ -30,7 +32,7 @@ export function batchCreateOp(text: string, file: string): OpInput {
 
 function readText(file: string): string {
   try {
-    return readFileSync(file, 'utf8');
+    return readTextFileSync(file, input_limits.job_file);
   } catch (error) {
     throw usageError(
       `${file} cannot be read: ${(error as Error).message}`,

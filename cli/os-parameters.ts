@@ -1,6 +1,8 @@
 /** Options for the parameters that scripts of OS definitions get: open, private and secret ones, as Ganeti's. */
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import { filledLines } from '../src/text/decode.ts';
+import { input_limits } from '../src/text/input-limits.ts';
+import { readTextFileSync } from '../src/text/read-file.ts';
 import { usageError } from './exit-status.ts';
 import { type KeyValues, parseKeyValues } from './key-values.ts';
 
@@ -39,22 +41,31 @@ function parseQuietly(text: string, option: string): KeyValues {
 function hiddenValues(text: string, option: string): KeyValues {
   if (!text.startsWith('@')) return parseQuietly(text, option);
   const path = text.slice(1);
-  let lines: readonly string[];
+  let content: string;
   try {
-    lines = readFileSync(path, 'utf8').split('\n');
+    content = readTextFileSync(path, input_limits.small_file);
   } catch (error) {
     throw usageError(
-      `${option}: ${(error as Error).message}`,
+      `${option}: ${path}: ${(error as Error).message}`,
       `${option} @FILE, a file with lines key=value`,
     );
   }
-  const pairs = lines
-    .filter((line) => line !== '')
-    .map((line, at) => {
-      const end = line.indexOf('=');
-      if (end > 0) return [line.slice(0, end), line.slice(end + 1)] as const;
-      throw usageError(`${option}: line ${at + 1} of ${path} has no name and value`, 'key=value');
-    });
+  const pairs = new Map<string, string>();
+  for (const { number, line } of filledLines(content)) {
+    const where = `${option}: line ${number} of ${path}`;
+    const end = line.indexOf('=');
+    const key = line.slice(0, Math.max(end, 0)).trimStart();
+    const value = line.slice(end + 1);
+    if (key === '') throw usageError(`${where} has no name and value`, 'key=value');
+    if (pairs.has(key)) throw usageError(`${where} repeats an earlier name`, 'one line for each name');
+    // Keeping the blank and dropping it could each install a password that nobody knows.
+    if (value !== value.trimEnd())
+      throw usageError(
+        `${where} ends with a blank, which may or may not be part of the value`,
+        `remove the blank; if it is part of the value: ${option} 'key=value '`,
+      );
+    pairs.set(key, value);
+  }
   return Object.fromEntries(pairs);
 }
 

@@ -2,6 +2,8 @@
 import type { Command } from 'commander';
 import type { TagKind } from '../src/config/commands.ts';
 import type { QueryKind } from '../src/node/api-types.ts';
+import { decodeStream, filledLines } from '../src/text/decode.ts';
+import { input_limits } from '../src/text/input-limits.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Row } from './fields.ts';
 import type { Register, Wrap } from './register.ts';
@@ -113,20 +115,15 @@ interface ChangeOptions extends SubmitOptions {
 
 /** Tags in a file, one a line; `-` is standard input. */
 async function tagsIn(session: Session, path: string): Promise<readonly string[]> {
-  const { text } = await import('node:stream/consumers');
   const { createReadStream } = await import('node:fs');
-  const content = await text(path === '-' ? session.terminal.stdin : createReadStream(path)).catch(
-    (error: Error) => {
-      throw new CliError(
-        `--from ${path}: ${error.message}`,
-        'a file with one tag a line, or - for standard input',
-      );
-    },
-  );
-  return content
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '');
+  const source = path === '-' ? session.terminal.stdin : createReadStream(path);
+  const content = await decodeStream(source, input_limits.small_file).catch((error: Error) => {
+    throw new CliError(
+      `--from ${path}: ${error.message}`,
+      'a file with one tag a line, or - for standard input',
+    );
+  });
+  return filledLines(content).map(({ line }) => line.trim());
 }
 
 /** Adds Ganeti's `list-tags`, `add-tags` and `remove-tags` to a noun; the cluster needs no name. */

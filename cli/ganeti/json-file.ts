@@ -1,5 +1,8 @@
 /** Files that are a JSON list of objects. */
-import { readFileSync } from 'node:fs';
+
+import { parseJson } from '../../src/text/decode.ts';
+import { input_limits } from '../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../src/text/read-file.ts';
 import { CliError, usageError } from '../exit-status.ts';
 import { ownTemplates } from '../own-templates.ts';
 
@@ -7,7 +10,7 @@ import { ownTemplates } from '../own-templates.ts';
 export function readJsonList(path: string, example: string): readonly Readonly<Record<string, unknown>>[] {
   let list: unknown;
   try {
-    list = JSON.parse(readFileSync(path, 'utf8'), ownTemplates);
+    list = parseJson(readTextFileSync(path, input_limits.job_file), ownTemplates);
   } catch (error) {
     throw new CliError(`${path}: ${(error as Error).message}`, `a file with ${example}`);
   }

@@ -14,6 +14,7 @@ import { buildTable, type Table } from '../../src/placement/table.ts';
 import { readRules } from '../../src/placement/table-rules.ts';
 import { parseTextCluster } from '../../src/placement/text-format.ts';
 import { parseUtilisation, withoutUtilisation, withUtilisation } from '../../src/placement/utilisation.ts';
+import { parseJson } from '../../src/text/decode.ts';
 import { AgentError } from './agent.ts';
 import { addMeasuredLoad } from './mond.ts';
 import type { CommonOptions } from './options.ts';
@@ -36,6 +37,14 @@ export async function loadCluster(options: CommonOptions, world: World): Promise
   const measured = readUtilisation(options, world);
   try {
     const read = await readCluster(options, world);
+    if (
+      measured.size > 0 &&
+      options.verbosity !== 0 &&
+      !read.instances.some(({ name }) => measured.has(name))
+    )
+      world.err(
+        `Warning: no line of ${options.utilisation_file} names an instance of the cluster, so the file has no effect; it needs the full names\n`,
+      );
     const used = options.ignore_utilisation ? withoutUtilisation(read) : withUtilisation(read, measured);
     const cluster = await addMeasuredLoad(used, options, world);
     const fixed = fixedInstances(options, cluster);
@@ -104,7 +113,7 @@ async function readAgent(socket: string, world: World): Promise<PlacementCluster
 async function readRapi(address: string, options: CommonOptions, world: World): Promise<PlacementCluster> {
   const [info, groups, nodes, instances, networks] = address.startsWith('file://')
     ? ['info', 'groups', 'nodes', 'instances'].map((name) =>
-        parseJson(read(world, `${address.slice('file://'.length)}/${name}.json`), `${name}.json`),
+        readJson(read(world, `${address.slice('file://'.length)}/${name}.json`), `${name}.json`),
       )
     : await askRapi(address, world);
   return parseRapiCluster(
@@ -134,14 +143,14 @@ async function askRapi(address: string, world: World): Promise<readonly unknown[
       const reason = error instanceof Error ? error.message : String(error);
       throw new Failure(`failed to load data, aborting: ${shown}: ${reason}`);
     }
-    answers.push(parseJson(body, shown));
+    answers.push(readJson(body, shown));
   }
   return answers;
 }
 
-function parseJson(text: string, where: string): unknown {
+function readJson(text: string, where: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new InputError(where, `no JSON: ${reason}`, 'the answer of a remote API');

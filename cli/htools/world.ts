@@ -1,7 +1,10 @@
 /** The world as it is, for an htool: files, the terminal, and the remote API over HTTP or HTTPS. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
+import { decodeStream } from '../../src/text/decode.ts';
 import { printable } from '../../src/text/escape.ts';
-import type { World } from './program.ts';
+import { input_limits } from '../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../src/text/read-file.ts';
+import { Failure, type World } from './program.ts';
 
 const connect_timeout_ms = 15_000;
 const answer_timeout_ms = 60_000;
@@ -14,8 +17,14 @@ export const real_world: World = {
     process.stderr.write(printable(text));
   },
   // `-`: the standard input.
-  readFile: (path) => readFileSync(path === '-' ? 0 : path, 'utf8'),
-  writeFile: (path, text) => writeFileSync(path, text),
+  readFile: (path) => readTextFileSync(path === '-' ? 0 : path, input_limits.cluster_file),
+  writeFile: (path, text) => {
+    try {
+      writeFileSync(path, text);
+    } catch (error) {
+      throw new Failure(`${path} cannot be written: ${(error as Error).message}`);
+    }
+  },
   get,
   // Loaded when it is needed: most runs ask no agent.
   openAgent: async (socket) => (await import('../htools-agent.ts')).openAgent(socket),
@@ -43,14 +52,9 @@ async function get(url: string): Promise<string> {
         ...(auth === undefined ? {} : { auth }),
       },
       (answer) => {
-        const chunks: Buffer[] = [];
-        answer.on('data', (chunk: Buffer) => chunks.push(chunk));
-        answer.on('error', reject);
-        answer.on('end', () => {
-          const status = answer.statusCode ?? 0;
-          if (status === 200) resolve(Buffer.concat(chunks).toString('utf8'));
-          else reject(new Error(`answered with status ${status}, expected 200`));
-        });
+        const status = answer.statusCode ?? 0;
+        if (status === 200) decodeStream(answer, input_limits.cluster_file).then(resolve, reject);
+        else asked.destroy(new Error(`answered with status ${status}, expected 200`));
       },
     );
     asked.on('timeout', () => asked.destroy(new Error(`no answer within ${connect_timeout_ms / 1000} s`)));

@@ -4,6 +4,7 @@
  * wrong is told with its path in the document, its value and what was expected.
  */
 import * as z from 'zod';
+import { parseJson } from '../text/decode.ts';
 
 /** What is wrong with a document. `problems` is never empty; the message has the first of them. */
 export class DocumentError extends Error {
@@ -235,7 +236,7 @@ export function releaseOf({ version: number }: Pick<GanetiDocument, 'version'>):
 export function parseDocument(text: string): GanetiDocument {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch (error) {
     throw new DocumentError([
       `the file is no JSON: ${error instanceof Error ? error.message : String(error)}`,

@@ -138,7 +138,10 @@ function planNodes({ document, members, trial, notes, step }: Planning): void {
       ...(tags.length === 0 ? [] : [{ OP_ID: 'OP_TAGS_SET', kind: 'node', name: node.name, tags }]),
     );
     moving.set(given.group, [...(moving.get(given.group) ?? []), node.name]);
-    trial.set({ type: 'node-set', time: 0, uuid: node.uuid, changes: { group: given.group } });
+    trial.set(
+      { type: 'node-set', time: 0, uuid: node.uuid, changes: { group: given.group } },
+      `node ${node.name} cannot move to the node group that it has in Ganeti`,
+    );
   }
   for (let at = 0; at < ops.length; at += most_ops)
     step('parameters and tags of nodes', ops.slice(at, at + most_ops));

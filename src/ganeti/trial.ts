@@ -31,7 +31,7 @@ export interface Trial {
   /** The same for many, in order, at a fraction of the cost. */
   addAll(additions: readonly Addition[]): readonly (string | null)[];
   /** @throws DocumentError when it is refused: what is planned after it stands on it */
-  set(command: Command): void;
+  set(command: Command, problem?: string): void;
   present(): Present;
 }
 
@@ -65,9 +65,9 @@ export function createTrial({ cluster, ...tables }: Present): Trial {
   return {
     add: (addition) => apply(dated(addition)),
     addAll,
-    set(command) {
+    set(command, problem = 'it cannot be taken over') {
       const refusal = apply(command);
-      if (refusal !== null) throw new DocumentError([`it cannot be taken over: ${refusal}`]);
+      if (refusal !== null) throw new DocumentError([`${problem}: ${refusal}`]);
     },
     present: () => ({
       cluster: state.get('cluster', cluster_key)!,

@@ -4,6 +4,7 @@
  * answer ends with `unknown-outcome`, never with a guess.
  */
 import { connect, type Socket } from 'node:net';
+import { input_limits, tooLarge } from '../text/input-limits.ts';
 import type { ApiError, ApiMethods } from './api-types.ts';
 import type { ByteStream } from './mesh-types.ts';
 
@@ -166,6 +167,14 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
         return;
       }
       const id = next_id++;
+      const line = JSON.stringify({ id, method, params });
+      const bytes = Buffer.byteLength(line);
+      // The agent would hang up in the middle of it, which looks like a fault that is worth a retry.
+      if (bytes > input_limits.request) {
+        const text = `the request was not sent: ${tooLarge(bytes, input_limits.request)}`;
+        reject(new ApiCallError('invalid', text, 'split it into several smaller commands'));
+        return;
+      }
       const timeout_ms = options.timeout_ms === undefined ? 60_000 : options.timeout_ms;
       const timer =
         timeout_ms === null
@@ -175,7 +184,7 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
               settle(id)?.reject(new ApiCallError('timeout', text, 'skein status'));
             }, timeout_ms);
       pending.set(id, { resolve, reject, onEvent: options.onEvent, timer, raw: is_raw });
-      socket.write(`${JSON.stringify({ id, method, params })}\n`);
+      socket.write(`${line}\n`);
     });
 
   return {

@@ -5,13 +5,14 @@
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
+import { input_limits } from '../text/input-limits.ts';
 import type { ApiError } from './api-types.ts';
 import { type FlowStream, pipeStreams } from './flow.ts';
 import type { Env } from './real-env.ts';
 import { socketStream } from './socket-stream.ts';
 
 /** One request line at most. */
-const max_line_bytes = 1024 * 1024;
+const max_line_bytes = input_limits.request;
 const too_long = `a request line may have ${max_line_bytes} bytes at most`;
 const max_connections = 512;
 const max_calls_per_connection = 64;

@@ -6,6 +6,8 @@
  * What a node that is offline or not vm_capable says of its resources is ignored, as it was not asked for them. Every
  * refusal is an {@link InputError} with the field, the value and what was expected. Answers: `iallocator-answer.ts`.
  */
+
+import { parseJson } from '../text/decode.ts';
 import type {
   InstancePolicy,
   PlacementCluster,
@@ -94,18 +96,18 @@ const request_where = 'invalid request dict';
 
 /** Reads a message. Throws {@link InputError}. */
 export function parseAllocatorInput(text: string, options: AllocatorInputOptions = {}): AllocatorInput {
-  const message = fieldsOf(parseJson(text), message_where);
+  const message = fieldsOf(readJson(text), message_where);
   const request = { where: request_where, object: childField(message, 'request').object };
   const in_message = readCluster(message, options);
   const cluster = options.cluster ?? in_message;
   return { cluster, request: readRequest(request, cluster) };
 }
 
-function parseJson(text: string): unknown {
+function readJson(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch (error) {
-    const problem = error instanceof SyntaxError ? error.message : String(error);
+    const problem = error instanceof Error ? error.message : String(error);
     throw new InputError('Parsing input IAllocator message', `Invalid JSON: ${problem}`, 'one JSON object');
   }
 }

@@ -3,6 +3,8 @@
  * nodes (`cpu-avg-load`: divided among a node's instances by their virtual CPUs), and the one that Xen knows of each
  * instance (`xen-cpu-avg-load`). Either all nodes have reported, or nothing is changed. Asking is the caller's.
  */
+
+import { parseJson } from '../text/decode.ts';
 import type { PlacementCluster, PlacementInstance } from './cluster.ts';
 import { InputError } from './input-error.ts';
 import { fieldsOf, listField, textField } from './json-fields.ts';
@@ -31,7 +33,7 @@ function listOf(text: string): readonly unknown[] {
   const expected = 'a list of objects with node and reports';
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch (error) {
     throw new InputError(
       'file',
@@ -46,7 +48,7 @@ function listOf(text: string): readonly unknown[] {
 /** What one daemon answered when it was asked for one report. Throws {@link InputError}. */
 export function parseReport(text: string, node: string): unknown {
   try {
-    return fieldsOf(JSON.parse(text), node).object.data;
+    return fieldsOf(parseJson(text), node).object.data;
   } catch (error) {
     if (error instanceof InputError) throw error;
     throw new InputError(node, error instanceof Error ? error.message : String(error), 'a report as JSON');

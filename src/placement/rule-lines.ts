@@ -1,20 +1,18 @@
 /** In which lines of Ganeti's text format the tags are that cannot be read, or be kept together. */
 import type { RuleError } from './failure-domains.ts';
+import { sectionsOf } from './text-format.ts';
 
 const sections = ['group', 'node', 'instance', 'tag'] as const;
 
 /** `line 7`, `lines 7 and 8`; '' if they are in none. */
 export function ruleLines(text: string, { objects, tags }: Pick<RuleError, 'objects' | 'tags'>): string {
   const found: number[] = [];
-  let section = 0;
-  for (const [at, line] of text.split(/\r?\n/).entries()) {
-    if (line === '') {
-      section += 1;
-      continue;
+  for (const [at, rows] of sectionsOf(text).entries()) {
+    const kind = sections[at];
+    for (const row of rows) {
+      const named = objects.includes(`${kind} ${row.fields[0]}`);
+      if (kind === 'tag' ? tags.includes(row.text) : named) found.push(row.line);
     }
-    const kind = sections[section];
-    const named = objects.includes(`${kind} ${line.split('|')[0]}`);
-    if (kind === 'tag' ? tags.includes(line) : named) found.push(at + 1);
   }
   if (found.length === 0) return '';
   return found.length === 1

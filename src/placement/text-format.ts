@@ -41,11 +41,18 @@ export function parseTextCluster(text: string): PlacementCluster {
     );
   }
   const [group_rows = [], node_rows = [], instance_rows = [], tag_rows = [], policy_rows = []] = sections;
+  const misplaced = tag_rows.find((row) => sectionByForm(row) !== 3 && sectionByForm(row) !== -1);
   const bare_groups = group_rows.map(parseGroup);
   const group_at = indexBy(bare_groups, (group) => group.uuid);
   const nodes = node_rows.map((row) => parseNode(row, group_at));
   const node_at = indexBy(nodes, (node) => node.name);
   const instances = instance_rows.map((row) => parseInstance(row, node_at));
+  if (misplaced !== undefined)
+    throw wrong(
+      misplaced,
+      `Invalid cluster tag ${quoted(misplaced.text)}`,
+      'one empty line between each two sections',
+    );
   const { cluster_policy, group_policies } = parsePolicies(policy_rows, bare_groups);
   return {
     groups: bare_groups.map((group, at) => ({ ...group, policy: group_policies[at] ?? default_policy })),
@@ -57,16 +64,45 @@ export function parseTextCluster(text: string): PlacementCluster {
 }
 
 /** Each empty line ends a section; the last one needs none. */
-function sectionsOf(text: string): readonly (readonly Row[])[] {
-  const lines = text.split('\n').map((line) => (line.endsWith('\r') ? line.slice(0, -1) : line));
+export function sectionsOf(text: string): readonly (readonly Row[])[] {
+  const lines = text.split('\n').map((line) => line.trim());
   if (lines.at(-1) === '') lines.pop();
   if (lines.length === 0) return [];
   const sections: Row[][] = [[]];
   for (const [at, line] of lines.entries()) {
     if (line === '') sections.push([]);
-    else sections.at(-1)?.push({ line: at + 1, text: line, fields: line.split('|') });
+    else
+      sections
+        .at(-1)
+        ?.push({ line: at + 1, text: line, fields: line.split('|').map((field) => field.trim()) });
   }
-  return sections;
+  return withoutExtraBreaks(sections);
+}
+
+/** The section that a row belongs in by its form; -1 if its form does not tell. */
+function sectionByForm({ fields }: Row): number {
+  if (fields.length === 1) return 3;
+  if (known(alloc_policies, fields[2] ?? '') !== undefined) return 0;
+  if (known(run_statuses, fields[4] ?? '') !== undefined) return 2;
+  if (/^[YNM]$/.test(fields[7] ?? '')) return 1;
+  return fields[1]?.includes(',') ? 4 : -1;
+}
+
+/** One blank line too many would turn instances into cluster tags. It is dropped if the rows leave no doubt. */
+function withoutExtraBreaks(sections: readonly (readonly Row[])[]): readonly (readonly Row[])[] {
+  const regrouped: Row[][] = [[], [], [], [], []];
+  let last = 0;
+  let shifted = false;
+  for (const [at, rows] of sections.entries()) {
+    for (const row of rows) {
+      const section = sectionByForm(row);
+      if (section < last || section > at) return sections;
+      regrouped[section]?.push(row);
+      shifted ||= section < at;
+      last = section;
+    }
+  }
+  return shifted ? regrouped : sections;
 }
 
 /** The last of several with one key wins, as in the original. */
@@ -363,7 +399,7 @@ function wrong(row: Row, problem: string, expected: string): InputError {
 
 /** Nothing is no item, not an empty one. */
 function commaSplit(text: string): readonly string[] {
-  return text === '' ? [] : text.split(',');
+  return text === '' ? [] : text.split(',').map((item) => item.trim());
 }
 
 function yesOrNo(row: Row, text: string, problem: string): boolean {

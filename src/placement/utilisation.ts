@@ -2,17 +2,17 @@
  * What instances were measured to use: lines `instance cpu memory disk net` (hbal's `-U`). Instances that are not named
  * keep what they have, names that no instance has are passed over.
  */
+
+import { filledLines } from '../text/decode.ts';
 import type { PlacementCluster, Utilisation } from './cluster.ts';
 import { InputError, quoted } from './input-error.ts';
 
 /** Throws {@link InputError}. */
 export function parseUtilisation(text: string): ReadonlyMap<string, Utilisation> {
   const found = new Map<string, Utilisation>();
-  const lines = text.split('\n');
-  if (lines.at(-1) === '') lines.pop();
-  for (const [at, line] of lines.entries()) {
-    const where = `line ${at + 1}`;
-    const [name, cpu, memory, disk, net, ...more] = line.split(' ');
+  for (const { number, line } of filledLines(text)) {
+    const where = `line ${number}`;
+    const [name, cpu, memory, disk, net, ...more] = line.trim().split(/\s+/);
     if (name === undefined || cpu === undefined || memory === undefined || disk === undefined) {
       throw unreadable(where, line);
     }
@@ -31,7 +31,7 @@ function unreadable(where: string, line: string): InputError {
   return new InputError(
     where,
     `Cannot parse line ${line}`,
-    'instance, cpu, memory, disk and net, separated by single blanks',
+    'instance, cpu, memory, disk and net, separated by blanks or tabs',
   );
 }
 

@@ -4,6 +4,7 @@ import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
+import { untidyForms } from '../../text/test-variants.ts';
 import { commonApiVersion, default_os_paths, listOsDefinitions, readOsDefinition } from './os-definition.ts';
 
 const scripts = ['create', 'import', 'export', 'rename', 'verify'];
@@ -15,14 +16,14 @@ const valid: Readonly<Record<string, string>> = {
 
 /** Makes a definition of the given files (undefined: left out) and reads it. */
 async function read(
-  changes: Readonly<Record<string, string | undefined>>,
+  changes: Readonly<Record<string, string | Buffer | undefined>>,
   modes: Readonly<Record<string, number>> = {},
 ) {
   const top = await mkdtemp(join(tmpdir(), 'os-'));
   try {
     const dir = join(top, 'demo');
     await mkdir(dir);
-    const files: Record<string, string | undefined> = {
+    const files: Record<string, string | Buffer | undefined> = {
       ...valid,
       ...Object.fromEntries(scripts.map((name) => [name, '#!/bin/sh\n'])),
       ...changes,
@@ -146,3 +147,12 @@ for (const [name, package_name] of [
     assert.equal(found?.valid, true);
   });
 }
+
+test('its lists are read however they were saved; Latin-1 is refused only in a name', async () => {
+  const clean = { ...(await read({})), path: '' };
+  for (const [name, text] of Object.entries(valid))
+    for (const [form, bytes] of Object.entries(untidyForms(text)))
+      assert.deepEqual({ ...(await read({ [name]: bytes })), path: '' }, clean, `${name}: ${form}`);
+  assert.equal((await read({ 'parameters.list': Buffer.from('size Größe\n', 'latin1') })).valid, true);
+  assert.match((await read({ 'variants.list': Buffer.from('groß\n', 'latin1') })).reason, /not UTF-8/);
+});

@@ -5,6 +5,8 @@
 import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { decodeFile, undecodable } from '../../text/decode.ts';
+import { input_limits } from '../../text/input-limits.ts';
 import { type FileStats, filesFor, filesIn } from '../storage/storage-files.ts';
 import { type OsDefinition, os_image_param } from '../types.ts';
 
@@ -23,11 +25,14 @@ class Invalid extends Error {}
 
 async function readLines(path: string): Promise<readonly string[] | null> {
   try {
-    return (await filesFor(path).readFile(path))
-      .toString()
+    const lines = (await decodeFile(filesFor(path), path, input_limits.small_file, { lenient: true }))
       .split('\n')
       .map((line) => line.trim())
       .filter((line) => line !== '' && !line.startsWith('#'));
+    // Only the first word is a name; a description in another encoding does no harm.
+    if (lines.some((line) => line.split(/\s/)[0]!.includes(undecodable)))
+      throw new Error('it is not UTF-8: save it as UTF-8');
+    return lines;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw new Invalid(`${path}: ${(error as Error).message}`);

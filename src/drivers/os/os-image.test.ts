@@ -1,12 +1,13 @@
 /** Images from real files and a real server. */
 import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import type { ImagePiece } from '../types.ts';
@@ -79,3 +80,30 @@ test('a download that is cut, stalls or is canceled fails, and its connection en
   await assert.rejects(waiting, /was ended/);
   await Promise.all(closed);
 });
+
+const converted = (format: string) => `qemu-img convert -f raw -O ${format} image out`;
+const not_raw: readonly (readonly [name: string, command: string])[] = [
+  ...['gzip', 'xz', 'lzma', 'zstd', 'bzip2', 'lz4'].map((name) => [name, `${name} <image >out`] as const),
+  ['zip', 'zip -q - image >out'],
+  ['tar', 'tar -cf out image'],
+  ...['qcow', 'qcow2', 'QED', 'VMDK', 'VDI', 'VHDX', 'Parallels'].map(
+    (name) => [name, converted(name.toLowerCase())] as const,
+  ),
+  ['VHD', converted('vpc')],
+  ['web page', String.raw`printf '\n<!DOCTYPE html>\n<title>Log in</title>' >out`],
+  ['web page', `printf '<?xml version="1.0"?><Error>AccessDenied</Error>' >out`],
+];
+for (const [name, command] of not_raw) {
+  const program = command.split(' ')[0]!;
+  const skip = spawnSync('sh', ['-c', `command -v ${program}`]).status !== 0 && `${program} is not installed`;
+  test(`${name} is refused before the first piece, from a path and from a URL`, { skip }, async (t) => {
+    const cwd = dirname(await fileWith(t, Buffer.alloc(1 << 16, 'disk')));
+    execFileSync('sh', ['-c', command], { cwd, timeout: 60_000 });
+    const bytes = await readFile(join(cwd, 'out'));
+    for (const source of [join(cwd, 'out'), await serve(t, (_, answer) => answer.end(bytes))])
+      await assert.rejects(
+        readOsImage(source, 1 << 30, never).next(),
+        new RegExp(`it is an? ${name} .*: expected a raw disk image; `),
+      );
+  });
+}

@@ -1,12 +1,12 @@
 /** Reads the raw image that a disk is installed from: a file of this host, or what a URL answers. */
 import { constants } from 'node:fs';
+import { fileFormatOf } from '../../text/file-format.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import { DriverError, type ImagePiece } from '../types.ts';
 
 const piece_bytes = 1 << 20;
 /** For each piece, so that a server which drips does not hold a job for ever. */
 const default_patience_ms = 120_000;
-const qcow_magic = Buffer.from('QFI\xfb', 'latin1');
 
 interface Source {
   /** null: not known before it has ended. */
@@ -52,8 +52,8 @@ async function* piecesOf(image: string, most_bytes: number, signal: AbortSignal)
   if (size_bytes !== null && size_bytes > most_bytes) throw tooLarge(String(size_bytes));
   let offset = 0;
   for await (const bytes of inPieces(chunks)) {
-    if (offset === 0 && bytes.subarray(0, qcow_magic.length).equals(qcow_magic))
-      throw new Error('it is a qcow2 image: expected a raw one (qemu-img convert -O raw)');
+    const format = offset === 0 ? fileFormatOf(bytes) : null;
+    if (format !== null) throw new Error(`it is ${format.name}: expected a raw disk image; ${format.advice}`);
     if (offset + bytes.length > most_bytes) throw tooLarge(`more than ${most_bytes}`);
     yield { offset, bytes, size_bytes };
     offset += bytes.length;

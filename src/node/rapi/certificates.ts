@@ -1,9 +1,11 @@
 /** What this node's remote API proves itself by: the operator's `rapi.pem` if there is one, else what the cluster was given, or makes. */
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { readJson, writeDurableJson } from '../../drivers/process/durable-file.ts';
 import type { CertificateReport } from '../../ops/types.ts';
+import { cleanPem, decodeFile } from '../../text/decode.ts';
+import { input_limits } from '../../text/input-limits.ts';
 import type { Member } from '../member.ts';
 import { endOf, makeNodeCertificate, type PemPair } from './make-certificate.ts';
 import { keepAuthority } from './member-authority.ts';
@@ -18,10 +20,13 @@ interface NodeCertificate extends PemPair {
 
 /** As Ganeti's: certificate, further ones and key in one file. null: there is none. */
 async function operatorsPair(path: string): Promise<PemPair | null> {
-  const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
-    throw error;
-  });
+  const text = await decodeFile({ stat, readFile }, path, input_limits.small_file, { lenient: true }).then(
+    cleanPem,
+    (error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return null;
+      throw error;
+    },
+  );
   return text === null ? null : { cert: text, key: text };
 }
 

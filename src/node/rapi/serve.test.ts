@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { createState } from '../../config/state.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
+import { savedForms } from '../../text/test-variants.ts';
 import { ApiFailure, type ApiHandler } from '../api-server.ts';
 import { createTestEnv } from '../test-env.ts';
 import { createClusterApi } from './cluster-api.ts';
@@ -52,7 +53,12 @@ async function start(t: TestContext, more: Readonly<Record<string, ApiHandler>> 
   t.after(() => server.close());
   const ask = (path: string, { method = 'GET', body, user = 'w', headers = {}, local }: Asked = {}) =>
     new Promise<Answer>((resolve, reject) => {
-      const text = body === undefined ? '' : typeof body === 'string' ? body : JSON.stringify(body);
+      const text =
+        body === undefined
+          ? ''
+          : typeof body === 'string' || Buffer.isBuffer(body)
+            ? body
+            : JSON.stringify(body);
       const own: Record<string, string> = { 'content-length': String(Buffer.byteLength(text)) };
       if (text !== '') own['content-type'] = 'application/json';
       if (user !== null) own['authorization'] = `Basic ${Buffer.from(`${user}:pw`).toString('base64')}`;
@@ -110,6 +116,25 @@ test('with authentication required nobody is served without a name', async (t) =
   const { ask } = await start(t, {}, true);
   assert.equal((await ask('/version', { user: null })).status, 401);
   assert.equal((await ask('/version', { user: 'n' })).status, 200);
+});
+
+test('a body is read however it was saved, or refused with the cause', async (t) => {
+  const { ask, submitted } = await start(t);
+  const text = '{"group_name": "büro"}\n';
+  const post = (body: Buffer) =>
+    ask('/2/groups', { method: 'POST', body, headers: { connection: 'keep-alive' } });
+  for (const [form, body] of Object.entries(savedForms(text))) {
+    assert.equal((await post(body)).status, 200, form);
+    assert.equal(submitted.pop()?.jobs[0]?.ops[0]?.['group_name'], 'büro', form);
+  }
+  const latin1 = await post(Buffer.from(text, 'latin1'));
+  assert.equal(latin1.status, 400);
+  assert.match(JSON.stringify(latin1.body), /not UTF-8/);
+  const large = await post(Buffer.alloc(8 << 20, ' '));
+  assert.equal(large.status, 413);
+  assert.match(JSON.stringify(large.body), /1 MiB at most/);
+  assert.notEqual(large.headers['connection'], 'close');
+  assert.deepEqual(submitted, []);
 });
 
 test('what is wrong with a request is said in the status, and nothing happens', async (t) => {

@@ -4,6 +4,8 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { StateView } from '../../config/api.ts';
+import { checkSize, decodeStream, parseJson, TextError } from '../../text/decode.ts';
+import { input_limits } from '../../text/input-limits.ts';
 import type { Env } from '../real-env.ts';
 import { openEvents, sendJson } from './answer.ts';
 import { type ClusterApi, toHttpError } from './cluster-api.ts';
@@ -16,9 +18,6 @@ import { bearerOf, needToken } from './tokens.ts';
 import { identify, mayAccess, realm, type User } from './users.ts';
 
 /** As much as the local API takes. */
-const max_body_bytes = 1024 * 1024;
-/** What walks through a value may take a call for every level. */
-const max_depth = 128;
 /** Long before a proxy or the server's own limit takes a stream for dead. */
 const beat_ms = 15_000;
 
@@ -31,43 +30,28 @@ export interface ServeDeps {
   readonly require_authentication: boolean;
 }
 
+function bodyRefused({ message, too_large }: TextError): HttpError {
+  return new HttpError(too_large ? 413 : 400, `The body cannot be read: ${message}`);
+}
+
 async function readBody(request: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > max_body_bytes)
-      throw new HttpError(413, `The body is too large: expected ${max_body_bytes} bytes at most`);
-    chunks.push(chunk);
+  const announced = Number(request.headers['content-length']);
+  try {
+    checkSize(announced, input_limits.request);
+    return await decodeStream(request, input_limits.request);
+  } catch (error) {
+    throw error instanceof TextError ? bodyRefused(error) : error;
   }
-  return Buffer.concat(chunks).toString('utf8');
 }
 
 function parseBody(text: string, type: string | undefined): unknown {
   if (text === '') return undefined;
   if (type?.toLowerCase() !== 'application/json') throw new HttpError(415, 'Unsupported Media Type');
-  if (depthOf(text) > max_depth)
-    throw new HttpError(400, `The body is nested too deep: expected ${max_depth} levels at most`);
   try {
-    return JSON.parse(text);
-  } catch {
-    throw new HttpError(400, 'Unable to parse JSON data');
+    return parseJson(text);
+  } catch (error) {
+    throw error instanceof TextError ? bodyRefused(error) : new HttpError(400, 'Unable to parse JSON data');
   }
-}
-
-/** How deep JSON is nested. */
-function depthOf(text: string): number {
-  let depth = 0;
-  let deepest = 0;
-  let quoted = false;
-  for (let at = 0; at < text.length; at += 1) {
-    const char = text[at];
-    if (char === '"') quoted = !quoted;
-    else if (quoted) at += char === '\\' ? 1 : 0;
-    else if (char === '[' || char === '{') deepest = Math.max(deepest, ++depth);
-    else if (char === ']' || char === '}') depth -= 1;
-  }
-  return deepest;
 }
 
 /** A browser sends the password that it remembers along with what another site made it ask. @throws HttpError 403 */
@@ -158,8 +142,10 @@ export async function serve(
     const headers: Record<string, string> = {};
     const scheme = bearerOf(message.headers.authorization) === null ? 'Basic' : 'Bearer';
     if (refusal.status === 401) headers['www-authenticate'] = `${scheme} realm="${realm}"`;
-    // What is left of the request is not read.
-    if (!message.complete) headers['connection'] = 'close';
+    // What is left of the request is not read. Only a body that was announced as too large is discarded, until the
+    // request times out: most clients send all of it before they read the answer, and would only see EPIPE.
+    const discard = refusal.status === 413 && 'content-length' in message.headers;
+    if (!message.complete && !discard) headers['connection'] = 'close';
     await sendJson(response, refusal.status, errorBody(refusal), headers);
   }
 }

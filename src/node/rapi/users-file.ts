@@ -1,11 +1,22 @@
 /** The file of users, read anew whenever it has changed: no signal, no restart. */
 import { readFile, stat } from 'node:fs/promises';
+import { decodeFile, TextError } from '../../text/decode.ts';
+import { input_limits } from '../../text/input-limits.ts';
 import type { Env } from '../real-env.ts';
-import { parseUsers, type User } from './users.ts';
+import { parseUsers, type User, type Users } from './users.ts';
 
 export interface UsersFile {
   /** As the file is now. One that is missing has no users. */
   users(): Promise<ReadonlyMap<string, User>>;
+}
+
+async function readUsers(path: string): Promise<Users> {
+  try {
+    return parseUsers(await decodeFile({ stat, readFile }, path, input_limits.users_file, { lenient: true }));
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+    return { users: new Map(), problems: [`the file cannot be read: ${error.message}`] };
+  }
 }
 
 /** @param paths the first that exists counts. */
@@ -30,8 +41,7 @@ export function openUsersFile(paths: readonly string[], env: Pick<Env, 'log'>): 
       const found = await find();
       const mark = found?.mark ?? '';
       if (mark === seen) return users;
-      const text = found === null ? '' : await readFile(found.path, 'utf8');
-      const parsed = parseUsers(text);
+      const parsed = found === null ? parseUsers('') : await readUsers(found.path);
       seen = mark;
       users = parsed.users;
       const path = found?.path ?? 'none';

@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { untidyForms } from '../../text/test-variants.ts';
 import { createTestEnv } from '../test-env.ts';
 import { identify, mayAccess, parseUsers } from './users.ts';
 import { openUsersFile } from './users-file.ts';
@@ -93,4 +94,18 @@ test('the file is read anew when it has changed; who is taken out of a damaged o
   assert.match(env.complaints.join(), /line 2: expected/);
   await writeFile(path, 'jill a write\n');
   assert.deepEqual(await names(), ['jill']);
+});
+
+test('the file is read however it was saved; Latin-1 locks out only the user on that line', async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), 'rapi-users-'));
+  t.after(() => rm(dir, { recursive: true }));
+  const read = async (bytes: Buffer) => {
+    await writeFile(join(dir, 'users'), bytes);
+    const users = await openUsersFile([join(dir, 'users')], createTestEnv()).users();
+    return [...users.values()].map(({ name, secret }) => `${name}:${secret}`);
+  };
+  const text = 'jack abc write\n# Jürgen\njill büro\n';
+  for (const [form, bytes] of Object.entries(untidyForms(text)))
+    assert.deepEqual(await read(bytes), ['jack:abc', 'jill:büro'], form);
+  assert.deepEqual(await read(Buffer.from(text, 'latin1')), ['jack:abc']);
 });

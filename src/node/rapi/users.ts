@@ -1,5 +1,6 @@
 /** Ganeti's file of users: `NAME PASSWORD [read,write]` a line. Who a request is from, and whether it may. Pure. */
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { undecodable } from '../../text/decode.ts';
 
 export const realm = 'Ganeti Remote API';
 
@@ -40,6 +41,7 @@ export function parseUsers(text: string): Users {
 function parseUser(name: string, password: string | undefined, options: string): User | string {
   // Basic authentication ends the name at the first colon, so such a user could never log in.
   if (password === undefined || name.includes(':')) return 'NAME PASSWORD [read,write], separated by blanks';
+  if (`${name}${password}`.includes(undecodable)) return 'UTF-8 text';
   const [, braced = 'cleartext', secret = ''] = /^(?:\{([^}]*)\})?([^{].*)$/.exec(password) ?? [];
   const scheme = braced.toLowerCase();
   if ((scheme !== 'cleartext' && scheme !== 'ha1') || secret === '')

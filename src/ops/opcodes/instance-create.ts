@@ -74,7 +74,7 @@ import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { checkNics } from './nic-check.ts';
 import { candidateLocks, checkOpportunistic, nodesNotHeld } from './opportunistic.ts';
 import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
-import { osImageIn, writeOsImage } from './os-image.ts';
+import { osImageIn, warnOfUnreadParams, writeOsImage } from './os-image.ts';
 import {
   checkBeParams,
   checkCpuMask,
@@ -323,6 +323,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     if (found !== null) await restore(ctx, plan, found, given.compress);
     if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
     await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
+    if (plan.image !== '' && helper === null)
+      await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
     if (helper !== null) await installByHelper(ctx, instance, helper, given);
     // As in Ganeti: most `create` scripts would put a new file system over the image.
     else if (plan.image === '' && runsScripts(plan, given)) {

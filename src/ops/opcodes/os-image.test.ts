@@ -62,3 +62,13 @@ test('what is no image, or has no disk, is refused before a node is asked', asyn
   assert.match(await add({ osparams, disk_template: 'diskless', disks: [] }), /has no disks/);
   assert.deepEqual(world.calls, []);
 });
+
+test('the job warns of OS parameters that no script reads', async () => {
+  const logOf = async (given: object) => {
+    const { world, add } = setUp();
+    assert.equal(await add({ osparams: given }), '/srv/raw');
+    return JSON.stringify(world.state.list('jobs').map(({ ops }) => ops.map(({ log }) => log)));
+  };
+  assert.match(await logOf({ ...osparams, 'ssh-key': 'abc' }), /had no effect, .*: ssh-key"/);
+  assert.doesNotMatch(await logOf(osparams), /had no effect/);
+});

@@ -46,3 +46,16 @@ export async function writeOsImage(
   await ctx.log(`writing image ${args.image} to disk 0`);
   await ctx.step('image', node, 'os.image', args);
 }
+
+/** No script runs over the image of a new instance, so a parameter such as an SSH key does not reach its disk. */
+export async function warnOfUnreadParams(
+  ctx: RunContext,
+  ...sets: readonly (Params | null)[]
+): Promise<void> {
+  const keys = sets.flatMap((set) => Object.keys(set ?? {})).filter((key) => key !== os_image_param);
+  if (keys.length === 0) return;
+  await ctx.log(
+    `these OS parameters had no effect, because no OS script runs when an instance is created from an image: ${keys.join(', ')}`,
+    'warning',
+  );
+}

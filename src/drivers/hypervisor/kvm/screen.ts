@@ -4,6 +4,8 @@ import { rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
+import { decodeFile, filledLines, TextError } from '../../../text/decode.ts';
+import { input_limits } from '../../../text/input-limits.ts';
 import { filesFor } from '../../storage/storage-files.ts';
 import { DriverError, type GuestSpec } from '../../types.ts';
 import { dh_params } from './dh-params.ts';
@@ -89,7 +91,10 @@ async function vnc(
 /** By a copy: QEMU would take the end of the line for a part of the password. */
 async function password(path: string, files: GuestFiles): Promise<readonly string[]> {
   if (path === '') return [];
-  const [line = ''] = (await filesFor(path).readFile(path)).toString().split(/\r?\n/);
+  const text = await decodeFile(filesFor(path), path, input_limits.small_file).catch((error: Error) => {
+    throw error instanceof TextError ? new DriverError('invalid', `"${path}": ${error.message}`) : error;
+  });
+  const line = filledLines(text)[0]?.line ?? '';
   if (line === '') throw new DriverError('invalid', `"${path}": expected a password in its first line`);
   await writeFile(files.password, line, { mode: 0o600 });
   return ['-object', `secret,id=screenpw,file=${escaped(files.password)}`];
