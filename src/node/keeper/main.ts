@@ -15,7 +15,7 @@ import { takeKeeperLock } from './keeper-lock.ts';
 import { first_delay_ms } from './restart-policy.ts';
 import { inhibitSleep, takePriority } from './standing.ts';
 import { delegatedCgroup } from './unit-cgroup.ts';
-import { findWatchdog, isLeftRunning } from './watchdog-device.ts';
+import { findWatchdog, mayBeRunning } from './watchdog-device.ts';
 
 interface Arguments {
   readonly data_dir: string;
@@ -73,7 +73,9 @@ function sweepLeftovers(freezer: Freezer, watchdog_runs: boolean): number {
   for (let left = 100; sweepGroups(freezer) > 0; left -= 1) {
     if (left === 0 && !watchdog_runs) break;
     if (left === 0)
-      throw new Error('guests of an earlier keeper cannot be ended: the watchdog is left to reset this host');
+      throw new Error(
+        'guests of an earlier keeper cannot be ended: if it left the watchdog running, that resets this host',
+      );
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
   }
   return swept;
@@ -90,7 +92,7 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
   const boot = beginBoot(data_dir, readBootId(process.env));
   const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1, delegatedCgroup());
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
-  const swept = sweepLeftovers(freezer, isLeftRunning(path));
+  const swept = sweepLeftovers(freezer, mayBeRunning(path));
   const watchdog = findWatchdog(path, watchdogSeconds(process.env));
   log('keeper started', {
     pid: process.pid,

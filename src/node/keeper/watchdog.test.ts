@@ -47,7 +47,7 @@ function setUp(t: { after(fn: () => void): void }, open: () => void = () => unde
     watchdog.tend();
   });
   const take = () => did.splice(0);
-  return { clock, world, watchdog, take };
+  return { clock, world, watchdog, device, take };
 }
 
 test('it runs from before the first protected process until the last is gone', (t) => {
@@ -75,6 +75,23 @@ test('a watchdog that somebody else has lets nothing protected be started', (t) 
     () => watchdog.begin(),
     /so nothing protected is: EBUSY; free it, or start skeind with SKEIN_WATCHDOG=none/,
   );
+});
+
+test('a watchdog that fails a pet lets nothing protected be started, but does not end the keeper of running guests', (t) => {
+  const { world, watchdog, device, take } = setUp(t);
+  const pet = t.mock.method(device, 'pet');
+  const fail = () => {
+    throw new Error('EINVAL');
+  };
+  pet.mock.mockImplementationOnce(fail);
+  assert.throws(() => watchdog.begin(), /so nothing protected is: EINVAL/);
+  assert.deepEqual(take(), ['open', 'stop']);
+  watchdog.begin();
+  world.guarded = { present: 1, unproven: 1 };
+  pet.mock.mockImplementationOnce(fail);
+  watchdog.tend();
+  watchdog.tend();
+  assert.deepEqual(take(), ['open', 'pet', 'the watchdog did not answer, and may reset this host', 'pet']);
 });
 
 test('a test that cannot begin leaves the watchdog as it was', (t) => {

@@ -60,13 +60,15 @@ export class Watchdog {
     if (this.#testing) throw new Error('the watchdog is being tested: this host is about to be reset');
     try {
       device.open();
+      device.pet();
     } catch (error) {
+      this.#try('stop');
       throw new Error(
         `the watchdog cannot be started, so nothing protected is: ${(error as Error).message}; free it, or start skeind with SKEIN_WATCHDOG=none`,
       );
     }
     this.#runs = true;
-    this.#pet();
+    this.#wait();
   }
 
   /** Something was started, frozen, ended; or time has passed. */
@@ -76,14 +78,14 @@ export class Watchdog {
     const found = guarded();
     const action = watchdogAction(now_ms(), lease(), found);
     if (action === 'idle') {
-      device?.stop();
+      this.#try('stop');
       this.#runs = false;
       this.#starves = false;
       this.#cancel();
       return;
     }
-    if (action === 'pet') this.#pet();
-    else this.#wait();
+    if (action === 'pet') this.#try('pet');
+    this.#wait();
     if (action === 'starve' && !this.#starves)
       log(
         'the lease is over and guests are not proven to stand still: the watchdog is left to reset this host',
@@ -111,9 +113,16 @@ export class Watchdog {
     this.#testing = false;
   }
 
-  #pet(): void {
-    this.#options.device?.pet();
-    this.#wait();
+  /** An IPMI controller fails requests while it restarts. That must not end the keeper, and all guests with it. */
+  #try(action: 'pet' | 'stop'): void {
+    try {
+      this.#options.device?.[action]();
+    } catch (error) {
+      this.#options.log('the watchdog did not answer, and may reset this host', {
+        action,
+        error: (error as Error).message,
+      });
+    }
   }
 
   #wait(): void {
