@@ -42,6 +42,21 @@ export function policyOfTags(tags: readonly string[], time: number): AutorepairP
   return enabled;
 }
 
+/** A warning for each tag that looks like an autorepair policy and that {@link policyOfTags} ignores, such as `off`. */
+export function ignoredRepairTags(tags: readonly string[]): readonly string[] {
+  return (
+    tags
+      .filter((tag) => tag.startsWith(tag_prefix) && policyOfTags([tag], Number.NEGATIVE_INFINITY) === null)
+      // Ganeti's harep records its own progress in these.
+      .filter((tag) => !/^(pending|result):/.test(tag.slice(tag_prefix.length)))
+      .map(
+        (tag) =>
+          `the tag ${tag} has no effect: expected it to end in ${autorepair_order.slice(1).join(', ')} or suspend; ` +
+          `to switch repair off, use ${suspend_tag}`,
+      )
+  );
+}
+
 /**
  * The autorepair policy in force: the nearest object with tags decides (instance, its node, group, cluster), then the
  * cluster's default. Of several types on one object the least counts. `time` in seconds ends suspensions that carry one.

@@ -5,11 +5,13 @@
  */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { dropOomProtection } from '../drivers/process/oom-score.ts';
 import type { KeptProcess, MasterIpParams, ProcessKeeper, ProcessSpec } from '../drivers/types.ts';
 import { DriverError } from '../drivers/types.ts';
+import { prepareFreeze } from './keeper/freezer.ts';
 import { encodeLine, LineReader } from './keeper/json-lines.ts';
 import type { KeeperInput, KeeperOutput } from './keeper/protocol-more.ts';
-import { keeper_protocol_version } from './keeper-protocol.ts';
+import { keeper_protocol_version, keeper_revision } from './keeper-protocol.ts';
 
 export type Welcome = Extract<KeeperOutput, { type: 'welcome' }>;
 export type Fenced = { readonly frozen: readonly string[]; readonly killed: readonly string[] };
@@ -19,6 +21,8 @@ type Reply = Extract<KeeperOutput, { type: 'reply' }>;
 export interface KeeperClient extends ProcessKeeper {
   readonly boot: number;
   readonly boot_id: string;
+  /** The keeper was started before an upgrade and lacks something that a current one does. */
+  readonly is_outdated?: boolean;
   readonly watchdog: Welcome['watchdog'];
   readonly fence_test: Welcome['fence_test'];
   /** What this host never starts again in this boot, as of now. */
@@ -58,6 +62,8 @@ export interface KeeperClient extends ProcessKeeper {
 export interface KeeperConnection {
   /** Descriptor inherited from the keeper, or (tests) a stream to one. */
   readonly stream: number | Duplex;
+  /** The keeper's data directory, which names its cgroups. */
+  readonly data_dir?: string;
   readonly beat_ms?: number;
   readonly welcome_timeout_ms?: number;
 }
@@ -199,7 +205,20 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
   }
   const sync = () => request((id) => ({ type: 'sync', id }), sync_timeout_ms).then(() => undefined);
 
+  // The agent does for a keeper of revision 1 what newer ones do themselves.
+  const revision = welcome.revision ?? 1;
+  if (revision === 1) for (const { pid } of welcome.processes) dropOomProtection(pid);
+  function beforeFreeze(name: string): void {
+    if (revision !== 1 || connection.data_dir === undefined) return;
+    try {
+      prepareFreeze(connection.data_dir, name);
+    } catch {
+      // The keeper must be asked all the same. If it then cannot prove the guest frozen, it kills it and logs that.
+    }
+  }
+
   return {
+    is_outdated: revision < keeper_revision,
     boot: welcome.boot,
     boot_id: welcome.boot_id,
     watchdog: welcome.watchdog,
@@ -209,8 +228,13 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
     },
     armed: welcome.armed,
     processes_at_start: welcome.processes,
-    spawn: async (spec: ProcessSpec) =>
-      (await request((id) => ({ type: 'spawn', id, spec }), request_timeout_ms)) as { readonly pid: number },
+    async spawn(spec: ProcessSpec) {
+      const started = (await request((id) => ({ type: 'spawn', id, spec }), request_timeout_ms)) as {
+        readonly pid: number;
+      };
+      if (revision === 1) dropOomProtection(started.pid);
+      return started;
+    },
     kill: async (name, timeout_ms) => {
       await request((id) => ({ type: 'kill', id, name, timeout_ms }), timeout_ms + request_timeout_ms);
     },
@@ -228,12 +252,16 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
     },
     extendMaster: (deadline_ms, params) => send({ type: 'master', deadline_ms, params }),
     setPaused(name, proven) {
+      if (proven) beforeFreeze(name);
       send({ type: 'paused', name, proven });
       // Any answer shows that the line before it has taken effect; `sync` would also wait for the master address.
       return request((id) => ({ type: 'list', id }), request_timeout_ms).then(() => undefined);
     },
     adopt: (pid) => request((id) => ({ type: 'adopt', id, pid }), request_timeout_ms).then(() => undefined),
-    hold: (name) => request((id) => ({ type: 'hold', id, name }), request_timeout_ms).then(() => undefined),
+    async hold(name) {
+      beforeFreeze(name);
+      await request((id) => ({ type: 'hold', id, name }), request_timeout_ms);
+    },
     letGo: async (name) =>
       (await request((id) => ({ type: 'let-go', id, name }), request_timeout_ms)) === true,
     setArmed: (armed) =>

@@ -9,6 +9,11 @@ import type { Released } from './keeper/release.ts';
 import type { WatchdogFacts } from './keeper/watchdog-device.ts';
 
 export const keeper_protocol_version = 1;
+/**
+ * Rises when keepers learn something that an older one, which outlives an upgrade, cannot do. 2: it moves kernel threads out
+ * of a guest's cgroup, resets the OOM score of guests, keeps them in its unit, and can use an IPMI watchdog.
+ */
+export const keeper_revision = 2;
 
 /** Agent to keeper. Requests carry `id` and are answered by `reply`. */
 export type ToKeeper =
@@ -35,6 +40,8 @@ export type FromKeeper =
   | {
       readonly type: 'welcome';
       readonly v: number;
+      /** Absent: 1. */
+      readonly revision?: number;
       /** Rises exactly when the kernel's boot id changed; synced before it is told. */
       readonly boot: number;
       readonly boot_id: string;

@@ -43,7 +43,7 @@ async function main(): Promise<void> {
     process.exit(endStatus(reason) ?? 1);
   });
   makeDirectories(options);
-  const keeper = await connectKeeper({ stream: keeper_fd });
+  const keeper = await connectKeeper({ stream: keeper_fd, data_dir: options.data_dir });
   // An agent without its keeper may not hold a lease, hence may do nothing.
   keeper.onClosed(() => {
     env.log('error', 'the keeper is gone');

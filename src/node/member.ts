@@ -341,6 +341,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     log_dir: options.log_dir,
     version: deps.version,
     mayStart,
+    outdated_keeper: keeper.is_outdated === true,
     fenceTest: () => keeper.fenceTest(),
     adopt: (pid) => keeper.adopt(pid),
     stopping: ended_guests.stopping,

@@ -382,6 +382,8 @@ export interface NodeVerifyReport {
   readonly applied_index: number;
   readonly state_hash_at: { index: number; hash: string };
   readonly version: string;
+  /** Its keeper was started before an upgrade. Absent: it is current, or the agent cannot tell. */
+  readonly outdated_keeper?: boolean;
   /** Feature levels that its agent knows. Absent: the first. */
   readonly levels?: KnownLevels;
   readonly wall_time: number;

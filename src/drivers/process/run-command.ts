@@ -7,6 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { DriverError } from '../types.ts';
+import { withoutOomProtection } from './oom-score.ts';
 import { default_path, missingProgram } from './program-path.ts';
 
 export interface RunOptions {
@@ -225,12 +226,14 @@ function startChild(
 ): Promise<ChildProcess> {
   return new Promise((resolve, reject) => {
     // Its own session and process group, so that everything it starts can be ended together.
-    const child = spawn(program, args, {
-      cwd,
-      env,
-      detached: true,
-      stdio: [input ? 'pipe' : 'ignore', 'pipe', 'pipe'],
-    });
+    const child = withoutOomProtection(() =>
+      spawn(program, args, {
+        cwd,
+        env,
+        detached: true,
+        stdio: [input ? 'pipe' : 'ignore', 'pipe', 'pipe'],
+      }),
+    );
     child.once('error', (error) => reject(spawnError(argv, cwd, error)));
     child.once('spawn', () => resolve(child));
   });

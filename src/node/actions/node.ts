@@ -115,6 +115,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     applied_index: world.state.index,
     state_hash_at: world.hash(),
     version: world.version,
+    ...(world.outdated_keeper === true && { outdated_keeper: true }),
     levels: world.env.levels ?? known_levels,
     wall_time: world.env.wall_s(),
     hypervisors,

@@ -36,6 +36,8 @@ export interface ActionWorld {
   propose(command: Command): Promise<void>;
   /** null: this host has no remote API that needs one. */
   certificate(): Promise<CertificateReport | null>;
+  /** The keeper was started before an upgrade. */
+  readonly outdated_keeper?: boolean;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
   /** State hash as of an index. */

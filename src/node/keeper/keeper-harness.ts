@@ -39,11 +39,10 @@ export class KeeperHarness {
   #waiting: ((life: AgentLife) => void)[] = [];
   log = '';
 
-  private constructor(dir: string, server: Server, env: Readonly<Record<string, string>>) {
+  private constructor(dir: string, server: Server, env: Readonly<Record<string, string>>, main: string) {
     this.dir = dir;
     this.#server = server;
     server.on('connection', (socket) => this.#greet(socket));
-    const main = fileURLToPath(new URL('./main.ts', import.meta.url));
     const agent = [process.execPath, '-e', relay, join(dir, 'agent.sock')];
     this.keeper = spawn(
       process.execPath,
@@ -61,12 +60,13 @@ export class KeeperHarness {
   static async start(
     env: Readonly<Record<string, string>> = {},
     dir = mkdtempSync(join(tmpdir(), 'keeper-')),
+    main = fileURLToPath(new URL('./main.ts', import.meta.url)),
   ): Promise<KeeperHarness> {
     if (!existsSync(join(dir, 'boot-id'))) writeFileSync(join(dir, 'boot-id'), 'boot-one\n');
     rmSync(join(dir, 'agent.sock'), { force: true });
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(join(dir, 'agent.sock'), resolve));
-    return new KeeperHarness(dir, server, env);
+    return new KeeperHarness(dir, server, env, main);
   }
 
   #greet(socket: Socket): void {
@@ -76,7 +76,7 @@ export class KeeperHarness {
       const pid = Number(first.toString('latin1', 0, end));
       const rest = first.subarray(end + 1);
       if (rest.length > 0) socket.unshift(rest);
-      connectKeeper({ stream: socket, beat_ms: 200 }).then(
+      connectKeeper({ stream: socket, data_dir: join(this.dir, 'data'), beat_ms: 200 }).then(
         (client) => {
           const life = { client, pid };
           const waiter = this.#waiting.shift();

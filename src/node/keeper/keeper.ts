@@ -5,7 +5,7 @@
  */
 import { dirname } from 'node:path';
 import type { KeptProcess, MasterIpDriver, ProcessSpec } from '../../drivers/types.ts';
-import { keeper_protocol_version } from '../keeper-protocol.ts';
+import { keeper_protocol_version, keeper_revision } from '../keeper-protocol.ts';
 import { AgentProcess } from './agent-process.ts';
 import {
   agentPatienceMs,
@@ -437,6 +437,7 @@ export class Keeper {
     this.#agent.send({
       type: 'welcome',
       v: keeper_protocol_version,
+      revision: keeper_revision,
       boot: this.#file.boot,
       boot_id: this.#file.boot_id,
       processes: this.#table.list(),

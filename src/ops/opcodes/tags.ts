@@ -2,6 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command, TagKind } from '../../config/commands.ts';
 import type { LockRequest, OpInput } from '../../config/model.ts';
+import { ignoredRepairTags } from '../../config/protected.ts';
 import { checkTag } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, listOf, nullable, oneOf, optional, parser, text, wrongInput } from '../params.ts';
@@ -135,6 +136,7 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
       if (problem !== null) await ctx.log(`placement goes without these rules: ${problem}`, 'warning');
       const command: Command = { type: 'tags', time: ctx.wall(), kind: given.kind, uuid, add, remove };
       await ctx.commit('tags', [command]);
+      for (const warning of ignoredRepairTags(add)) await ctx.log(warning, 'warning');
       return null;
     },
   };

@@ -115,6 +115,20 @@ test('a running instance that was started while it needed no guard is named, unt
   assert.deepEqual(said(state, 2), [], 'guarded for nothing does no harm');
 });
 
+test('an autorepair tag without effect is named, with the one that switches repair off', () => {
+  const state = stateWith(...three_nodes);
+  const add = ['off', 'failover', 'suspend', 'suspend:5', 'result:failover:1:2:success:3'].map(
+    (word) => `ganeti:watcher:autorepair:${word}`,
+  );
+  accept(state, { type: 'tags', time: now, kind: 'node', uuid: 'node-1', add, remove: [] });
+  const found = verifyConfiguration(state).filter(([, , , , text]) => text.includes('autorepair'));
+  assert.equal(found.length, 1);
+  assert.match(
+    found.join(),
+    /^WARNING,.*autorepair:off has no effect.*use ganeti:watcher:autorepair:suspend$/,
+  );
+});
+
 test('ailing nodes are named; so is that nobody acts on them when there are many', () => {
   const state = stateWith(...three_nodes);
   const found = () =>

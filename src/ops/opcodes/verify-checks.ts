@@ -6,7 +6,7 @@ import { ailingNodes, reportedAiling } from '../../config/ailing.ts';
 import type { StateView } from '../../config/api.ts';
 import { first_level } from '../../config/levels.ts';
 import type { Instance } from '../../config/model.ts';
-import { tooFewHosts } from '../../config/protected.ts';
+import { ignoredRepairTags, tooFewHosts } from '../../config/protected.ts';
 import type { Stranded } from '../../placement/stranded.ts';
 import { diskTroubles } from '../disk-troubles.ts';
 import { violators } from '../policy-check.ts';
@@ -60,6 +60,15 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
     if (node.ailing !== undefined)
       found.push(['ERROR', 'ENODEHEALTH', 'node', node.name, `is ailing: ${node.ailing.text}`]);
   }
+  const tagged = [
+    ['cluster', [{ name: cluster.cluster_name, tags: cluster.tags }]],
+    ['group', state.list('groups')],
+    ['node', state.list('nodes')],
+    ['instance', state.list('instances')],
+  ] as const;
+  for (const [kind, objects] of tagged)
+    for (const { name, tags } of objects)
+      for (const text of ignoredRepairTags(tags)) found.push(['WARNING', 'ECLUSTERCFG', kind, name, text]);
   const macs = new Map<string, string>();
   const disks = new Set<string>();
   for (const instance of state.list('instances')) {
@@ -147,6 +156,13 @@ export function verifyNodes(
     for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');
     for (const path of report.lacks?.oob_programs ?? [])
       say('ENODEOOBPATH', `does not have the out-of-band program ${path}: expected an executable file`);
+    if (report.outdated_keeper)
+      say(
+        'ENODEVERSION',
+        'runs the keeper of an earlier release, which cannot use an IPMI watchdog and keeps guests outside the systemd unit; ' +
+          `to replace it: skein node drain ${name}, systemctl restart skeind on that host, skein node undrain ${name}`,
+        'WARNING',
+      );
     const skew_s = Math.abs(report.wall_time - now_s);
     if (skew_s > clock_skew_s)
       say('ENODETIME', `has a clock that is ${Math.round(skew_s)} s off: expected at most ${clock_skew_s} s`);
