@@ -61,6 +61,7 @@ export const nodes = [
     offline: false,
     health: 'member',
     condition: 'member',
+    flags: 'leader',
     tags: [],
   },
   {
@@ -76,6 +77,7 @@ export const nodes = [
     offline: true,
     health: 'lost',
     condition: 'lost',
+    flags: '-',
     tags: ['rack1'],
   },
 ];

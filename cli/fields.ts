@@ -23,14 +23,20 @@ const default_fields = {
 export type ListResource = keyof typeof default_fields;
 
 /** Fields for `-o`: `a,b` replaces the defaults, `+a,b` adds to them. */
-export function selectFields(resource: ListResource, option: string | undefined): readonly string[] {
-  const defaults = default_fields[resource];
+export function selectFields(
+  resource: ListResource,
+  option: string | undefined,
+  beside: readonly string[] = [],
+): readonly string[] {
+  const defaults: readonly string[] = [...default_fields[resource], ...beside];
   if (option === undefined || option === '') return defaults;
   const names = option
     .replace(/^\+/, '')
     .split(',')
     .filter((name) => name !== '');
-  return option.startsWith('+') ? [...defaults, ...names] : names;
+  return option.startsWith('+')
+    ? [...defaults.filter((name) => !(beside.includes(name) && names.includes(name))), ...names]
+    : names;
 }
 
 /** `2026-11-22 15:41:06`, in UTC so that hosts' outputs compare; takes seconds or Ganeti's [seconds, microseconds]. */

@@ -90,7 +90,7 @@ export async function printList(
   const unit = parseUnit(options.units, separator !== null);
   const variable = field_variables[what];
   const asked = output ?? (variable && session.terminal.env[variable]);
-  const chosen = selectFields(what, asked || (beside.length > 0 ? `+${beside.join()}` : asked));
+  const chosen = selectFields(what, asked, beside);
   const written = filterOf(args, options.filter === true);
   if (written !== null && only !== null)
     throw usageError('a filter was given beside an option that is one', 'one of both');

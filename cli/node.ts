@@ -156,7 +156,14 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap((session, names: string[], options: ListOptions, list: Command) =>
         // Scripts know the columns of gnt-node.
-        printList(session, 'node', names, options, null, list.parent?.name() === 'node' ? ['condition'] : []),
+        printList(
+          session,
+          'node',
+          names,
+          options,
+          null,
+          list.parent?.name() === 'node' ? ['condition', 'flags'] : [],
+        ),
       ),
     );
   addListFields(node, wrap, 'node');

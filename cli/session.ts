@@ -107,6 +107,10 @@ export class Session {
   async cells(question: ApiMethods['query2']['params']): Promise<ApiMethods['query2']['result']> {
     const answer = await this.call('query2', { ...question, ...this.words });
     this.tellAge(answer);
+    if (answer.unanswered)
+      this.terminal.err(
+        `skein: this list may be incomplete: no answer from ${answer.unanswered.join(', ')}\n`,
+      );
     return answer;
   }
 

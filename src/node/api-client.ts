@@ -70,13 +70,14 @@ const agent_hint = 'skein lab status, or on an installed host: systemctl status 
 export function connectApi(socket_path: string, timeout_ms = 5_000): Promise<ApiClient> {
   return new Promise((resolve, reject) => {
     const socket = connect({ path: socket_path });
-    const fail = (why: string): void => {
+    const fail = (why: string, hint = agent_hint): void => {
       clearTimeout(timer);
       socket.destroy();
-      reject(new ApiCallError('unavailable', `no agent answers on ${socket_path}: ${why}`, agent_hint));
+      reject(new ApiCallError('unavailable', `no agent answers on ${socket_path}: ${why}`, hint));
     };
     const timer = setTimeout(() => fail(`no connection within ${timeout_ms} ms`), timeout_ms);
-    const onError = (error: NodeJS.ErrnoException): void => fail(error.code ?? error.message);
+    const onError = ({ code, message }: NodeJS.ErrnoException): void =>
+      code === 'EACCES' ? fail('permission denied', 'the same command as root') : fail(code ?? message);
     socket.once('error', onError);
     socket.once('connect', () => {
       clearTimeout(timer);

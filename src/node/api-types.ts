@@ -143,7 +143,8 @@ export interface ApiMethods {
       /** Of jobs: those in this node's archive, too. */
       archived?: boolean;
     };
-    result: QueryAnswer & { stale_ms: number | null; index: number };
+    /** `unanswered`: nodes whose rows are missing, because they cannot be reached. */
+    result: QueryAnswer & { stale_ms: number | null; index: number; unanswered?: readonly string[] };
   };
   /** The cluster as Ganeti tells of it (`/2/info` of the remote API). */
   'cluster.info': { params: Record<string, never>; result: Readonly<Record<string, unknown>> };

@@ -8,15 +8,16 @@ import type { Member } from '../member.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
 import { readState } from '../read-state.ts';
 import { version } from '../version.ts';
+import { createContext } from './context.ts';
 import { parseFilter } from './filter-text.ts';
 import { surveyOs } from './os-survey.ts';
 import { fieldsOf, plainRows, prepareQuery } from './query.ts';
 import { resources } from './resources.ts';
 import {
-  type QueryAnswer,
   QueryError,
   type QueryFilter,
   type QueryKind,
+  type QueryWorld,
   query_kinds,
   UnknownNames,
 } from './types.ts';
@@ -60,6 +61,12 @@ function failure(error: unknown, what: QueryKind): unknown {
   return error;
 }
 
+/** Rows of backups and OS definitions come from the nodes, so those of an unreachable node are missing. */
+function unreachableNodes(world: QueryWorld): readonly string[] {
+  const { heard } = createContext(world);
+  return world.state.list('nodes').flatMap((node) => (heard(node) ? [] : [node.name]));
+}
+
 export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   const { state, env } = member;
   const methods = new Map<string, ApiHandler>();
@@ -82,7 +89,7 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     stale,
     ganeti,
     archived = false,
-  }: Question): Promise<QueryAnswer & { readonly stale_ms: number | null; readonly index: number }> {
+  }: Question): Promise<ApiMethods['query2']['result']> {
     try {
       const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
       const query = prepareQuery(what, fields ?? resources[what].whole, wanted, names);
@@ -104,7 +111,13 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         jobs,
       };
       const more = what === 'os' && !stale ? { definitions: await surveyOs(member, world) } : {};
-      return { ...query.run({ ...world, ...more }), stale_ms, index: state.index };
+      const unanswered = what === 'export' || what === 'os' ? unreachableNodes(world) : [];
+      return {
+        ...query.run({ ...world, ...more }),
+        stale_ms,
+        index: state.index,
+        ...(unanswered.length > 0 && { unanswered }),
+      };
     } catch (error) {
       throw failure(error, what);
     }

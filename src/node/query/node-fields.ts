@@ -268,6 +268,16 @@ const skeins_own: readonly Field<NodeRow>[] = [
     { live: true },
   ),
   field(
+    'flags',
+    'Flags',
+    'text',
+    'Those that apply of: leader, drained, offline',
+    ({ context, node }) =>
+      Object.entries({ leader: node.member === context.leader, drained: node.drained, offline: node.offline })
+        .flatMap(([flag, applies]) => (applies ? [flag] : []))
+        .join(',') || '-',
+  ),
+  field(
     'health_since',
     'HealthSince',
     'timestamp',
