@@ -249,8 +249,9 @@ export async function runCommandLine(argv: readonly string[], raw: Terminal): Pr
     const [called = ''] = argv;
     if (called.startsWith('gnt-')) {
       typed = argv.slice(1);
-      const { ganetiProgram } = await import('./ganeti/program.ts');
+      const { expandOptionPrefixes, ganetiProgram } = await import('./ganeti/program.ts');
       program = await ganetiProgram(called, { program, groups, wrap, asked: firstWord(typed) });
+      typed = expandOptionPrefixes(program, typed);
     } else {
       // Only without a command: commander would take the option from anywhere on the line.
       if (firstWord(argv) === null) program.version(`skein ${version}`, '--version', 'print the version');

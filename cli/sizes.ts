@@ -9,7 +9,7 @@ const factors: Readonly<Record<string, number>> = { m: 1, g: 1024, t: 1024 * 102
 
 /** MiB of `10g`, `512`, `1.5T`, `256mib`; rounded up, because a disk must not be smaller than asked for. */
 export function parseSize(text: string, what = 'size'): number {
-  const match = /^\s*(\d+(?:\.\d+)?)\s*([mgt]?)(?:i?b)?\s*$/i.exec(text);
+  const match = /^\s*(\d+(?:\.\d+)?)\s*(?:([mgt])(?:i?b)?)?\s*$/i.exec(text);
   const value = match
     ? Math.ceil(Number(match[1]) * (factors[(match[2] ?? '').toLowerCase()] ?? 1))
     : Number.NaN;

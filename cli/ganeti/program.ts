@@ -9,6 +9,8 @@ import type { Group } from '../command-line.ts';
 import { usageError } from '../exit-status.ts';
 import type { Wrap } from '../register.ts';
 
+export { expandOptionPrefixes } from './option-prefixes.ts';
+
 /** What is behind `gnt-`. */
 export const ganeti_nouns = [
   'backup',

@@ -37,6 +37,7 @@ export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Own
   checkNewNames(draft, instance);
   checkNewDisks(draft, command);
 
+  if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
   if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
   // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
   const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
@@ -204,6 +205,7 @@ export function applyInstanceRename(draft: Draft, command: Of<'instance-rename'>
   if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being moved`);
   if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
     refuse('exists', `there is an instance ${name} already`);
+  if (name.includes('_')) checkLevel('an underscore in an instance name', draft.cluster().feature_level);
   draft.put('instances', uuid, touched({ ...before, name }, time));
   return null;
 }

@@ -8,6 +8,7 @@ import { canonical, parseRange } from './addresses.ts';
 import type { Command } from './commands.ts';
 import { born, type Draft, touched } from './draft.ts';
 import { cluster_key } from './keys.ts';
+import { checkLevel } from './levels.ts';
 import { limits } from './limits.ts';
 import type { Instance, Network, Nic, NodeGroup } from './model.ts';
 import {
@@ -16,6 +17,7 @@ import {
   changedReserved,
   checkNetwork,
   checkRanges,
+  hasLinkLocalGateway,
   heldNics,
   isInNetwork,
   isWish,
@@ -64,6 +66,7 @@ function put(draft: Draft, given: Network, reserve: readonly string[], release: 
   if (wrong_release !== null) refuse('invalid', wrong_release);
   const wrong = checkRanges(network, reserve) ?? checkNetwork(network);
   if (wrong !== null) refuse('invalid', wrong);
+  if (hasLinkLocalGateway(network)) checkLevel('a link-local IPv6 gateway', draft.cluster().feature_level);
   for (const other of draft.values('networks')) {
     if (other.uuid !== network.uuid && other.name === network.name)
       refuse('exists', `there is a network ${network.name} already`);

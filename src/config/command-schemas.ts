@@ -294,7 +294,7 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     ...at,
     uuid: is.id,
     if_epoch: is.ordinal,
-    name: is.hostName,
+    name: is.instanceName,
   }),
   'disks-set': z.strictObject({
     type: z.literal('disks-set'),

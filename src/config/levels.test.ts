@@ -52,3 +52,19 @@ test('a given certificate is of level 2, and leaves no trace', () => {
   accept(state, give(''));
   accept(state, toLevel(1));
 });
+
+test('a link-local gateway is of level 3', () => {
+  const state = stateWith(init, toLevel(2));
+  const network = { ...none, uuid: 'six', name: 'six', network: null, network6: '2001:db8::/64' };
+  const add = (gateway6: string): Command => ({
+    type: 'network-add',
+    time,
+    network: { ...network, gateway6 },
+  });
+  refuses(state, add('FE80::1'), 'invalid', /needs feature level 3/);
+  accept(state, toLevel(3));
+  refuses(state, add('2001:db9::1'), 'invalid', /expected an address in 2001:db8::\/64/);
+  accept(state, add('FE80::1'));
+  assert.equal(state.get('networks', 'six')?.gateway6, 'fe80::1');
+  refuses(state, toLevel(2), 'in-use', /has no link-local IPv6 gateways/);
+});

@@ -9,6 +9,7 @@
 import type { Command } from './commands.ts';
 import type { Draft } from './draft.ts';
 import type { TableName } from './model.ts';
+import { hasLinkLocalGateway } from './pool.ts';
 import { refuse } from './refused.ts';
 
 export interface KnownLevels {
@@ -30,7 +31,9 @@ type Feature =
   | 'a given certificate'
   | 'a zeroing image'
   | 'an install image'
-  | 'a uid pool';
+  | 'a uid pool'
+  | 'an underscore in an instance name'
+  | 'a link-local IPv6 gateway';
 
 /** What the first level did not have. */
 const since: { readonly [type in Feature]?: number } = {
@@ -53,6 +56,8 @@ const since: { readonly [type in Feature]?: number } = {
   'an install image': 2,
   'devices-retire': 3,
   'devices-release': 3,
+  'an underscore in an instance name': 3,
+  'a link-local IPv6 gateway': 3,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -99,6 +104,14 @@ export function checkLevel(type: Feature, level: number): void {
 
 /** Refuses a level below which something in the state does not exist. */
 export function checkLowerLevel(draft: Draft, level: number): void {
+  const refuseFor = (what: string): never =>
+    refuse('in-use', `feature level ${level} has no ${what}: change those that there are`);
+  if (level < 3) {
+    for (const { name } of draft.values('instances'))
+      if (name.includes('_')) refuseFor('underscores in instance names');
+    for (const network of draft.values('networks'))
+      if (hasLinkLocalGateway(network)) refuseFor('link-local IPv6 gateways');
+  }
   for (const [table, needed, what, field] of tables_since) {
     if (level >= needed) continue;
     for (const object of draft.values(table))

@@ -35,6 +35,7 @@ import {
   checkDirectory,
   checkHostName,
   checkId,
+  checkInstanceName,
   checkIp,
   checkMac,
   checkMacPrefix,
@@ -50,6 +51,7 @@ function checked(check: (text: string) => Verdict): z.ZodString {
 }
 
 export const hostName = checked(checkHostName);
+export const instanceName = checked(checkInstanceName);
 export const id = checked(checkId);
 export const tag = checked(checkTag);
 export const ip = checked(checkIp);
@@ -340,7 +342,7 @@ export const adminStateSource = z.enum(['admin', 'user']);
 export const newInstance = z.strictObject({
   uuid: id,
   tags,
-  name: hostName,
+  name: instanceName,
   primary_node: id,
   os: text,
   hypervisor: name,

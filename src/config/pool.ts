@@ -45,9 +45,19 @@ function ownAddresses(prefix: Range): readonly Range[] {
   return isIPv4Value(first) ? [lowest, { first: last, last }] : [lowest];
 }
 
+/** Routers announce themselves by such an address, which lies outside the network's prefix. */
+export function hasLinkLocalGateway({ network6, gateway6 }: Pick<Network, 'network6' | 'gateway6'>): boolean {
+  const at = network6 === null || gateway6 === null ? null : parseRange(gateway6);
+  return at !== null && contains(prefixRange('fe80::/10'), at) && !contains(prefixRange(network6!), at);
+}
+
 /** No instance is given these: what is reserved for others, the gateways, the network's own. In order. */
 export function reservedRanges(network: Pool): readonly Range[] {
-  const texts = [...network.reserved, network.gateway, network.gateway6];
+  const texts = [
+    ...network.reserved,
+    network.gateway,
+    hasLinkLocalGateway(network) ? null : network.gateway6,
+  ];
   return united([
     ...texts.flatMap((text) => (text === null ? [] : (parseRange(text) ?? []))),
     ...prefixesOf(network).flatMap(ownAddresses),
@@ -133,6 +143,7 @@ export function checkNetwork(network: Pool): string | null {
     const gateway_key = four ? 'gateway' : 'gateway6';
     const gateway = network[gateway_key];
     const at = gateway === null ? null : parseRange(gateway);
+    if (!four && hasLinkLocalGateway(network)) continue;
     if (gateway !== null && (at === null || !contains(range, at)))
       return `${gateway_key} is ${shown(gateway)}: expected an address in ${text ?? `${key}, which there is none of`}`;
   }

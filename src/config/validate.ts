@@ -28,6 +28,16 @@ export function checkHostName(name: string): Verdict {
   return `${shown(name)} is no host name: expected labels of a-z, 0-9 and inner hyphens, separated by dots, ${limits.name_chars} characters at most`;
 }
 
+/** As Ganeti stores and looks up the name of a node or an instance: in lower case and without a final dot. */
+export function normalizeName(name: string): string {
+  return name.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/(?<=[^.])\.$/, '');
+}
+
+/** A host name, in which Ganeti also allows underscores. */
+export function checkInstanceName(name: string): Verdict {
+  return checkHostName(name.replaceAll('_', 'a')) === null ? null : checkHostName(name);
+}
+
 /**
  * The rule for a new name of a node group, disk or NIC. Jobs check it; replicas do not, so that stored names still load.
  * `|` separates the fields of the htools' text format, a comma the items of lists, and U+FFFD marks text that was

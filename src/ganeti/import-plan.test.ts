@@ -153,7 +153,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   Object.assign(at(3), { forthcoming: true, primary_node: null, disks: [] });
   at(4).nics[0].ip = '10.99.0.1';
   document.cluster.hvparams.kvm.disk_type = 'mtd';
-  at(6).name = 'Not_A_Host';
+  at(6).name = 'not a host';
   const planned = plan(world, document);
   const named = (...indices: readonly number[]) => indices.map((index) => `instance ${instanceName(index)}`);
   assert.deepEqual(noteOf(planned, /runs under xen-pvm/), named(0));
@@ -162,7 +162,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   assert.deepEqual(noteOf(planned, /has no node/), named(3));
   assert.deepEqual(noteOf(planned, /no instance has it/), [`disk ${uuidOf('d0d0', 3)}`]);
   assert.deepEqual(noteOf(planned, /10.99.0.1 is not in network lan/), named(4));
-  assert.deepEqual(noteOf(planned, /"Not_A_Host" is no host name/), ['instance Not_A_Host']);
+  assert.deepEqual(noteOf(planned, /"not a host" is no host name/), ['instance not a host']);
   assert.deepEqual(noteOf(planned, /disk_type="mtd" is left out/), ['the cluster']);
   assert.deepEqual(planned.fates.instances, { taken: 1, there: 0, left_out: 8 });
   await carryOut(world, planned);

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import type { IPolicy } from '../config/model.ts';
 import { createState } from '../config/state.ts';
+import { normalizeName } from '../config/validate.ts';
 import { bootstrapLog } from '../consensus/index.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { ApiFailure } from './api-server.ts';
@@ -17,8 +18,8 @@ import type { Env } from './real-env.ts';
 
 const scalar = z.union([z.string(), z.number(), z.boolean(), z.null()]);
 const init_schema = z.object({
-  cluster_name: z.string().min(1).max(255),
-  node_name: z.string().min(1).max(255),
+  cluster_name: z.string().min(1).max(255).transform(normalizeName),
+  node_name: z.string().min(1).max(255).transform(normalizeName),
   primary_ip: z.exactOptional(z.string()),
   secondary_ip: z.exactOptional(z.string()),
   settings: z.exactOptional(z.record(z.string(), z.unknown())),

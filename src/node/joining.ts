@@ -5,6 +5,7 @@
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { known_levels } from '../config/levels.ts';
+import { normalizeName } from '../config/validate.ts';
 import { bootstrapLog } from '../consensus/index.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { ApiFailure } from './api-server.ts';
@@ -68,7 +69,12 @@ export function parseJoining(deps: Pick<JoiningDeps, 'options' | 'env'>, params:
   }
   const { token: text, name = deps.options.name, primary_ip, timeout_ms = null } = parsed.data;
   try {
-    return { token: parseJoinToken(text, deps.env.wall_s() * 1000), name, primary_ip, timeout_ms };
+    return {
+      token: parseJoinToken(text, deps.env.wall_s() * 1000),
+      name: normalizeName(name),
+      primary_ip,
+      timeout_ms,
+    };
   } catch (error) {
     throw new ApiFailure('invalid', (error as Error).message, new_token);
   }

@@ -1,5 +1,6 @@
 /** API methods that have something done on the host of another member. The API's socket is root's alone. */
 import { z } from 'zod';
+import { findNamed } from '../ops/full-names.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods } from './api-types.ts';
 import { awaitLink } from './await-link.ts';
@@ -30,7 +31,7 @@ export function remoteMethods(here: Member): ReadonlyMap<string, ApiHandler> {
       throw new ApiFailure('invalid', `${name}: ${z.prettifyError(parsed.error).replaceAll('\n', ' ')}`);
     });
   const reach = async (name: string): Promise<number> => {
-    const node = state.get('nodes', name) ?? state.list('nodes').find((each) => each.name === name);
+    const node = findNamed(state.list('nodes'), name);
     if (!node)
       throw new ApiFailure('not-found', `there is no node ${JSON.stringify(name)}`, 'skein node list');
     await awaitLink(here, node.member);

@@ -5,6 +5,7 @@
 
 import type { StateView } from '../config/api.ts';
 import type { Instance, OpInput } from '../config/model.ts';
+import { normalizeName } from '../config/validate.ts';
 import { findInstance } from './opcodes/lookup.ts';
 
 const node_params = ['node_name', 'target_node', 'remote_node', 'src_node', 'pnode', 'snode'];
@@ -17,17 +18,24 @@ interface Named {
   readonly uuid: string;
 }
 
-/** What a word means: a name, a UUID, or the first parts of one name alone. */
-export function findNamed<T extends Named>(all: readonly T[], word: string): T | undefined {
-  const exact = all.find(({ name, uuid }) => name === word || uuid === word);
+/** What a word means: a name in any letter case, a UUID, or the first parts of one name alone. */
+export function findNamed<T extends Named>(all: readonly T[], typed: string): T | undefined {
+  const word = normalizeName(typed);
+  const exact =
+    all.find(({ name, uuid }) => name === typed || uuid === typed) ?? all.find(({ name }) => name === word);
   if (exact || word === '') return exact;
   const [found, ...others] = all.filter(({ name }) => name.startsWith(`${word}.`));
   return others.length > 0 ? undefined : found;
 }
 
 /** {@link findNamed} among the instances, without going through them. */
-export function findNamedInstance(state: StateView, word: string): Instance | undefined {
-  return findInstance(state, word) ?? findNamed(state.find('instances', `short ${word}`), word);
+export function findNamedInstance(state: StateView, typed: string): Instance | undefined {
+  const word = normalizeName(typed);
+  return (
+    findInstance(state, typed) ??
+    findInstance(state, word) ??
+    findNamed(state.find('instances', `short ${word}`), word)
+  );
 }
 
 /** The word itself where it is a UUID, or means none or several. */
@@ -59,7 +67,7 @@ export function fullNames(state: StateView, ops: readonly OpInput[]): (op: OpInp
       ...state.find('jobs', 'open').flatMap((job) => job.ops.map(({ input }) => input)),
     ]);
     // Its own short name is a good one to rename an instance to.
-    return coming.has(word) && word !== new_name ? word : full;
+    return coming.has(normalizeName(String(word))) && word !== new_name ? normalizeName(String(word)) : full;
   }
   return (op) => {
     const { OP_ID, kind, name, instance_name } = op;

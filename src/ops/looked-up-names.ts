@@ -4,7 +4,7 @@
  */
 import type { OpInput } from '../config/model.ts';
 import { token_source } from '../config/reason-trail.ts';
-import { checkHostName } from '../config/validate.ts';
+import { checkInstanceName, normalizeName } from '../config/validate.ts';
 import { isOwnName } from './opcodes/name-check.ts';
 import { isObject } from './params.ts';
 import type { SubmittedJob } from './submission.ts';
@@ -19,19 +19,21 @@ export async function withLookedUpNames(
 ): Promise<readonly SubmittedJob[]> {
   const given = new Map<unknown, string>();
 
-  async function named<T extends Dict>(op: T, key: string, keeps_name: boolean): Promise<T> {
-    const name = op[key];
+  async function named<T extends Dict>(typed: T, key: string, keeps_name: boolean): Promise<T> {
+    const name = typeof typed[key] === 'string' && !keeps_name ? normalizeName(typed[key]) : typed[key];
+    const op = name === typed[key] ? typed : { ...typed, [key]: name };
     given.delete(name);
+    if (op !== typed) given.set(typed[key], name as string);
     if (
       (op.name_check !== true && op.ip_check !== true) ||
       typeof name !== 'string' ||
-      checkHostName(name) !== null
+      checkInstanceName(name) !== null
     )
       return op;
     const found = await lookUp(name);
     if (found === null || !isOwnName(name, found.full_name)) return op;
     const full = keeps_name ? name : found.full_name.toLowerCase();
-    given.set(name, full);
+    given.set(name, full).set(typed[key], full);
     const filled = (nic: unknown) =>
       isObject(nic) && nic.ip === 'auto' ? { ...nic, ip: found.address } : nic;
     return { ...op, [key]: full, ...(Array.isArray(op.nics) && { nics: op.nics.map(filled) }) };

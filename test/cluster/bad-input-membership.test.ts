@@ -96,7 +96,7 @@ describe('bad input: membership and lab', () => {
         '--primary-ip',
         '300.1.1.1',
       ),
-      init(2, /"N_3" is no host name/, '--node-name', 'N_3'),
+      init(2, /"n_3" is no host name/, '--node-name', 'N_3'),
       init(2, /master_ip "nowhere": expected an IP address/, '--master-ip', 'nowhere'),
       init(2, /--master-netmask: "x" is no whole number/, '--master-netmask', 'x'),
       init(2, /master_netmask 33: expected .* 1 to 32/, '--master-ip', '10.0.0.9', '--master-netmask', '33'),

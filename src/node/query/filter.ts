@@ -4,6 +4,8 @@
  * A comparison does not hold where the object has no value to compare; `!=` does, as it is the opposite of `==`.
  * Ganeti lets such an object pass every comparison.
  */
+import { canonical } from '../../config/addresses.ts';
+import { normalizeName } from '../../config/validate.ts';
 import { type Field, offline } from './field.ts';
 import { compilePattern } from './pattern.ts';
 import { QueryError, type QueryFilter } from './types.ts';
@@ -40,13 +42,31 @@ function isHostname(name: string, wanted: string): boolean {
   return name === wanted || (wanted !== '' && name.startsWith(`${wanted}.`));
 }
 
-function comparison(operator: unknown, { name, compared }: Field<never>, wanted: unknown): Test {
+/** Fields whose values are MAC or IP addresses, or lists of them. */
+const address_field =
+  /^((nic\.)?(ips?|macs?|addresses)(\/\d+)?|[ps]ip|master_ip|gateway6?|network6|mac_prefix)$/;
+
+/** The value in the spelling in which the field has its own. */
+function spelling<T>({ name, compared }: Field<never>, value: T): T | string {
+  if (typeof value !== 'string') return value;
+  if (compared === 'hostname') return normalizeName(value);
+  return address_field.test(name) ? canonical(value.toLowerCase()) : value;
+}
+
+function comparison(operator: unknown, field: Field<never>, typed: unknown): Test {
+  const { name, compared } = field;
+  const wanted = spelling(field, typed);
   if (typeof wanted !== 'string' && typeof wanted !== 'number')
     throw new QueryError(`filter: ${name} is compared with ${shown(wanted)}: expected a string or a number`);
   const holds = orders.get(operator)!;
   const by_hostname = compared === 'hostname' && ['==', '=', '!='].includes(operator as string);
   return (found) => {
-    const value = compared === 'moment' ? (found as readonly unknown[])[0] : found;
+    const value =
+      compared === 'moment'
+        ? (found as readonly unknown[])[0]
+        : compared === 'hostname'
+          ? found
+          : spelling(field, found);
     if (typeof value !== typeof wanted)
       throw new QueryError(
         `filter: ${name} is ${shown(value)}, which cannot be compared with ${shown(wanted)}`,
@@ -66,9 +86,11 @@ function match({ name }: Field<never>, pattern: unknown): Test {
   };
 }
 
-function member({ name }: Field<never>, wanted: unknown): Test {
+function member(field: Field<never>, typed: unknown): Test {
+  const { name } = field;
+  const wanted = spelling(field, typed);
   return (value) => {
-    if (Array.isArray(value)) return value.includes(wanted);
+    if (Array.isArray(value)) return value.some((each) => spelling(field, each) === wanted);
     throw new QueryError(`filter: ${name} is ${shown(value)}, which is no list to contain ${shown(wanted)}`);
   };
 }

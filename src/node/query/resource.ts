@@ -2,6 +2,7 @@
  * One kind of object that can be queried: its fields, where its rows come from, and how a query of it runs. A getter is
  * called for the fields that are asked for, and no other.
  */
+import { normalizeName } from '../../config/validate.ts';
 import { createContext, type QueryContext } from './context.ts';
 import { cellOf, type Field, naturalOrder } from './field.ts';
 import { candidates, compileFilter } from './filter.ts';
@@ -62,10 +63,11 @@ function selector<Row>(
   table: ResourceTable<Row>,
   wanted: readonly string[],
 ): (rows: readonly Row[]) => readonly Row[] {
-  const plain = new Set(wanted.filter((name) => !isGlob(name)));
-  const globs = wanted.filter(isGlob).map((name) => compilePattern(globPattern(name)));
   const { what, names } = table;
   const short = table.fields.some(({ name, compared }) => name === 'name' && compared === 'hostname');
+  const spelt = short ? wanted.map(normalizeName) : wanted;
+  const plain = new Set(spelt.filter((name) => !isGlob(name)));
+  const globs = spelt.filter(isGlob).map((name) => compilePattern(globPattern(name)));
   return (rows) => {
     const missing = new Set(plain);
     const picked = new Set<Row>();

@@ -1,6 +1,7 @@
 /** Every kind of object that can be queried. */
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
+import { normalizeName } from '../../config/validate.ts';
 import { findNamedInstance } from '../../ops/full-names.ts';
 import { cluster_fields } from './cluster-fields.ts';
 import { group_fields } from './group-fields.ts';
@@ -62,7 +63,10 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
       const found =
         field === 'uuid'
           ? [state.get('instances', value)]
-          : [...state.find('instances', `name ${value}`), ...state.find('instances', `short ${value}`)];
+          : [
+              ...state.find('instances', `name ${normalizeName(value)}`),
+              ...state.find('instances', `short ${normalizeName(value)}`),
+            ];
       // Repeated in each part of a filter, a short name of many would cost more than one pass.
       if (found.length > most_namesakes) return null;
       return found.flatMap((instance) => (instance ? new InstanceRow(context, instance) : []));

@@ -1,5 +1,5 @@
 /** Removes the backups of an instance from every node that can be asked; the instance itself may be gone long since. */
-import { checkHostName } from '../../config/validate.ts';
+import { checkInstanceName } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
 import { parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
@@ -24,7 +24,7 @@ export const backupRemove: Opcode<string> = {
   async run(ctx: RunContext, given) {
     const { name, nodes } = await ctx.learn('nodes', () => {
       const found = findInstance(ctx.state, given)?.name ?? given;
-      const wrong = checkHostName(found);
+      const wrong = checkInstanceName(found);
       if (wrong !== null) throw wrongInput(`OP_BACKUP_REMOVE: ${wrong}`);
       const asked = ctx.state.list('nodes').filter(({ offline }) => !offline);
       return { name: found, nodes: asked.map(({ uuid }) => uuid) };

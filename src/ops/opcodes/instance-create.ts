@@ -7,7 +7,7 @@
 import { mirror_template } from '../../config/apply-mirror.ts';
 import type { Disk, Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
-import { checkHostName, checkTag } from '../../config/validate.ts';
+import { checkInstanceName, checkTag } from '../../config/validate.ts';
 import type { NicLink } from '../../drivers/types.ts';
 import { withEarlyAddresses } from '../hooks/early-addresses.ts';
 import type { RunContext } from '../op-context.ts';
@@ -204,7 +204,7 @@ export const instanceCreate: Opcode<CreateParams> = {
       others;
     const { disks, nics, no_install, mode, src_node, src_node_uuid, src_path, compress, ...rest } = most;
     const wrong =
-      checkHostName(instance_name) ??
+      checkInstanceName(instance_name) ??
       rest.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
       null;
     if (wrong !== null) throw wrongInput(`OP_INSTANCE_CREATE: ${wrong}`);

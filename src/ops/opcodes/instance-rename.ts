@@ -2,7 +2,7 @@
  * Gives a stopped instance another name. Its disks stay where they are, in a directory that has the former name: nothing is
  * moved that could get lost, and the change is one entry of the log.
  */
-import { checkHostName } from '../../config/validate.ts';
+import { checkInstanceName } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
 import { name, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';
@@ -27,7 +27,7 @@ export const instanceRename: Opcode<RenameParams> = {
   version: 1,
   parse(input) {
     const { instance_name, instance_uuid, new_name, ...checks } = parse(input);
-    const wrong = checkHostName(new_name);
+    const wrong = checkInstanceName(new_name);
     if (wrong !== null) throw wrongInput(`OP_INSTANCE_RENAME: new_name: ${wrong}`);
     return { instance: refOf('instance_name', instance_name, instance_uuid), new_name, ...checks };
   },

@@ -18,7 +18,7 @@ import {
   needNode,
   refOf,
 } from './lookup.ts';
-import { checkBeParams, checkCpuMask, checkHvConflicts } from './param-check.ts';
+import { checkBeParams, checkCpuMask, checkHvConflicts, checkHvParams } from './param-check.ts';
 import { admitStart } from './pick-node.ts';
 
 const parse = parser({
@@ -97,7 +97,7 @@ export const instanceStartup: Opcode<StartupParams> = {
     }
     const epoch = await ownForStart(ctx, facts, facts.guard_changes);
     await startGuest(ctx, facts, facts.owner.node, epoch, {
-      hvparams: given.hvparams,
+      hvparams: checkHvParams(facts.hypervisor, given.hvparams),
       beparams: given.beparams,
       paused: given.paused,
       undo: true,
@@ -107,10 +107,12 @@ export const instanceStartup: Opcode<StartupParams> = {
 };
 
 /** Room is kept, here and for a failover, for what the configuration says: one start may take less, never more. */
-function checkForOnce({ state }: RunContext, uuid: string, { beparams, hvparams }: StartupParams): void {
-  if (Object.keys({ ...beparams, ...hvparams }).length === 0) return;
+function checkForOnce({ state }: RunContext, uuid: string, given: StartupParams): void {
+  const { beparams } = given;
+  if (Object.keys({ ...beparams, ...given.hvparams }).length === 0) return;
   const cluster = clusterOf(state);
   const instance = needInstance(state, uuid);
+  const hvparams = checkHvParams(instance.hypervisor, given.hvparams);
   checkHvConflicts(cluster, { ...instance, hvparams: { ...instance.hvparams, ...hvparams } });
   if (Object.keys(beparams).length === 0) return;
   const own = fillBeParams(cluster, instance);

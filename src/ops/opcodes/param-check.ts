@@ -27,9 +27,10 @@ const size_units: Readonly<Record<string, number>> = { '': 1, m: 1, g: 1024, t: 
 /** MiB from a number, or from text such as `512`, `512m`, `2g`; null when it is neither. */
 export function sizeMib(value: unknown): number | null {
   if (typeof value === 'number') return Number.isSafeInteger(value) && value > 0 ? value : null;
-  const match = typeof value === 'string' ? /^(\d+(?:\.\d+)?)\s*([mgt]?)(?:i?b)?$/i.exec(value.trim()) : null;
+  const match =
+    typeof value === 'string' ? /^(\d+(?:\.\d+)?)\s*(?:([mgt])(?:i?b)?)?$/i.exec(value.trim()) : null;
   if (!match) return null;
-  const size = Number(match[1]) * size_units[match[2]!.toLowerCase()]!;
+  const size = Number(match[1]) * size_units[(match[2] ?? '').toLowerCase()]!;
   return Number.isSafeInteger(size) && size > 0 ? size : null;
 }
 
@@ -37,8 +38,8 @@ function readLike(model: Scalar, value: Scalar): Scalar | undefined {
   switch (typeof model) {
     case 'boolean':
       if (typeof value === 'boolean') return value;
-      if (/^(yes|true)$/i.test(String(value))) return true;
-      return /^(no|false)$/i.test(String(value)) ? false : undefined;
+      if (/^(yes|true|on|1)$/i.test(String(value))) return true;
+      return /^(no|false|off|0)$/i.test(String(value)) ? false : undefined;
     case 'number': {
       const number = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
       return typeof number === 'number' && Number.isFinite(number) && number >= 0 ? number : undefined;
