@@ -78,7 +78,7 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
   const [row] = await driver.list();
   assert.deepEqual(
     { ...row, pid: 0 },
-    { name, uuid: guest.uuid, epoch: 1, state: 'running', memory_mib: 4, vcpus: 1, pid: 0 },
+    { name, uuid: guest.uuid, epoch: 1, state: 'running', memory_mib: 4, vcpus: 1, pid: 0, accel: 'tcg' },
   );
 
   await driver.start(guest, { paused: false }); // Twice is once.
