@@ -42,6 +42,8 @@ export interface MoveChoice {
   readonly op: number;
   readonly node: string;
   readonly instance: string;
+  /** It replaces a node that its op has chosen before. */
+  readonly again?: true;
 }
 
 /** What an instance will take that is owned already, and is being made. */
@@ -69,13 +71,20 @@ export type Choice = NewChoice | MoveChoice | MakingChoice | GrowChoice;
 /** The step in which opcodes record what they chose. */
 export const plan_step = 'plan';
 
+/** The steps in which they record another choice, after `nth` nodes were passed over. Of several the last counts. */
+export const replanStep = (nth: number): string => `plan-target-${nth}`;
+
+export const isPlan = ({ name, verb }: Step): boolean =>
+  verb === 'learn' && (name === plan_step || name.startsWith('plan-target-'));
+
 const steps_of_a_plan = 1_000;
 
 /** Of the jobs that run, as far as their steps are in the state. */
 export function recordedChoices(state: StateView): readonly Choice[] {
   const choices: Choice[] = [];
-  for (const step of state.list('steps')) {
-    if (step.name !== plan_step || step.verb !== 'learn' || step.status !== 'done') continue;
+  const plans = state.list('steps').filter((step) => isPlan(step) && step.status === 'done');
+  for (const step of plans) {
+    if (plans.some(({ job, op, step: at }) => job === step.job && op === step.op && at > step.step)) continue;
     const op = state.get('jobs', jobKey(step.job))?.ops[step.op];
     if (op?.status !== 'running' && op?.status !== 'canceling') continue;
     choices.push(...choicesOf(state, step, op));

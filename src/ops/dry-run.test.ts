@@ -44,7 +44,7 @@ test('a dry run refuses what the real one would, and changes nothing otherwise',
     );
   assert.deepEqual(configuration(), before);
   assert.deepEqual(
-    world.calls.filter(({ verb }) => verb !== 'node.check' && verb !== 'instance.describe'),
+    world.calls.filter(({ verb }) => !['node.check', 'disk.info', 'instance.describe'].includes(verb)),
     [],
   );
   assert.deepEqual([world.barred.size, world.removed_members], [0, []]);

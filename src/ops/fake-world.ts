@@ -39,6 +39,8 @@ export interface CallSeen {
 export interface FakeNode {
   /** What every check finds. */
   problems?: readonly string[];
+  /** It does not see the shared disks of other nodes. */
+  unmounted?: boolean;
   /** Its copies of mirrored disks have answered errors. */
   disks_failed?: boolean;
   /** Part of the memory of guests that went on here never comes. */
@@ -199,7 +201,12 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       case 'disk.info': {
         const disk = state.get('disks', String(args.disk))!;
         const path = String(disk.logical_id[1]);
-        return { exists: node.disks.has(disk.uuid), path, size_mib: node.files_mib ?? disk.size };
+        const reached = disk.dev_type === 'sharedfile' && !node.unmounted ? [...nodes.values()] : [node];
+        return {
+          exists: reached.some(({ disks }) => disks.has(disk.uuid)),
+          path,
+          size_mib: node.files_mib ?? disk.size,
+        };
       }
       case 'disk.copy': {
         const uuid_of_disk = String(args.disk);

@@ -5,7 +5,8 @@
 import type { StateView } from '../config/api.ts';
 import { jobKey, meta_key, stepKey } from '../config/keys.ts';
 import type { Job, OpInput } from '../config/model.ts';
-import { plan_step } from './choices.ts';
+import { isPlan } from './choices.ts';
+import { isLook } from './dry-run.ts';
 import { isFinal } from './job-runner.ts';
 import { type LockWish, mergeLocks } from './locks.ts';
 import { type Opcode, OpError } from './types.ts';
@@ -78,6 +79,17 @@ export function jobLocks(
   );
 }
 
+/** An op may choose another node until it first acts. null: it has not yet, or does not begin with a plan. */
+function finalPlan(state: StateView, job: number, op: number): unknown {
+  let plan: unknown = null;
+  for (let at = 0; ; at++) {
+    const step = state.get('steps', stepKey(job, op, at));
+    if (step === undefined || (at === 0 && !isPlan(step))) return null;
+    if (isPlan(step)) plan = step.result;
+    else if (step.verb !== 'learn' && !isLook(step.verb)) return plan;
+  }
+}
+
 /** Names of the locks of nodes that a job has and can do without, by what its op that runs has chosen. */
 export function spareLocks(
   opcodes: ReadonlyMap<string, Opcode<unknown>>,
@@ -87,8 +99,7 @@ export function spareLocks(
   const at = job.ops.findIndex(({ status }) => status === 'running');
   const { input } = job.ops[at] ?? {};
   const opcode = input && opcodes.get(input.OP_ID);
-  const first = opcode && state.get('steps', stepKey(job.id, at, 0));
-  const plan = first?.name === plan_step ? first.result : null;
+  const plan = opcode?.locksLeft ? finalPlan(state, job.id, at) : null;
   const left = opcode?.locksLeft?.(opcode.parse(input!), state, plan) ?? null;
   if (left === null) return [];
   const later = jobLocks(opcodes, { ...job, ops: job.ops.slice(at + 1) }, state);

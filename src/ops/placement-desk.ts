@@ -149,8 +149,11 @@ function noAnswer(error: unknown): OpError {
 }
 
 /** Its op runs, and has not recorded its plan: the first thing that ops which choose do. */
-function isOnItsWay(state: StateView, { job, op }: Choice): boolean {
+function isOnItsWay(state: StateView, choice: Choice): boolean {
+  const { job, op } = choice;
   const status = state.get('jobs', jobKey(job))?.ops[op]?.status;
   if (status !== 'running' && status !== 'canceling') return false;
+  if (choice.kind === 'move' && choice.again)
+    return state.get('instances', choice.instance)?.owner.node !== choice.node;
   return state.get('steps', stepKey(job, op, 0))?.name !== plan_step;
 }

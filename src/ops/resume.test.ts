@@ -151,7 +151,10 @@ const scenarios: readonly Scenario[] = [
     op: { OP_ID: 'OP_INSTANCE_REBOOT', instance_name: 'web', reboot_type: 'hard' },
     prepare: withWeb(),
     check: (w) =>
-      assert.deepEqual([...new Set(w.calls.map(({ verb }) => verb))], ['instance.stop', 'instance.start']),
+      assert.deepEqual(
+        [...new Set(w.calls.map(({ verb }) => verb))],
+        ['node.check', 'disk.info', 'instance.stop', 'instance.start'],
+      ),
   },
   {
     name: 'reboot of one that is down',
@@ -258,7 +261,7 @@ const scenarios: readonly Scenario[] = [
     check: (w) => {
       assert.deepEqual(
         [...new Set(w.calls.map(({ verb }) => verb))],
-        ['instance.stop', 'helper.run', 'backup.write', 'instance.start'],
+        ['node.check', 'disk.info', 'instance.stop', 'helper.run', 'backup.write', 'instance.start'],
       );
       assert.deepEqual(runsOn(w), [node_uuid(1)]);
     },

@@ -94,7 +94,10 @@ function answerRelocate(given: PlacementView, ask: RelocateAsk): PlacementAnswer
   const source = table.primary[index]!;
   const to = cluster.nodes.findIndex(({ uuid }) => uuid === ask.to);
   const group = cluster.nodes[to === -1 ? source : to]!.group;
+  const excluded = new Map(ask.exclude);
   const answer = placeElsewhere(view, table, index, group, (node) => {
+    const text = excluded.get(cluster.nodes[node]!.uuid);
+    if (text !== undefined) return { code: 'excluded', text };
     if (ask.to !== null && node !== to) return { code: 'excluded', text: 'is not the one that is wanted' };
     return node !== source || ask.may_stay ? null : { code: 'excluded', text: 'owns it already' };
   });

@@ -75,6 +75,8 @@ export interface RelocateAsk {
   readonly may_stay: boolean;
   /** uuid of the only node that will do, in whatever group; null: any of its group. */
   readonly to: string | null;
+  /** Nodes that will not do: uuid and reason. */
+  readonly exclude?: readonly (readonly [string, string])[];
 }
 
 /** Whether an instance may be on a node that somebody named, or may become what it is to be where it is. */

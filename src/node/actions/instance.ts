@@ -68,14 +68,19 @@ async function mirrorsForStart(
   return await prepareMirrors(world, uuid, check);
 }
 
-export const startInstance: Actions['instance.start'] = (world, args) => bootInstance(world, args);
+export const startInstance: Actions['instance.start'] = (world, args, { signal }) =>
+  bootInstance(world, args, undefined, false, signal);
 
-/** @param helper what it boots in place of its own system, without NICs unless `with_nics` */
+/**
+ * @param helper what it boots in place of its own system, without NICs unless `with_nics`
+ * @param signal its step is over: a stop that has found nothing since may be the evidence of a failover
+ */
 export async function bootInstance(
   world: ActionWorld,
   args: NodeVerbs['instance.start']['args'],
   helper?: Helper,
   with_nics = false,
+  signal?: AbortSignal,
 ): Promise<null> {
   const instance = instanceOf(world, args.instance);
   checkOwner(world, instance, args.epoch);
@@ -83,6 +88,7 @@ export async function bootInstance(
   const paths = await diskPaths(world, instance);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const check = () => {
+    if (signal?.aborted) throw new Error(`the start of ${instance.name} was given up`);
     checkOwner(world, instanceOf(world, args.instance), args.epoch);
     mayStart(world, instance);
   };

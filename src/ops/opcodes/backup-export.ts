@@ -70,7 +70,7 @@ interface ExportParams extends ExportSource {
 
 export const backupExport: Opcode<ExportParams> = {
   id: 'OP_BACKUP_EXPORT',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, mode, long_sleep, ...others } = parse(input);
     if (long_sleep && !others.shutdown)

@@ -7,6 +7,7 @@ import { OpError } from '../types.ts';
 import { setAdminState, startGuest, stopGuest } from './instance-steps.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from './lookup.ts';
 import { awaitDown } from './need-down.ts';
+import { checkRestart } from './target-check.ts';
 import { planZeroing, type Zeroing, zeroFreeSpace } from './zero-free-space.ts';
 
 export interface ExportSource extends Zeroing {
@@ -46,6 +47,7 @@ export async function readyForExport(
   given: ExportSource,
 ): Promise<InstanceFacts> {
   const zeroing = given.zero_free_space && (await ctx.learn('zeroing', () => planZeroing(ctx, facts, given)));
+  if (facts.admin_state === 'up' && !given.remove_instance) await checkRestart(ctx, facts);
   await stopForExport(ctx, facts, given.shutdown_timeout);
   if (!zeroing) return facts;
   await zeroFreeSpace(ctx, facts, zeroing, given.shutdown_timeout);

@@ -1,6 +1,6 @@
 /**
  * Moves an instance's ownership to another node and starts it there. For disks that every node reaches, mirrored ones (to
- * the node whose copy is in sync), or none.
+ * the node whose copy is in sync), or none. The target is asked first whether it could start the guest.
  *
  * Never: an owner change without evidence that the guest does not and will not run under the old epoch. Either the
  * source has stopped it (evidence `stopped`, a recorded step), or its boot has ended (`boot`), or the source is lost, by
@@ -15,16 +15,15 @@ import { loggedLease } from '../../config/fencing.ts';
 import { horizonMs } from '../../config/horizon.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Evidence, Node, Owner } from '../../config/model.ts';
-import { fillNicParams } from '../../config/params.ts';
 import { outlivesItsHost } from '../../config/protected.ts';
 import { openChoice } from '../../config/sound-copy.ts';
-import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';
 import { summary } from '../summary.ts';
 import { type Opcode, OpError } from '../types.ts';
-import { startGuest, stopGuest } from './instance-steps.ts';
+import { repairMayMove, startSomewhere } from './failover-start.ts';
+import { stopGuest } from './instance-steps.ts';
 import {
   chosenLocks,
   clusterOf,
@@ -40,6 +39,7 @@ import {
 import { cleanUp } from './migration-cleanup.ts';
 import { built_in_allocator, pickCopy, pickTarget } from './pick-node.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
+import { firstAble, type Needs, needsOn, type PassedOver, problemsOn } from './target-check.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -79,13 +79,15 @@ interface Plan {
   readonly ignored: string | null;
   /** It goes on from doubted copies. */
   readonly doubted?: true;
-  /** What the other node must have before a guest is stopped for it. Absent: it is not asked. */
-  readonly nics?: readonly NicLink[];
+  /** What the target must have. Absent: the guest is not to run. */
+  readonly needs?: Needs;
+  /** Another node will do if the target lacks something. */
+  readonly may_choose?: boolean;
 }
 
 export const instanceFailover: Opcode<FailoverParams> = {
   id: 'OP_INSTANCE_FAILOVER',
-  version: 2,
+  version: 3,
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, ...rest } = parse(input);
     return {
@@ -100,32 +102,30 @@ export const instanceFailover: Opcode<FailoverParams> = {
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
     if (!given.skein_repair && isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
-    const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+    const first = await ctx.learn('plan', () => makePlan(ctx, given, []));
+    const { plan, passed } = await firstAble(
+      ctx,
+      first,
+      async ({ target, needs }, step) => (needs ? problemsOn(ctx, step, target.uuid, needs) : []),
+      first.may_choose ? (passed) => makePlan(ctx, { ...given, target: null }, passed) : null,
+    );
     const { facts, target } = plan;
     ctx.foretell({ target: target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
-    await checkLinks(ctx, plan);
     const owner = await changeOwner(ctx, plan, given);
     // The log says who owns it now; going back would be another failover.
     ctx.pointOfNoReturn();
     await ctx.log(`instance ${facts.name} is now owned by node ${target.name}, epoch ${owner.epoch}`);
     if (facts.admin_state !== 'up') return null;
-    try {
-      await startGuest(ctx, facts, target.uuid, owner.epoch, { hvparams: {}, paused: false, undo: false });
-    } catch (error) {
-      if (!(error instanceof OpError)) throw error;
-      throw new OpError(
-        error.kind,
-        `instance ${facts.name} belongs to node ${target.name} now, but was not started there: ${error.message}`,
-        error.ecode,
-      );
-    }
+    const by = given.skein_repair ? 'repair' : given.target === null ? 'placement' : 'named';
+    const was_stopped = plan.source === 'ask';
+    await startSomewhere(ctx, { facts, target, epoch: owner.epoch, passed, was_stopped, by });
     return null;
   },
 };
 
-async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
+async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOver): Promise<Plan> {
   const { state } = ctx;
   const facts = instanceFacts(state, given.instance);
   if (!given.allow_restart && facts.admin_state === 'up') {
@@ -157,14 +157,14 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
   if (choice !== null && !chosen) throw new OpError('OpPrereqError', choice, 'wrong_state');
   const { node: target, warning } = chosen
     ? await pickCopy(ctx, instance, new Set([doubted]), needNode(state, doubted), false)
-    : await pickTarget(ctx, instance, given.target, rebooted);
+    : await pickTarget(ctx, instance, given.target, rebooted, passed);
   const source = rebooted
     ? 'rebooted'
     : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
       ? 'ask'
       : 'lost';
-  const by_choice = source === 'ask' && facts.admin_state === 'up' && !given.skein_repair;
-  const group = groupOfNode(state, target.uuid);
+  // A guest that is down already is not kept down by a stricter count of memory than that of placement.
+  const held_mib = source === 'ask' ? 0 : Number.POSITIVE_INFINITY;
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
@@ -172,21 +172,9 @@ async function makePlan(ctx: RunContext, given: FailoverParams): Promise<Plan> {
     warning,
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy || given.skein_repair),
     ...(chosen && { doubted: true }),
-    ...(by_choice && { nics: instance.nics.map((nic) => fillNicParams(clusterOf(state), nic, group)) }),
+    ...(facts.admin_state === 'up' && { needs: needsOn(state, facts.uuid, target.uuid, held_mib) }),
+    may_choose: !chosen && (given.skein_repair ? repairMayMove(ctx, facts.uuid) : named === null),
   };
-}
-
-async function checkLinks(ctx: RunContext, { facts, target, nics = [] }: Plan): Promise<void> {
-  if (nics.length === 0) return;
-  const { hypervisor, disk_template } = facts;
-  const needs = { hypervisor, disk_template, os: '', memory_mib: 0, hvparams: {}, nics };
-  const { problems } = await ctx.step('check', target.uuid, 'node.check', needs);
-  if (problems.length === 0) return;
-  throw new OpError(
-    'OpPrereqError',
-    `node ${target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
-    'environment_error',
-  );
 }
 
 /** After a recovery it takes two words: that the owner is off, and that the copy on node `holder` will do. */
@@ -216,6 +204,9 @@ async function planOnWord(
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
     source: 'lost',
     warning: risk,
+    ...(facts.admin_state === 'up' && {
+      needs: needsOn(ctx.state, facts.uuid, holder, Number.POSITIVE_INFINITY),
+    }),
     ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy),
     doubted: true,
   };

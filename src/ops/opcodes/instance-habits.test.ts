@@ -41,11 +41,11 @@ test('an instance that is marked offline is not installed anew', async () => {
   assert.ok(!asked('os.create'));
 });
 
-test('a failover stops no guest for a node that lacks its bridge; a repair does not ask', async () => {
+test('a failover stops no guest for a node that lacks its bridge, nor does a repair', async () => {
   const { run, web, asked } = setUp({ template: 'sharedfile' }, 'br-gone');
   assert.match(await run('INSTANCE_FAILOVER', { target_node: 'n2' }), /n2 cannot take .* no bridge/);
   assert.deepEqual([asked('instance.stop'), web().owner.node], [false, node_uuid(1)]);
-  assert.equal(await run('INSTANCE_FAILOVER', { skein_repair: true }), 'null');
+  assert.match(await run('INSTANCE_FAILOVER', { skein_repair: true }), /no bridge.*no node will do/);
   assert.equal(await setUp({ template: 'sharedfile' }).run('INSTANCE_FAILOVER'), 'null');
 });
 

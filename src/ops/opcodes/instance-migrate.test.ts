@@ -75,11 +75,11 @@ test('a target that restarts while the state is sent gets nothing; the next epoc
   assert.deepEqual(runsOn(world), [n2]);
 });
 
-test('a copy that does not go on is started anew on its node', async () => {
-  const { world, status, log } = await outcome({}, { call: failing('instance.arrive') });
-  assert.equal(status, 'success');
+test('a copy that does not go on is restarted on its node, and the job fails', async () => {
+  const { world, status, text } = await outcome({}, { call: failing('instance.arrive') });
+  assert.equal(status, 'error');
   assert.deepEqual(runsOn(world), [n3]);
-  assert.ok(log.some((line) => /did not go on, and is started anew/.test(line)));
+  assert.match(text, /could not resume on node n3 and was restarted there/);
   assert.deepEqual(leftovers(world), []);
 });
 
@@ -230,7 +230,7 @@ test('post-copy: without the rest of its memory it is started anew under another
 
 test('post-copy: one that does not go on is started anew, and needs no memory', async () => {
   const { status, world } = await outcome({}, { call: failing('instance.arrive') }, with_postcopy);
-  assert.equal(status, 'success');
+  assert.equal(status, 'error');
   assert.deepEqual([runsOn(world), web(world).memory_from], [[n3], undefined]);
   assert.ok(!world.calls.some(({ verb }) => verb === 'instance.send-rest'));
 });

@@ -16,7 +16,7 @@ import type { Migration, Owner, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { heldNics } from '../../config/pool.ts';
 import { isReachableEverywhere } from '../../config/protected.ts';
-import type { GuestPlatform, GuestSpec, NicLink } from '../../drivers/types.ts';
+import type { GuestSpec, NicLink } from '../../drivers/types.ts';
 import { type MigrationLimits, postcopy_capability } from '../../drivers/types.ts';
 import { canMigrate } from '../can-migrate.ts';
 import { copyBehind } from '../maintenance/trouble.ts';
@@ -24,7 +24,7 @@ import type { RunContext } from '../op-context.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../params.ts';
 import { neverCopied } from '../second-copy.ts';
 import { summary } from '../summary.ts';
-import { type Opcode, OpError, type PlacedDisk } from '../types.ts';
+import { type NodeVerbs, type Opcode, OpError, type PlacedDisk } from '../types.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { startGuest } from './instance-steps.ts';
@@ -42,6 +42,7 @@ import {
 import { cleanUp } from './migration-cleanup.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from './pick-node.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
+import { firstAble, type Needs, type PassedOver, problemsOn } from './target-check.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -84,6 +85,8 @@ interface Plan {
   readonly with_disks: boolean;
   /** They are on the other node already. */
   readonly mirrored: boolean;
+  /** Where placement chooses, a node that does not see these is passed over. A named one fails before anything is sent. */
+  readonly shared_disks?: readonly string[];
   readonly memory_mib: number;
   readonly nics: readonly NicLink[];
   readonly limits: MigrationLimits;
@@ -96,6 +99,8 @@ interface Plan {
 /** Instead of a plan: why it cannot be migrated, and a failover will do. */
 interface Instead {
   readonly failover: string;
+  /** The instance is up: its guest boots again. */
+  readonly restarts?: boolean;
 }
 
 /** Instead of a plan: its node's last report lacks the guest. */
@@ -123,22 +128,42 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   async run(ctx: RunContext, given) {
     if (given.cleanup) return cleanUp(ctx, given.instance);
     if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
-    const plan = await learnPlan(ctx, given);
-    if ('failover' in plan) {
-      await ctx.log(`${plan.failover}: it fails over`);
-      const { instance, target, ignore_ipolicy } = given;
-      return instanceFailover.run(ctx, {
-        ...{ instance, target, ignore_ipolicy, shutdown_timeout: 120 },
-        ...{ skein_repair: false, allow_restart: true, ignore_consistency: false },
-      });
-    }
+    const first = await learnPlan(ctx, given);
+    if ('failover' in first) return failOverInstead(ctx, given, first);
+    const { uuid, name: instance_name, hypervisor, owner } = first.facts;
+    const named = { instance: uuid, name: instance_name, hypervisor };
+    const stay = { instance: uuid, epoch: owner.epoch, disks: first.with_disks ? heldDisks(first.facts) : [] };
+    // Undone last: by then the copy is gone and the migration is over in the log.
+    const described = await ctx.step('describe', owner.node, 'instance.describe', named, {
+      undo: { verb: 'instance.stay', args: stay },
+    });
+    const { plan } = await firstAble(
+      ctx,
+      first,
+      (each, step) => problemsOn(ctx, step, each.target.uuid, needsOf(each, described)),
+      given.target === null ? (passed) => planMigration(ctx, given, first.facts, passed) : null,
+    );
     ctx.foretell({ target: plan.target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
-    await migrate(ctx, plan);
+    await migrate(ctx, plan, described.guest);
     return null;
   },
 };
+
+/** The result tells whoever asked for a migration that the guest was restarted. */
+async function failOverInstead(
+  ctx: RunContext,
+  { instance, target, ignore_ipolicy }: MigrateParams,
+  { failover, restarts }: Instead,
+): Promise<{ readonly restarted: string } | null> {
+  await ctx.log(`${failover}: it fails over`, restarts ? 'warning' : 'message');
+  await instanceFailover.run(ctx, {
+    ...{ instance, target, ignore_ipolicy, shutdown_timeout: 120 },
+    ...{ skein_repair: false, allow_restart: true, ignore_consistency: false },
+  });
+  return restarts ? { restarted: failover } : null;
+}
 
 /** A report may be older than the job that has just brought the guest there: only the node can say that it does not run. */
 async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | Instead> {
@@ -160,14 +185,13 @@ async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | 
 }
 
 async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): Promise<Plan | Instead> {
-  const { state } = ctx;
-  const facts = instanceFacts(state, given.instance);
-  const mirrored = facts.disk_template === mirror_template;
+  const facts = instanceFacts(ctx.state, given.instance);
   const against =
     cannotMigrate(ctx, facts) ??
     (runs ? null : `instance ${facts.name} does not run on node ${facts.node_name}`);
   if (against !== null) {
-    if (given.allow_failover || alwaysFailsOver(ctx, facts)) return { failover: against };
+    if (given.allow_failover || alwaysFailsOver(ctx, facts))
+      return { failover: against, restarts: facts.admin_state === 'up' };
     throw new OpError('OpPrereqError', `${against}; use \`instance failover\``, 'wrong_state');
   }
   const never = neverCopied(ctx, facts.uuid);
@@ -177,6 +201,17 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
       `instance ${facts.name} cannot be migrated: ${never}, so its second copy is never up to date; use the disk template sharedfile or diskless with this hypervisor`,
       'wrong_state',
     );
+  return planMigration(ctx, given, facts, []);
+}
+
+async function planMigration(
+  ctx: RunContext,
+  given: MigrateParams,
+  facts: InstanceFacts,
+  passed: PassedOver,
+): Promise<Plan> {
+  const { state } = ctx;
+  const mirrored = facts.disk_template === mirror_template;
   const instance = needInstance(state, facts.uuid);
   const cluster = clusterOf(state);
   const disks = facts.disks.map((disk) => ({ dev_type: disk.template }));
@@ -188,14 +223,16 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
       'wrong_state',
     );
   }
-  const pick = with_disks ? pickTargetWithDisks : pickTarget;
-  const { node: target, warning } = await pick(ctx, instance, given.target, false);
+  const { node: target, warning } = with_disks
+    ? await pickTargetWithDisks(ctx, instance, given.target, passed)
+    : await pickTarget(ctx, instance, given.target, false, passed);
   const hvparams = fillHvParams(cluster, instance);
   return {
     facts,
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
     with_disks,
     mirrored,
+    ...(given.target === null && !with_disks && !mirrored && { shared_disks: instance.disks }),
     memory_mib: Number(fillBeParams(cluster, instance).maxmem),
     nics: heldNics(instance).map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
     limits: limitsOf(hvparams, given.mode),
@@ -271,17 +308,12 @@ function whyNoPostcopy({ limits, mirrored, with_disks }: Plan): string | null {
   return null;
 }
 
-async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
+async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<void> {
   const { facts, target, with_disks } = plan;
   const own_disks = with_disks ? heldDisks(facts) : [];
   const { uuid, hypervisor, owner } = facts;
   const named = { instance: uuid, name: facts.name, hypervisor };
 
-  // Undone last: by then the copy is gone and the migration is over in the log.
-  const { guest, platform } = await ctx.step('describe', owner.node, 'instance.describe', named, {
-    undo: { verb: 'instance.stay', args: { instance: uuid, epoch: owner.epoch, disks: own_disks } },
-  });
-  await checkTarget(ctx, plan, guest.hvparams, platform);
   if (with_disks) await refuseUnsentData(ctx, facts, guest);
   const begin = { type: 'migration-begin', time: ctx.wall(), uuid, if_epoch: owner.epoch } as const;
   const [begun] = await ctx.commit(
@@ -343,9 +375,9 @@ async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
   );
   // The log says who owns it now; going back would be another migration.
   ctx.pointOfNoReturn();
-  const disks_ms = await goOn(ctx, plan, { node: target.uuid, boot: target.boot, epoch });
+  const arrived = await goOn(ctx, plan, { node: target.uuid, boot: target.boot, epoch });
   const switch_ms = sent_at_s === null ? null : Math.round((ctx.wall() - sent_at_s) * 1000);
-  if (sent.postcopy && disks_ms === null) {
+  if (sent.postcopy && arrived instanceof OpError) {
     // It was started anew: no memory is needed.
     await ctx.commit('without', [{ type: 'migration-end', time: ctx.wall(), uuid, job: ctx.job }]);
   } else if (sent.postcopy) {
@@ -362,11 +394,15 @@ async function migrate(ctx: RunContext, plan: Plan): Promise<void> {
     const disk = { template, disk: spec };
     await ctx.step(`clear-disk-${at}`, owner.node, 'disk.remove', disk, { tolerate_lost: true });
   }
+  if (arrived instanceof OpError) {
+    const text = `instance ${facts.name} could not resume on node ${target.name} and was restarted there, so the contents of its memory are lost: ${arrived.message}`;
+    throw new OpError('OpExecError', text, 'environment_error');
+  }
   const mib = Math.round(sent.sent_bytes / (1024 * 1024));
   const then =
     switch_ms === null
       ? ''
-      : `, and ${switch_ms} ms more until it went on there, ${disks_ms ?? 0} of them for its disks`;
+      : `, and ${switch_ms} ms more until it went on there, ${arrived} of them for its disks`;
   await ctx.log(
     `instance ${facts.name} runs on node ${target.name}, epoch ${epoch}: ${mib} MiB sent ${sent.postcopy ? 'ahead ' : ''}in ${sent.total_ms} ms, it stood still for ${sent.stood_ms} ms of them${then}`,
   );
@@ -417,32 +453,25 @@ async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceF
     await ctx.log(`both copies of instance ${name} count again, ${alone_ms} ms after it went on`);
 }
 
-async function checkTarget(
-  ctx: RunContext,
-  { facts, target, memory_mib, nics, with_disks }: Plan,
-  hvparams: Params,
-  platform: GuestPlatform | undefined,
-): Promise<void> {
-  const { problems } = await ctx.step('check', target.uuid, 'node.check', {
+function needsOf(
+  { facts, memory_mib, nics, with_disks, shared_disks = [] }: Plan,
+  { guest, platform }: NodeVerbs['instance.describe']['result'],
+): Needs {
+  const check = {
     ...{ hypervisor: facts.hypervisor, disk_template: facts.disk_template, os: '', memory_mib },
-    hvparams: { ...hvparams },
+    hvparams: { ...guest.hvparams },
     ...(platform && { platform }),
     nics,
     new_disks: with_disks ? heldDisks(facts) : [],
-  });
-  if (problems.length === 0) return;
-  throw new OpError(
-    'OpPrereqError',
-    `node ${target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
-    'environment_error',
-  );
+  };
+  return { check, disks: shared_disks };
 }
 
 /**
  * The copy has the instance now. If its state is of no use after all it is started anew: it was stopped well. Answers for how
- * long its disks held it up; null: it was started anew.
+ * long its disks held it up; or, if it was restarted, why.
  */
-async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner): Promise<number | null> {
+async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner): Promise<number | OpError> {
   const { uuid, name: instance_name, hypervisor } = facts;
   const arrived = await ctx
     .step('arrive', target.uuid, 'instance.arrive', { instance: uuid, epoch })
@@ -455,12 +484,12 @@ async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner):
     return arrived.disks_ms;
   }
   await ctx.log(
-    `instance ${instance_name} did not go on, and is started anew: ${arrived.message}`,
+    `instance ${instance_name} could not resume, and is being restarted: ${arrived.message}`,
     'warning',
   );
   await ctx.step('restart-clear', target.uuid, 'instance.cleanup', {
     ...{ instance: uuid, name: instance_name, hypervisor },
   });
   await startGuest(ctx, facts, target.uuid, epoch, { hvparams: {}, paused: false, undo: false });
-  return null;
+  return arrived;
 }

@@ -8,7 +8,6 @@
  */
 
 import type { Migration, Owner } from '../../config/model.ts';
-import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';
@@ -17,8 +16,6 @@ import { policyOfMove } from './instance-failover.ts';
 import { startGuest, stopGuest } from './instance-steps.ts';
 import {
   chosenLocks,
-  clusterOf,
-  groupOfNode,
   type InstanceFacts,
   instance_ref,
   instanceFacts,
@@ -29,6 +26,7 @@ import {
 import { awaitDown } from './need-down.ts';
 import { pickTargetWithDisks } from './pick-node.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
+import { cannotTake, needsOn, problemsOn } from './target-check.ts';
 import { compression } from './transfer-params.ts';
 
 const parse = parser({
@@ -59,7 +57,7 @@ interface Plan {
 
 export const instanceMove: Opcode<MoveParams> = {
   id: 'OP_INSTANCE_MOVE',
-  version: 1,
+  version: 2,
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, ...rest } = parse(input);
     return {
@@ -120,25 +118,11 @@ async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
 }
 
 async function checkTarget(ctx: RunContext, { facts, target }: Plan): Promise<void> {
-  const what = await ctx.learn('needs', () => {
-    const cluster = clusterOf(ctx.state);
-    const instance = needInstance(ctx.state, facts.uuid);
-    return {
-      memory_mib: facts.admin_state === 'up' ? fillBeParams(cluster, instance).maxmem : 0,
-      hvparams: fillHvParams(cluster, instance),
-      nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target.uuid))),
-    };
-  });
-  const { problems } = await ctx.step('check', target.uuid, 'node.check', {
-    ...{ hypervisor: facts.hypervisor, disk_template: facts.disk_template, os: '', ...what },
-    new_disks: facts.disks,
-  });
-  if (problems.length === 0) return;
-  throw new OpError(
-    'OpPrereqError',
-    `node ${target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
-    'environment_error',
-  );
+  const { check } = await ctx.learn('needs', () => needsOn(ctx.state, facts.uuid, target.uuid));
+  const if_down = facts.admin_state === 'up' ? {} : { memory_mib: 0, paths_of: {} };
+  const needs = { check: { ...check, ...if_down, new_disks: facts.disks }, disks: [] };
+  const problems = await problemsOn(ctx, 'check', target.uuid, needs);
+  if (problems.length > 0) throw cannotTake(target.name, facts.name, problems);
 }
 
 async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {

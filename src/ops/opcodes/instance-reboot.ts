@@ -10,6 +10,7 @@ import { type Opcode, OpError } from '../types.ts';
 import { instanceStartup } from './instance-startup.ts';
 import { ownForStart, startGuest, stopGuest } from './instance-steps.ts';
 import { guardWouldChange, instance_ref, instanceFacts, instanceLocks, refOf } from './lookup.ts';
+import { checkRestart } from './target-check.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -26,7 +27,7 @@ interface RebootParams {
 
 export const instanceReboot: Opcode<RebootParams> = {
   id: 'OP_INSTANCE_REBOOT',
-  version: 2,
+  version: 3,
   parse(input) {
     const { instance_name, instance_uuid, shutdown_timeout, reboot_type } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), shutdown_timeout, reboot_type };
@@ -63,6 +64,7 @@ export const instanceReboot: Opcode<RebootParams> = {
         instanceStartup.parse({ OP_ID: instanceStartup.id, instance_name: uuid }),
       );
     }
+    if (given.reboot_type !== 'soft') await checkRestart(ctx, facts);
     // Half a reboot must go on to a running guest, never back.
     ctx.pointOfNoReturn();
     if (given.reboot_type === 'soft') {

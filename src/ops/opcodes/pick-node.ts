@@ -20,6 +20,7 @@ import { type PolicySubject, violationsIn } from '../policy-check.ts';
 import { OpError } from '../types.ts';
 import { awaitFirstWords, needHeard } from './first-words.ts';
 import { clusterOf, needNode } from './lookup.ts';
+import type { PassedOver } from './target-check.ts';
 
 /** A node, and what the job's log has to say of it; '' if nothing. */
 export interface Picked {
@@ -236,6 +237,10 @@ function newChoice(
   return second === undefined ? choice : { ...choice, second };
 }
 
+function moveChoice({ job, op }: RunContext, { uuid }: Instance, node: string, passed: PassedOver): Choice {
+  return { kind: 'move', job, op, node, instance: uuid, ...(passed.length > 0 && { again: true }) };
+}
+
 function picked(ctx: RunContext, answer: PlacementAnswer): Picked {
   const warning = warningOf(ctx, answer);
   const [first] = answer.nodes ?? [];
@@ -277,8 +282,9 @@ export async function pickTargetWithDisks(
   ctx: RunContext,
   instance: Instance,
   wanted: string | null,
+  passed: PassedOver = [],
 ): Promise<Picked> {
-  const { state, ports, job, op } = ctx;
+  const { state, ports } = ctx;
   const cluster = clusterOf(state);
   const named = wanted === null ? null : needUsableNode(needNode(state, wanted));
   const { node: from } = instance.owner;
@@ -299,12 +305,13 @@ export async function pickTargetWithDisks(
       group: (named ?? needNode(state, from)).group,
       exclude: [
         [from, 'is where it is'],
+        ...passed,
         ...others.map(({ uuid }) => [uuid, 'is not the node asked for'] as const),
       ],
       admission: 'off',
       check_policy: false,
     },
-    (node) => ({ kind: 'move', job, op, node, instance: instance.uuid }),
+    (node) => moveChoice(ctx, instance, node, passed),
   );
   const { node } = picked(ctx, answer);
   // Asked apart: the search has counted it twice, where it is and where it goes.
@@ -341,8 +348,9 @@ export async function pickCopy(
   copies: ReadonlySet<string>,
   named: Node | null,
   may_stay: boolean,
+  passed: PassedOver = [],
 ): Promise<Picked> {
-  const { state, ports, job, op } = ctx;
+  const { state, ports } = ctx;
   const { node: from } = instance.owner;
   const uuid = [...copies].find((copy) => copy !== from);
   const nodes = [...copies].map((copy) => needNode(state, copy).name);
@@ -354,12 +362,18 @@ export async function pickCopy(
       'wrong_state',
     );
   }
+  if (passed.some(([node]) => node === uuid))
+    throw new OpError(
+      'OpPrereqError',
+      `no other node has the disks of instance ${instance.name}`,
+      'wrong_state',
+    );
   await needHeard(ctx, needUsableNode(needNode(state, uuid)));
   const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
   const row = wantedInstance(clusterOf(state), instance, disks, 'running');
   const answer = await ports.placement.choose(
     { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },
-    () => ({ kind: 'move', job, op, node: uuid, instance: instance.uuid }),
+    () => moveChoice(ctx, instance, uuid, passed),
   );
   return picked(ctx, answer);
 }
@@ -409,6 +423,7 @@ export async function pickTarget(
   instance: Instance,
   wanted: string | null,
   may_stay: boolean,
+  passed: PassedOver = [],
 ): Promise<Picked> {
   const named = wanted === null ? null : needNode(ctx.state, wanted);
   if (named?.uuid === instance.owner.node) {
@@ -420,11 +435,14 @@ export async function pickTarget(
     );
   }
   const copies = nodesInSync(instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []));
-  if (copies !== null) return pickCopy(ctx, instance, copies, named, may_stay);
+  if (copies !== null) {
+    const stays = may_stay && !passed.some(([node]) => node === instance.owner.node);
+    return pickCopy(ctx, instance, copies, named, stays, passed);
+  }
   if (named !== null) await needHeard(ctx, needUsableNode(named));
   const answer = await ctx.ports.placement.choose(
-    { type: 'relocate', instance: instance.uuid, may_stay, to: named?.uuid ?? null },
-    (node) => ({ kind: 'move', job: ctx.job, op: ctx.op, node, instance: instance.uuid }),
+    { type: 'relocate', instance: instance.uuid, may_stay, to: named?.uuid ?? null, exclude: passed },
+    (node) => moveChoice(ctx, instance, node, passed),
   );
   // Said, but no reason to stay: it is in the cluster already.
   const { node, warning } = picked(ctx, answer);
