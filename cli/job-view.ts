@@ -14,10 +14,12 @@ import type { Terminal } from './terminal.ts';
 
 type Progress = Extract<JobEvent, { type: 'progress' }>;
 
+const isWait = ({ text }: Progress): boolean => text.startsWith('waiting ');
+
 /** `[#####.....]  50 %  12 s left`; without a total only the text. */
 export function progressText(progress: Progress, columns: number): string {
   const { step, text, done, total, eta_s } = progress;
-  let line = [...new Set([step, text])].filter((part) => part !== '').join(': ');
+  let line = [...new Set([isWait(progress) ? '' : step, text])].filter((part) => part !== '').join(': ');
   if (done !== null && total !== null && total > 0) {
     const share = Math.min(1, Math.max(0, done / total));
     const filled = Math.round(share * 20);
@@ -34,6 +36,7 @@ export class JobView {
   private readonly live: boolean;
   private readonly show_log: boolean;
   private readonly seen = new Map<number, number>();
+  private readonly waits = new Set<string>();
   private status: string | null = null;
   private shown = '';
 
@@ -46,6 +49,11 @@ export class JobView {
   event(event: JobEvent): void {
     if (event.type === 'progress') {
       if (this.live) this.setShown(progressText(event, this.terminal.columns));
+      else if (this.show_log && isWait(event) && !this.waits.has(event.text)) {
+        // Without a status line each wait is told once.
+        this.waits.add(event.text);
+        this.line(logText(event.text));
+      }
       return;
     }
     this.job(event.job);
@@ -149,6 +157,12 @@ export async function followJob(
 /** Prints how a job ended; its exit status. `quiet` says nothing of success. */
 export function reportEnd(session: Session, job: Job, quiet: boolean): ExitStatus {
   if (job.status === 'success') {
+    const why = job.ops.flatMap(({ result }) => (result as { restarted?: string } | null)?.restarted ?? []);
+    if (why.length > 0) {
+      const text = `job ${job.id} restarted the guest instead of migrating it: ${why.join('; ')}`;
+      session.terminal.err(`WARNING: ${logText(text)}\n`);
+      return exit_status.ok;
+    }
     if (!quiet) session.terminal.err(`job ${job.id} ended well: ${jobSummary(job)}\n`);
     return exit_status.ok;
   }

@@ -54,6 +54,8 @@ export type Act =
     }
   /** Its copies of mirrored disks answer writes with errors, or work again. `keeps`: they lose nothing that they had. */
   | { readonly do: 'copy-errors'; readonly host: string; readonly on: boolean; readonly keeps?: boolean }
+  /** Its starts report an error and leave the guest running, or work again. */
+  | { readonly do: 'start-errors'; readonly host: string; readonly on: boolean }
   /** Its management board says yes and switches nothing, or works again. */
   | { readonly do: 'board'; readonly host: string; readonly stuck: boolean }
   /** It begins to fail, and can tell; '': it is as good as new. */
@@ -162,6 +164,7 @@ export class Acts {
     const { hosts, links, options } = this.#cluster;
     links.healAll();
     this.#cluster.failing_copies.clear();
+    this.#cluster.failing_starts.clear();
     links.setDelays(options.delays);
     for (const host of hosts) {
       host.disk_slowness = 1;
@@ -281,6 +284,11 @@ export class Acts {
         cluster.note(host.name, act.on ? 'copies fail' : 'copies fail no more');
         if (act.on) cluster.failing_copies.set(host.name, { keeps: act.keeps ?? false });
         else cluster.failing_copies.delete(host.name);
+        return true;
+      case 'start-errors':
+        cluster.note(host.name, act.on ? 'starts fail' : 'starts work again');
+        if (act.on) cluster.failing_starts.add(host.name);
+        else cluster.failing_starts.delete(host.name);
         return true;
       case 'board':
         cluster.note(host.name, act.stuck ? 'board is stuck' : 'board works');

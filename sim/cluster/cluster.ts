@@ -115,6 +115,7 @@ export class SimCluster {
       watcher: this.oracles,
       shared_files: new Map(),
       doors: new Map(),
+      failing_starts: new Set(),
       reaches: (from, to) => {
         const [a, b] = [from, to].map((name) => this.hosts.find((host) => host.name === name)?.peer_id);
         if (a === undefined || b === undefined) return false;
@@ -152,6 +153,11 @@ export class SimCluster {
   /** {@link MirrorNet.failing} */
   get failing_copies(): MirrorNet['failing'] {
     return this.#world.mirrors.failing;
+  }
+
+  /** {@link World.failing_starts} */
+  get failing_starts(): Set<string> {
+    return this.#world.failing_starts;
   }
 
   /** One more, its power off. */

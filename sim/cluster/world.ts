@@ -81,6 +81,8 @@ export interface World {
   readonly shared_files: Map<string, number>;
   /** Copies of guests that wait, or waited, for their state: by port. */
   readonly doors: Map<number, Copy>;
+  /** Hosts on which a start reports an error although the guest runs: the worst way for it to fail. */
+  readonly failing_starts: Set<string>;
   /** Mirrored disks, between the hosts. */
   readonly mirrors: MirrorNet;
   /** Whether bytes go from one host to another, and back. */

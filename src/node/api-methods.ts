@@ -25,6 +25,7 @@ import { checkLocalConsole, openLocalConsole } from './console.ts';
 import { endWithCluster, isDestroyed } from './destroyed.ts';
 import { hypervisorOf } from './drivers.ts';
 import { joinSettings } from './first-settings.ts';
+import { formerName } from './former-names.ts';
 import { whyLines } from './instance-why.ts';
 import { stepsUnderWay } from './job-why.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from './join-token.ts';
@@ -430,7 +431,9 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
       throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
     const troubles = diskTroubles(state, instance, member.liveNodes().get(instance.owner.node));
     const nodeName = (uuid: string | undefined) =>
-      uuid === undefined ? '' : (state.get('nodes', uuid)?.name ?? uuid);
+      uuid === undefined
+        ? ''
+        : (state.get('nodes', uuid)?.name ?? `${formerName(instance.owner_log, uuid) ?? uuid} (removed)`);
     const log = instance.owner_log.map((change) => ({
       time: change.time,
       epoch: change.epoch,

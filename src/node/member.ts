@@ -16,6 +16,7 @@ import { fullNames } from '../ops/full-names.ts';
 import { opcodes } from '../ops/opcodes/registry.ts';
 import { gatherJob, type SubmittedJob } from '../ops/submission.ts';
 import type { LiveNode, Progress } from '../ops/types.ts';
+import { tell_wait_every_ms } from '../ops/waiting.ts';
 import { createAcquaintance } from './acquaintance.ts';
 import { createStepServer, type StepCall } from './actions/index.ts';
 import { verifyReport } from './actions/node.ts';
@@ -288,7 +289,13 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     async facts() {
       const dir = state.get('cluster', 'cluster')?.file_storage_dir ?? options.data_dir;
       const progress = mirrors?.progress() ?? [];
-      const found = { ...(await facts.collect(dir)), levels: env.levels ?? known_levels };
+      const { reboot_program } = options;
+      const can_reboot = await host.measures.isProgram(reboot_program);
+      const found = {
+        ...(await facts.collect(dir)),
+        levels: env.levels ?? known_levels,
+        ...(!can_reboot && { no_reboot_program: reboot_program }),
+      };
       void tryFullDisks(found.guests);
       return progress.length === 0 ? found : { ...found, mirrors: progress };
     },
@@ -652,12 +659,20 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       const off = engine.onProgress((note) => {
         if (note.job === job) ctx.note({ op: note.op, step: note.step, ...note.progress });
       });
+      // A job that has not begun has no steps to tell of.
+      const tellQueued = (): void => {
+        const text = engine.why(job)?.replace(/^waits /, 'waiting ');
+        if (text) ctx.note({ op: 0, step: '', text, done: null, total: null, unit: '', eta_s: null });
+        hush = env.after(tell_wait_every_ms, tellQueued);
+      };
+      let hush = env.after(tell_wait_every_ms, tellQueued);
       const offRole = replica.on('role', () => {
         // Duties of a later term have another engine: the caller asks again.
         if (duties?.engine !== engine) finish();
       });
       function finish(): void {
         off();
+        hush();
         offRole();
         resolve(null);
       }

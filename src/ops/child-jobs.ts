@@ -63,11 +63,11 @@ export async function runChild(
   if (job === undefined)
     return { job: 0, problem: 'it was submitted so long ago that its number is not known any more' };
   if (isEnough !== undefined) {
-    await ctx.until(() => hasEnded(ctx, job) || isEnough(), enough_ms);
+    await ctx.until(() => hasEnded(ctx, job) || isEnough(), enough_ms, `job ${job} to end`);
     if (!(await ctx.learn(`in-time-${name}`, () => hasEnded(ctx, job))))
       await ctx.commit(`cancel-${name}`, [{ type: 'job-cancel', time: ctx.wall(), job, or_ended: true }]);
   }
-  await ctx.until(() => hasEnded(ctx, job));
+  await ctx.until(() => hasEnded(ctx, job), undefined, `job ${job} to end`);
   const problem = await ctx.learn(`end-${name}`, () => problemOf(ctx, job));
   return { job, problem };
 }

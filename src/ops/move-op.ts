@@ -6,6 +6,9 @@ import type { Cluster, Instance, OpInput } from '../config/model.ts';
 import type { HowItMoves } from '../placement/cluster.ts';
 import type { Named } from '../placement/maintenance-plan.ts';
 import { canMigrate } from './can-migrate.ts';
+import { type ChildEnd, runChild } from './child-jobs.ts';
+import type { RunContext } from './op-context.ts';
+import { isRefusal } from './opcodes/target-check.ts';
 
 /** What a move does to an instance as the configuration has it now. */
 export function howItMoves(cluster: Cluster, instance: Instance): HowItMoves {
@@ -23,4 +26,23 @@ export function moveOp(instance: Named, to: Named, how: HowItMoves, may_restart:
   };
   if (how === 'migrates') return { OP_ID: 'OP_INSTANCE_MIGRATE', ...named, allow_failover: may_restart };
   return { OP_ID: 'OP_INSTANCE_FAILOVER', ...named, ...(may_restart ? {} : { allow_restart: false }) };
+}
+
+/**
+ * Runs a move whose target Skein has planned. If that node turns out to lack something, placement chooses among the others.
+ * Parameters as {@link runChild}.
+ */
+export async function runPlannedMove(
+  ctx: RunContext,
+  name: string,
+  op: OpInput,
+  why: string,
+  isEnough?: () => boolean,
+  enough_ms?: number,
+): Promise<ChildEnd> {
+  const end = await runChild(ctx, name, op, why, isEnough, enough_ms);
+  if (end.problem === null || !isRefusal(end.problem)) return end;
+  await ctx.log(`${end.problem}; looking for another node`, 'warning');
+  const { target_node: _name, target_node_uuid: _uuid, ...anywhere } = op;
+  return runChild(ctx, `${name}-elsewhere`, anywhere, why, isEnough, enough_ms);
 }

@@ -26,6 +26,7 @@ import {
   type StepOptions,
   type VerbName,
 } from './types.ts';
+import { stepWait, tellWait } from './waiting.ts';
 
 /** A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in all. */
 const refused_retries = 6;
@@ -66,8 +67,9 @@ export interface RunContext extends OpContext {
    * Not recorded: waits until something holds of the state, of the nodes' reports or of evidence; it is asked whenever one of
    * these has changed. false: the time is up. Throws as `pause` does.
    * @param timeout_ms none where it waits for jobs, which have their own, or for people
+   * @param what follows "waiting for", which watchers are told after some seconds; every wait that may last so long has it
    */
-  until(holds: () => boolean, timeout_ms?: number): Promise<boolean>;
+  until(holds: () => boolean, timeout_ms?: number, what?: string): Promise<boolean>;
   /** This leader's own clock, for time limits; not recorded. */
   now_ms(): number;
   /** Wall clock in seconds for the `time` of commands; not recorded, and no part of what a replay compares. */
@@ -171,13 +173,22 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
         ? AbortSignal.any([session.signal, cancellation.signal])
         : session.signal;
     const notify = (progress: Progress) => session.progress({ job, op, step: step.name, progress });
+    const wait = stepWait(step.name, nodeName(ports.state, step.node), verb, step.args);
     for (let attempt = 0; ; attempt++) {
+      const hush = tellWait(ports, wait, notify);
+      // What the node tells of its work says more.
+      const relay = (progress: Progress) => {
+        hush();
+        notify(progress);
+      };
       try {
-        return await session.wait(ports.call(step.node, key, index, verb, step.args, notify, signal));
+        return await session.wait(ports.call(step.node, key, index, verb, step.args, relay, signal));
       } catch (error) {
         const again = error instanceof NodeCallError && error.code === 'refused' && attempt < refused_retries;
         if (!again) throw error;
         await session.pause(250 * 2 ** attempt, signal === session.signal ? undefined : cancellation.signal);
+      } finally {
+        hush();
       }
     }
   }
@@ -360,13 +371,20 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       await session.pause(delay_ms, no_return ? undefined : cancellation.signal);
       checkCanceled();
     },
-    until: (holds, timeout_ms = Number.POSITIVE_INFINITY) =>
-      session.until(() => {
-        if (holds()) return true;
-        // A cancellation is a change, too.
-        checkCanceled();
-        return false;
-      }, timeout_ms),
+    until: async (holds, timeout_ms = Number.POSITIVE_INFINITY, what) => {
+      const notify = (progress: Progress) => session.progress({ job, op, step: 'wait', progress });
+      const hush = what === undefined ? undefined : tellWait(ports, { what, timeout_ms }, notify);
+      try {
+        return await session.until(() => {
+          if (holds()) return true;
+          // A cancellation is a change, too.
+          checkCanceled();
+          return false;
+        }, timeout_ms);
+      } finally {
+        hush?.();
+      }
+    },
     now_ms: () => ports.now_ms(),
     foretell: () => undefined,
     promised: session.promised,

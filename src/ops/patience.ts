@@ -3,6 +3,8 @@ import type { RunContext } from './op-context.ts';
 
 export interface Patience {
   readonly timeout_ms: number;
+  /** Follows "waiting for". */
+  readonly what?: string;
   /** Nothing can be expected just now. */
   isStuck(): boolean;
   /** For how long that is borne, each time anew. */
@@ -13,14 +15,14 @@ export interface Patience {
 export async function untilOrStuck(
   ctx: Pick<RunContext, 'until' | 'now_ms'>,
   holds: () => boolean,
-  { timeout_ms, isStuck, stuck_ms }: Patience,
+  { timeout_ms, what, isStuck, stuck_ms }: Patience,
 ): Promise<'holds' | 'stuck' | 'late'> {
   const end_ms = ctx.now_ms() + timeout_ms;
   while (!holds()) {
     const left_ms = end_ms - ctx.now_ms();
     if (left_ms <= 0) return 'late';
-    if (!isStuck()) await ctx.until(() => holds() || isStuck(), left_ms);
-    else if (!(await ctx.until(() => holds() || !isStuck(), stuck_ms))) return 'stuck';
+    if (!isStuck()) await ctx.until(() => holds() || isStuck(), left_ms, what);
+    else if (!(await ctx.until(() => holds() || !isStuck(), stuck_ms, what))) return 'stuck';
   }
   return 'holds';
 }

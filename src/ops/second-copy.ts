@@ -47,6 +47,7 @@ export function awaitSecondCopy(
     };
     const end = await untilOrStuck(ctx, isOver, {
       timeout_ms,
+      what: `the second copy of instance ${ctx.state.get('instances', uuid)?.name ?? uuid} to be in sync`,
       isStuck: isEnough,
       stuck_ms: enough_ms,
     });

@@ -493,6 +493,8 @@ export interface LiveNode {
   readonly levels?: KnownLevels;
   /** Names of the instances that it has backups of. Absent: none. */
   readonly backups?: readonly string[];
+  /** Path of the program that would reboot it, which it lacks. Absent: it has one, or its agent does not say. */
+  readonly no_reboot_program?: string;
   /** What the host says to be wrong with itself. Absent: nothing. */
   readonly ailing?: string;
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */

@@ -187,6 +187,8 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         if (here && (await kept(guest.name)) === undefined)
           throw new DriverError('not-found', `${guest.name} ended meanwhile`);
         await start(guest, paused, false);
+        if (world.failing_starts.has(kernel.host))
+          throw new DriverError('failed', `cannot start ${guest.name}`);
       }),
     async stop(name, timeout_ms) {
       const before = await kept(name);

@@ -4,19 +4,31 @@
  */
 import type { Command } from '../../config/commands.ts';
 import { levelHas } from '../../config/levels.ts';
-import type { Node, NodeNote } from '../../config/model.ts';
+import type { Instance, Node, NodeNote } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/lookup.ts';
 import { pause_at } from '../lease/node-lease.ts';
 import { isSuspect, silentMs } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
-function isRepaired({ instances, disks }: HaWorld, { uuid }: Node): boolean {
+/** Whether it was failed over because of that node's loss, is to run, and is not reported by its new node. */
+export function isDownAfter(lost_node: string, instance: Instance, live: HaWorld['live']): boolean {
+  const { uuid, admin_state, owner, owner_log } = instance;
+  if (admin_state !== 'up') return false;
+  // Failovers after a failed start have the evidence `stopped`.
+  const last = owner_log.findLast(({ evidence }) => evidence.kind !== 'stopped');
+  if (last?.from?.node !== lost_node || last.evidence.kind === 'migrated') return false;
+  return live.get(owner.node)?.guests.some((guest) => guest.uuid === uuid) !== true;
+}
+
+function isRepaired({ instances, disks, live }: HaWorld, { uuid }: Node): boolean {
   const copied = new Set(
     disks.filter(({ mirror }) => mirror?.nodes.includes(uuid)).map((disk) => disk.instance),
   );
   return !instances.some(
-    (one) => one.admin_state === 'up' && (one.owner.node === uuid || copied.has(one.uuid)),
+    (one) =>
+      isDownAfter(uuid, one, live) ||
+      (one.admin_state === 'up' && (one.owner.node === uuid || copied.has(one.uuid))),
   );
 }
 

@@ -6,6 +6,7 @@ import { cluster_key } from '../../config/keys.ts';
 import { isLostTooOften } from '../../config/losses.ts';
 import type { Instance, Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/lookup.ts';
+import { isDownAfter } from '../ha/node-notes.ts';
 import { suspect_at } from '../lease/node-lease.ts';
 import type { QueryContext } from './context.ts';
 import type { QueryWorld } from './types.ts';
@@ -26,7 +27,12 @@ export function nodeCondition(context: QueryContext, node: Node, health: string)
   const words = [is_suspect ? 'suspect' : health];
   if (isLost(node)) {
     const left = [...context.primariesOf(node.uuid), ...context.secondariesOf(node.uuid)];
-    if (left.every(({ admin_state }) => admin_state !== 'up')) words.push('repaired');
+    const isDown = (instance: Instance) => isDownAfter(node.uuid, instance, context.live);
+    if (
+      left.every(({ admin_state }) => admin_state !== 'up') &&
+      !context.state.list('instances').some(isDown)
+    )
+      words.push('repaired');
   }
   if (node.drained && isLostTooOften(node, context.cluster.ha)) words.push('flapping');
   return words.join(',');

@@ -57,10 +57,18 @@ export function secondNodes({ state }: QueryWorld, instance: Instance): readonly
 
 export function createContext(world: QueryWorld): QueryContext {
   const { state, live } = world;
+  const heard: QueryContext['heard'] = (node) => {
+    if (node === undefined || node.health === 'lost' || node.health === 'fenced') return undefined;
+    const report = live.get(node.uuid);
+    return report && report.age_ms <= stale_live_ms ? report : undefined;
+  };
   const guests = once(() =>
     grouped(
-      [...live].flatMap(([node, { guests }]) =>
-        guests.map((guest) => [guest.uuid, { node, guest }] as const),
+      // The last report of a lost node still lists what ran there.
+      [...live.keys()].flatMap((node) =>
+        (heard(state.get('nodes', node))?.guests ?? []).map(
+          (guest) => [guest.uuid, { node, guest }] as const,
+        ),
       ),
     ),
   );
@@ -72,11 +80,7 @@ export function createContext(world: QueryWorld): QueryContext {
     get cluster() {
       return state.get('cluster', 'cluster')!;
     },
-    heard(node) {
-      if (node === undefined || node.health === 'lost' || node.health === 'fenced') return undefined;
-      const report = live.get(node.uuid);
-      return report && report.age_ms <= stale_live_ms ? report : undefined;
-    },
+    heard,
     guestsOf: (uuid) => guests().get(uuid) ?? [],
     primariesOf: (node) => state.find('instances', `owner ${node}`),
     secondariesOf: (node) =>

@@ -12,7 +12,11 @@ function isHeld(ctx: RunContext): boolean {
 
 /** Not recorded: a leader that comes to this place again waits if the job is held then. */
 export async function whileHeld(ctx: RunContext): Promise<void> {
-  await ctx.until(() => !isHeld(ctx) || cancelWanted(ctx));
+  await ctx.until(
+    () => !isHeld(ctx) || cancelWanted(ctx),
+    undefined,
+    'an operator to resume or cancel this job, which is on hold',
+  );
 }
 
 /** Stops here until somebody lets the job go on, or cancels it. @param name unique within the op */

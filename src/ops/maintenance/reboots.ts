@@ -5,7 +5,8 @@
 import type { Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
 import type { RunContext } from '../op-context.ts';
-import { clusterOf } from '../opcodes/lookup.ts';
+import { awaitFirstWords } from '../opcodes/first-words.ts';
+import { clusterOf, needGroup, needNode } from '../opcodes/lookup.ts';
 import { OpError } from '../types.ts';
 import { brake, cancelWanted } from './hold.ts';
 
@@ -26,6 +27,32 @@ interface Target {
 
 /** Ganeti's. */
 const cycle_timeout_ms = 60_000;
+const most_named = 5;
+
+/** Before any node is drained; for use inside `learn`. @throws OpError if one of them could not be rebooted that way */
+export async function needRebootPrograms(
+  ctx: RunContext,
+  uuids: readonly string[],
+  by: RebootBy,
+): Promise<void> {
+  if (by === 'program') await awaitFirstWords(ctx, () => uuids);
+  const { state, ports } = ctx;
+  const lacking = uuids.flatMap((uuid) => {
+    const node = needNode(state, uuid);
+    const path = ports.live(uuid)?.no_reboot_program;
+    if (by === 'program' && path !== undefined) return `node ${node.name} has no executable ${path}`;
+    const program = oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node));
+    return by === 'oob' && program === '' ? `node ${node.name} has no out-of-band program` : [];
+  });
+  if (lacking.length === 0) return;
+  const more = lacking.length > most_named ? `, and ${lacking.length - most_named} more` : '';
+  const hint =
+    by === 'program'
+      ? 'create it with the two lines "#!/bin/sh" and "exec systemctl reboot"'
+      : 'set one with skein node modify NODE --node-parameters oob_program=/path';
+  const text = `${lacking.slice(0, most_named).join(', ')}${more}; ${hint}, or use --reboot-by hand`;
+  throw new OpError('OpPrereqError', text, 'environment_error');
+}
 
 /** Voters one by one, at last; before them all others at once. */
 export function rebootBatches(
@@ -142,7 +169,11 @@ async function awaitBack(
 ): Promise<string | null> {
   const away = () => targets.filter((target) => !isBack(ctx, target)).map(({ name }) => name);
   const isCanceled = () => by === 'hand' && cancelWanted(ctx);
-  await ctx.until(() => away().length === 0 || isCanceled(), patience_s * 1_000);
+  await ctx.until(
+    () => away().length === 0 || isCanceled(),
+    patience_s * 1_000,
+    `${away().join(', ')} to come back`,
+  );
   if (away().length === 0) return null;
   return isCanceled() ? canceled : `${away().join(', ')} did not come back within ${patience_s} s`;
 }

@@ -57,6 +57,7 @@ export async function lastingTrouble(ctx: RunContext): Promise<string | null> {
   const found = () => trouble() ?? copyBehind(ctx.state);
   await untilOrStuck(ctx, () => found() === null || cancelWanted(ctx), {
     timeout_ms: copies_patience_ms,
+    what: 'all nodes to be healthy and all mirrored disks to be in sync',
     // A host that falls silent for a moment while copies are waited for has as much time as any.
     isStuck: () => trouble() !== null,
     stuck_ms: patience_ms,

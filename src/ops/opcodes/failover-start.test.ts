@@ -153,3 +153,20 @@ test('a new leader continues from any entry', async () => {
     assert.deepEqual([runsOn(world), leftovers(world)], [['n1'], []], `entry ${at}`);
   }
 });
+
+for (const lacking of [2, 3]) {
+  test(`an evacuation and a new instance pass over n${lacking}, which lacks something`, async () => {
+    const world = setUp();
+    world.nodes.get(node_uuid(lacking))!.problems = ['no such accelerator'];
+    await runOp(world, { OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'all', skein_drain: true });
+    assert.deepEqual(runsOn(world), [`n${5 - lacking}`]);
+    const create = {
+      OP_ID: 'OP_INSTANCE_CREATE',
+      mode: 'create',
+      disk_template: 'diskless',
+      disks: [],
+      nics: [],
+    };
+    assert.deepEqual(await runOp(world, { ...create, instance_name: 'db' }), [`n${5 - lacking}`]);
+  });
+}

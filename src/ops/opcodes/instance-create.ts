@@ -9,6 +9,7 @@ import type { Disk, Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { checkInstanceName, checkTag } from '../../config/validate.ts';
 import type { NicLink } from '../../drivers/types.ts';
+import { replanStep } from '../choices.ts';
 import { withEarlyAddresses } from '../hooks/early-addresses.ts';
 import type { RunContext } from '../op-context.ts';
 import {
@@ -84,6 +85,7 @@ import {
 } from './param-check.ts';
 import { built_in_allocator, pickNamed, pickNode } from './pick-node.ts';
 import { sub_directory } from './sub-directory.ts';
+import { cannotTake, isRefusal, most_targets, noOtherNode, type PassedOver } from './target-check.ts';
 import { compression, signedText } from './transfer-params.ts';
 
 const templates = ['diskless', 'file', 'sharedfile', 'mirror'] as const;
@@ -276,20 +278,9 @@ export const instanceCreate: Opcode<CreateParams> = {
   async run(ctx: RunContext, asked) {
     const found = asked.source === null ? null : await findBackup(ctx, asked.source);
     const given = found === null ? asked : await ctx.learn('as-it-was', () => asItWas(ctx, asked, found));
-    const plan = await ctx.learn('plan', async () => {
-      const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given));
-      const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
-      return { ...made, instance: { ...made.instance, nics }, image: imageFor(made, given) };
-    });
+    const { plan, by_helper } = await planAndCheck(ctx, given, found);
     const { instance, disks } = plan;
-    ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
     const node = instance.primary_node;
-    // As Ganeti: uuids here, names when it is done.
-    ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
-    if (plan.warning) await ctx.log(plan.warning, 'warning');
-    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
-    await checkName(ctx, node, instance.name, given);
-    const by_helper = await checkNode(ctx, plan, given);
     const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
     await checkSecond(ctx, plan);
     const { sender } = given;
@@ -356,6 +347,44 @@ export const instanceCreate: Opcode<CreateParams> = {
   },
 };
 
+/** Where placement chooses, a node that could not run the instance is passed over. */
+async function planAndCheck(
+  ctx: RunContext,
+  given: CreateParams,
+  found: FoundBackup | null,
+): Promise<{ readonly plan: Plan & { readonly image: string }; readonly by_helper: boolean }> {
+  let passed: PassedOver = [];
+  let refusal: OpError | null = null;
+  for (;;) {
+    const plan = await ctx
+      .learn(passed.length === 0 ? 'plan' : replanStep(passed.length), async () => {
+        const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given, passed));
+        const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
+        return { ...made, instance: { ...made.instance, nics }, image: imageFor(made, given) };
+      })
+      .catch((error: unknown) => {
+        throw refusal !== null && error instanceof OpError ? noOtherNode(refusal, error) : error;
+      });
+    if (refusal !== null) await ctx.log(`${refusal.message}; trying node ${plan.node_name}`, 'warning');
+    const { instance, disks } = plan;
+    ctx.foretell({ instance, disks, source: found && { node: found.node, files: found.backup.files } });
+    const node = instance.primary_node;
+    // As Ganeti: uuids here, names when it is done.
+    ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
+    if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    await checkName(ctx, node, instance.name, given);
+    try {
+      return { plan, by_helper: await checkNode(ctx, plan, given) };
+    } catch (error) {
+      const may_choose = given.pnode === null && !given.commit && passed.length + 1 < most_targets;
+      if (!may_choose || !(error instanceof OpError) || !isRefusal(error.message)) throw error;
+      refusal = error;
+      passed = [...passed, [node, 'cannot take it']];
+    }
+  }
+}
+
 /** '': none is written. As in Ganeti, `no_install` is about scripts only, and an import has its data already. */
 function imageFor({ instance, disks }: Plan, given: CreateParams): string {
   if (given.source !== null || given.sender !== null) return '';
@@ -409,7 +438,7 @@ async function restore(
 }
 
 /** Judges what is asked for, and chooses its nodes; for use inside `learn`. */
-export async function makePlan(ctx: RunContext, asked: CreateParams): Promise<Plan> {
+export async function makePlan(ctx: RunContext, asked: CreateParams, passed: PassedOver = []): Promise<Plan> {
   const { state } = ctx;
   const given = asked.instance_communication
     ? { ...asked, nics: withCommunication(state, asked.name, asked.nics) }
@@ -469,7 +498,14 @@ export async function makePlan(ctx: RunContext, asked: CreateParams): Promise<Pl
   const { node, second, warning } =
     given.pnode !== null
       ? await pickNamed(ctx, wanted, given.pnode, given.snode)
-      : await pickNode(ctx, wanted, group?.uuid ?? null, given.ignore_ipolicy ? null : subject, locked);
+      : await pickNode(
+          ctx,
+          wanted,
+          group?.uuid ?? null,
+          given.ignore_ipolicy ? null : subject,
+          locked,
+          passed,
+        );
   const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
   const ignored = obeyPolicy(given.name, violations, given.ignore_ipolicy);
 
@@ -547,12 +583,7 @@ async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Prom
     },
   );
   if (os_problem) throw osRefused(node_name, os_problem);
-  if (problems.length > 0)
-    throw new OpError(
-      'OpPrereqError',
-      `node ${node_name} cannot take instance ${instance.name}: ${problems.join('; ')}`,
-      'environment_error',
-    );
+  if (problems.length > 0) throw cannotTake(node_name, instance.name, problems);
   const by_helper = os_untrusted === true && runsScripts(plan, given) && !given.forthcoming;
   if ((given.start || by_helper) && free_memory_mib < memory_mib) {
     throw new OpError(

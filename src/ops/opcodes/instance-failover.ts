@@ -292,7 +292,7 @@ export async function commitOnLoss(
       (release as (() => void) | null)?.();
     }
     const left_ms = end_ms - ctx.now_ms();
-    if (left_ms <= 0 || !(await ctx.until(isProven, left_ms))) {
+    if (left_ms <= 0 || !(await ctx.until(isProven, left_ms, `proof that node ${facts.node_name} is down`))) {
       throw new OpError(
         'OpExecError',
         `node ${facts.node_name} is not proven lost any more; instance ${facts.name} stays with it`,

@@ -182,6 +182,7 @@ test('always_failover: it is stopped and started there, whoever asks', async () 
   );
   assert.equal(status, 'success');
   assert.match(log.join('\n'), /is not to be migrated \(always_failover\): it fails over/);
+  assert.match(JSON.stringify(world.job(1).ops[0]!.result), /^{"restarted":".*always_failover/);
   assert.deepEqual(runsOn(world), [n3]);
   assert.ok(!world.calls.some(({ verb }) => verb === 'instance.send'));
 });

@@ -85,7 +85,7 @@ interface Plan {
   readonly with_disks: boolean;
   /** They are on the other node already. */
   readonly mirrored: boolean;
-  /** Where placement chooses, a node that does not see these is passed over. A named one fails before anything is sent. */
+  /** uuids of the disks that the target must see. */
   readonly shared_disks?: readonly string[];
   readonly memory_mib: number;
   readonly nics: readonly NicLink[];
@@ -232,7 +232,7 @@ async function planMigration(
     target: { uuid: target.uuid, name: target.name, boot: target.boot },
     with_disks,
     mirrored,
-    ...(given.target === null && !with_disks && !mirrored && { shared_disks: instance.disks }),
+    ...(!with_disks && !mirrored && { shared_disks: instance.disks }),
     memory_mib: Number(fillBeParams(cluster, instance).maxmem),
     nics: heldNics(instance).map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
     limits: limitsOf(hvparams, given.mode),
@@ -258,7 +258,7 @@ async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number
     return false;
   };
   if (!(await ctx.until(() => isOver(false), trusted_ms)))
-    await ctx.until(() => isOver(true), copied_timeout_ms);
+    await ctx.until(() => isOver(true), copied_timeout_ms, 'the second copy of its disks to be in sync');
 }
 
 function alwaysFailsOver({ state }: RunContext, { uuid }: InstanceFacts): boolean {
@@ -442,7 +442,9 @@ async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceF
       );
     // 0: they did all the time, or do again by now.
     if (hasBoth()) return 0;
-    return (await ctx.until(hasBoth, second_timeout_ms)) ? Math.round((ctx.wall() - begun_s) * 1000) : null;
+    return (await ctx.until(hasBoth, second_timeout_ms, `the copy on node ${node_name} to be in sync`))
+      ? Math.round((ctx.wall() - begun_s) * 1000)
+      : null;
   });
   if (alone_ms === null)
     await ctx.log(

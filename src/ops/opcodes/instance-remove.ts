@@ -130,7 +130,14 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts): Promis
   const left = () =>
     facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);
   await ctx.learn('second-gone', async () => {
-    if (await ctx.until(() => left().length === 0, second_copies_timeout_ms)) return null;
+    if (
+      await ctx.until(
+        () => left().length === 0,
+        second_copies_timeout_ms,
+        'the second copies of its disks to be removed',
+      )
+    )
+      return null;
     const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
     throw new OpError(
       'OpExecError',

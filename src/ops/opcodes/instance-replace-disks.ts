@@ -171,7 +171,9 @@ async function removeFormer(
     (ctx.state.get('instances', uuid)?.disks ?? []).every(
       (disk) => ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) !== true,
     );
-  const gone = await ctx.learn('gone', () => ctx.until(isGone, remove_timeout_ms));
+  const gone = await ctx.learn('gone', () =>
+    ctx.until(isGone, remove_timeout_ms, `node ${to.name} to remove its former copy`),
+  );
   if (gone) return;
   throw new OpError(
     'OpExecError',

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';
 import { createFakeWorld, type FakeWorld, type Hooks, node_uuid } from '../fake-world.ts';
-import { ended, lead, settle } from '../test-harness.ts';
+import { ended, lead, runOp, settle } from '../test-harness.ts';
 import { NodeCallError } from '../types.ts';
 
 const hold = (world: FakeWorld, job: number) => world.job(job).hold;
@@ -244,4 +244,15 @@ test('what its owner has stopped is let be', async () => {
   assert.equal(world.job(job).status, 'success');
   assert.deepEqual(guests(world), [['web'], [], []]);
   engine.stop();
+});
+
+test('no node is drained if one of them could not be rebooted', async () => {
+  const world = createFakeWorld();
+  const { live } = world.ports();
+  lead(world, 1, {
+    live: (uuid) => ({ ...live(uuid)!, ...(uuid === node_uuid(3) && { no_reboot_program: '/etc/reboot' }) }),
+  });
+  assert.match(String(await runOp(world, run())), /^node n3 has no executable \/etc\/reboot; create it/);
+  assert.match(String(await runOp(world, run({ reboot_by: 'oob' }))), /^node n1 has no out-of-band program/);
+  assert.equal(world.state.count('jobs'), 2);
 });

@@ -8,6 +8,7 @@
 import { isActive } from '../../config/job-status.ts';
 import type { MaintenanceStep, Named } from '../../placement/maintenance-plan.ts';
 import { brake } from '../maintenance/hold.ts';
+import { needRebootPrograms } from '../maintenance/reboots.ts';
 import { type GroupRules, gate, runGroup } from '../maintenance/run-group.ts';
 import type { RunContext } from '../op-context.ts';
 import { OpCanceled } from '../op-result.ts';
@@ -87,6 +88,7 @@ const namesOf = (nodes: readonly Named[]): string => nodes.map((node) => node.na
 async function findGroups(ctx: RunContext, given: MaintenanceParams): Promise<readonly (readonly Named[])[]> {
   refuseSecond(ctx);
   const nodes = nodesToReboot(ctx.state, given.nodes, given.group);
+  await needRebootPrograms(ctx, nodes, given.rules.by);
   const plan = await ctx.ports.placement.report({
     type: 'reboots',
     nodes,

@@ -19,7 +19,7 @@ import {
 import { gaveWay, goesDown } from '../going-down.ts';
 import { rememberHome, setDrained } from '../home.ts';
 import { cancelWanted } from '../maintenance/hold.ts';
-import { howItMoves, moveOp } from '../move-op.ts';
+import { howItMoves, moveOp, runPlannedMove } from '../move-op.ts';
 import type { RunContext } from '../op-context.ts';
 import { OpCanceled } from '../op-result.ts';
 import { flag, name, nullable, oneOf, optional, parser } from '../params.ts';
@@ -124,7 +124,7 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
         await ctx.commitNow(`home-${at}`, () =>
           rememberHome(ctx.state, instance.uuid, node.uuid, ctx.wall()),
         );
-      const { job, problem } = await runChild(
+      const { job, problem } = await (given.to === null ? runPlannedMove : runChild)(
         ctx,
         `move-${at}`,
         moveOp(instance, to, found, given.allow_restart),

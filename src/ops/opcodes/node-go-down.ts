@@ -7,12 +7,12 @@
  * left is shut down. It never fails because of one instance.
  */
 import type { HostShutdown, Node } from '../../config/model.ts';
-import { hasEnded, runChild, submitChildren } from '../child-jobs.ts';
+import { hasEnded, submitChildren } from '../child-jobs.ts';
 import { planEvacuation } from '../evacuation.ts';
 import { go_down_id } from '../going-down.ts';
 import { rememberHome } from '../home.ts';
 import { cancelWanted } from '../maintenance/hold.ts';
-import { howItMoves, moveOp } from '../move-op.ts';
+import { howItMoves, moveOp, runPlannedMove } from '../move-op.ts';
 import type { RunContext } from '../op-context.ts';
 import { OpCanceled } from '../op-result.ts';
 import { integer, nullable, optional, parser } from '../params.ts';
@@ -125,7 +125,7 @@ async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s:
     const op = moveOp(instance, to, found, may_restart);
     const is_late = () => ctx.wall() >= until_s;
     const left_ms = (until_s - ctx.wall()) * 1000;
-    const { job, problem } = await runChild(
+    const { job, problem } = await runPlannedMove(
       ctx,
       `move-${at}`,
       op,
@@ -182,7 +182,11 @@ async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Pro
     })),
     `node ${node.name} goes down`,
   );
-  await ctx.until(() => jobs.every((job) => hasEnded(ctx, job)));
+  await ctx.until(
+    () => jobs.every((job) => hasEnded(ctx, job)),
+    undefined,
+    `its guests to shut down, which have ${timeout_s} s`,
+  );
   await ctx.log(`stopped, until node ${node.name} is back: ${rest.map(({ name }) => name).join(', ')}`);
   return rest.length;
 }

@@ -43,7 +43,11 @@ export const nodeRemove: Opcode<{ readonly node: string }> = {
 async function hearOf(ctx: RunContext, ref: string): Promise<void> {
   const { uuid } = needNode(ctx.state, ref);
   const { lease_ms } = clusterOf(ctx.state).ha;
-  await ctx.until(() => ctx.ports.live(uuid) !== undefined || ctx.ports.evidence(uuid) !== null, lease_ms);
+  await ctx.until(
+    () => ctx.ports.live(uuid) !== undefined || ctx.ports.evidence(uuid) !== null,
+    lease_ms,
+    `a heartbeat of node ${ref}`,
+  );
 }
 
 function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number } {

@@ -64,6 +64,7 @@ export async function pickNode(
   group: string | null,
   subject: PolicySubject | null,
   locked: readonly string[],
+  passed: PassedOver = [],
 ): Promise<PickedNew> {
   const cluster = clusterOf(ctx.state);
   const mirrored = wanted.instance.disk_template === mirror_template;
@@ -72,7 +73,7 @@ export async function pickNode(
     instance: rowOf(cluster, wanted),
     node_count: mirrored ? 2 : 1,
     group,
-    exclude: subject === null ? [] : againstPolicy(ctx, cluster, subject),
+    exclude: [...(subject === null ? [] : againstPolicy(ctx, cluster, subject)), ...passed],
     ...admissionOf(cluster),
     // Done above, in words that say by how much.
     check_policy: false,

@@ -70,6 +70,13 @@ export function cannotTake(node: string, instance: string, problems: readonly st
   return new OpError('OpPrereqError', text, 'environment_error');
 }
 
+/** The last refusal, and what placement said when it was asked for another node. */
+export const noOtherNode = (refusal: OpError, { message }: OpError): OpError =>
+  new OpError(refusal.kind, `${refusal.message}; ${message}`, refusal.ecode);
+
+/** Whether a job's error is one of {@link cannotTake}: its guest was not touched. */
+export const isRefusal = (error: string): boolean => /^node \S+ cannot take instance /.test(error);
+
 /** For a guest that is to be stopped and started where it is. @throws OpError if it would not start again */
 export async function checkRestart(ctx: RunContext, facts: InstanceFacts): Promise<void> {
   const { uuid, name, owner, node_name } = facts;
@@ -107,8 +114,7 @@ export async function firstAble<P extends { readonly facts: InstanceFacts; reado
     passed = [...passed, [plan.target.uuid, `cannot take it: ${problems.join('; ')}`]];
     plan = await ctx.learn(replanStep(passed.length), () =>
       replan(passed).catch((error: unknown) => {
-        if (!(error instanceof OpError)) throw error;
-        throw new OpError(refusal.kind, `${refusal.message}; ${error.message}`, refusal.ecode);
+        throw error instanceof OpError ? noOtherNode(refusal, error) : error;
       }),
     );
     await ctx.log(`${refusal.message}; trying node ${plan.target.name}`, 'warning');
