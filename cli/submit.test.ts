@@ -396,6 +396,20 @@ test('a watched job: each log line once, also over a broken connection; progress
   assert.ok(live.err.includes('install: unpacking [##########..........]  50 %, 3 s left'), live.err);
 });
 
+test('a wait is told once without a terminal, and a restart is the last line', async () => {
+  const text = 'waiting up to 120 s for instance web1 to shut down on node n2';
+  agent.handle('job.watch', ({ event }) => {
+    for (const eta_s of [115, 110])
+      event({ type: 'progress', op: 0, step: 'stop', text, done: null, total: null, eta_s });
+    return fakeJob(40, 'success', { result: { restarted: 'it cannot be migrated' } });
+  });
+  const { err } = await run('instance', 'start', 'web1');
+  assert.equal(
+    err,
+    `${text}\nWARNING: job 40 restarted the guest instead of migrating it: it cannot be migrated\n`,
+  );
+});
+
 test('Ctrl-C detaches: the job goes on, and how to see it again is said', async () => {
   let press: () => void = () => undefined;
   agent.handle('job.watch', ({ event }) => {

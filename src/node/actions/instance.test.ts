@@ -107,3 +107,22 @@ test('a system is installed where the guest has powered off, and is ended first;
   await assert.rejects(createOs(world, install, context), /web1 runs on this host/);
   assert.equal(acts.length, 2);
 });
+
+test('a start whose step ended while it looked for its disks starts nothing', async () => {
+  const state = stateWith(...three_nodes, instanceAdd('web1', 'file'));
+  const { hypervisor } = state.list('instances')[0]!;
+  const step = new AbortController();
+  async function info() {
+    step.abort();
+    return { exists: true, size: 1 << 20, path: '/disk' };
+  }
+  const world = {
+    ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
+    drivers: {
+      hypervisors: new Map([[hypervisor, { start: assert.fail }]]),
+      storage: new Map([['file', { info }]]),
+    },
+  } as unknown as ActionWorld;
+  const call = { instance: 'instance-web1', epoch: 1, hvparams: {}, paused: false };
+  await assert.rejects(startInstance(world, call, { ...context, signal: step.signal }), /was given up/);
+});

@@ -66,6 +66,28 @@ test('statuses: what is configured against what the node says, and how old that 
   for (const [expected, ...given] of cases) assert.equal(instanceStatus(...given), expected);
 });
 
+test('a guest that was failed over and did not start is down, and its former node is not repaired', () => {
+  const evidence = { kind: 'power', text: 'off' } as const;
+  const commands: readonly Command[] = [
+    ...two_nodes,
+    instanceAdd('web', 'diskless', { primary_node: 'node-2', admin_state: 'up' }),
+    { type: 'node-health', time: 9, uuid: 'node-2', health: 'lost', reason: 'off', if_boot: 1 },
+    { type: 'instance-owner', time: 9, uuid: 'instance-web', if_epoch: 1, node: 'node-1', boot: 1, evidence },
+  ];
+  const shown = (guests: Guests) => {
+    const world = worldOf(commands, {
+      'node-1': reportOf(guests),
+      'node-2': reportOf([guest('instance-web')], 30_000),
+    });
+    return [
+      ...cells(world, 'instance', 'web', ['status'])!,
+      ...cells(world, 'node', 'n2', ['condition'])!,
+    ].map(([, value]) => value);
+  };
+  assert.deepEqual(shown([]), ['ERROR_down', 'lost']);
+  assert.deepEqual(shown([guest('instance-web')]), ['running', 'lost,repaired']);
+});
+
 test('roles of nodes', () => {
   const world = { leader: 1, voters: [1, 2] };
   const role = (change: Partial<Node>) => nodeRole({ ...node, ...change }, world);

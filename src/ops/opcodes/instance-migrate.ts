@@ -132,7 +132,11 @@ export const instanceMigrate: Opcode<MigrateParams> = {
     if ('failover' in first) return failOverInstead(ctx, given, first);
     const { uuid, name: instance_name, hypervisor, owner } = first.facts;
     const named = { instance: uuid, name: instance_name, hypervisor };
-    const stay = { instance: uuid, epoch: owner.epoch, disks: first.with_disks ? heldDisks(first.facts) : [] };
+    const stay = {
+      instance: uuid,
+      epoch: owner.epoch,
+      disks: first.with_disks ? heldDisks(first.facts) : [],
+    };
     // Undone last: by then the copy is gone and the migration is over in the log.
     const described = await ctx.step('describe', owner.node, 'instance.describe', named, {
       undo: { verb: 'instance.stay', args: stay },
