@@ -81,7 +81,7 @@ test('a guest that was failed over and did not start is down, and its former nod
     });
     return [
       ...cells(world, 'instance', 'web', ['status'])!,
-      ...cells(world, 'node', 'n2', ['condition'])!,
+      ...cells(world, 'node', 'node2', ['condition'])!,
     ].map(([, value]) => value);
   };
   assert.deepEqual(shown([]), ['ERROR_down', 'lost']);

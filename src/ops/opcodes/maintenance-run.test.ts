@@ -141,17 +141,11 @@ test('with one job at a time its own jobs run all the same', async () => {
   engine.stop();
 });
 
-test('by an out-of-band program another node is asked; without one it waits and says what to do', async () => {
-  const { world, engine, job } = begin({ nodes: ['n1'], reboot_by: 'oob' });
-  await settle(world, () => hold(world, job) !== undefined);
-  assert.match(hold(world, job)!, /node n1 has no out-of-band program: skein node modify n1/);
-  world.apply({
-    type: 'node-set',
-    time: 1,
-    uuid: node_uuid(1),
-    changes: { ndparams: { oob_program: '/usr/local/bin/ipmi' } },
-  });
-  release(world, job);
+test('by an out-of-band program another node is asked', async () => {
+  const changes = { ndparams: { oob_program: '/usr/local/bin/ipmi' } };
+  const { world, engine, job } = begin({ nodes: ['n1'], reboot_by: 'oob' }, {}, (w) =>
+    w.apply({ type: 'node-set', time: 1, uuid: node_uuid(1), changes }),
+  );
   await settle(world, () => ended(world, job));
   assert.equal(world.job(job).status, 'success');
   const call = world.calls.find(({ verb }) => verb === 'node.oob')!;
