@@ -2,14 +2,18 @@
  * `skein instance console`: joins the terminal to a guest's serial console, wherever it runs. ^] (or ~. at the start
  * of a line) leaves; the terminal is put back however it ends.
  */
+import { isIP } from 'node:net';
+import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
 import type { ConsoleData } from '../src/node/api-types.ts';
+import { shellWord } from '../src/text/escape.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Wrap } from './register.ts';
-import type { Session } from './session.ts';
+import { Session } from './session.ts';
 
 interface ConsoleOptions {
   readonly showCmd?: boolean;
+  readonly log?: boolean;
   readonly stdin: boolean;
   readonly follow?: boolean;
   readonly seconds?: string;
@@ -46,6 +50,64 @@ export class EscapeFilter {
   }
 }
 
+/** As in Ganeti, the console starts a guest that was started `--paused`. A job does it, with the checks of any start. */
+async function wake({ terminal, globals }: Session, name: string): Promise<void> {
+  // The first connection has become the console.
+  const session = new Session(terminal, globals);
+  try {
+    const ops = [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: name, no_remember: true }];
+    const { jobs } = await session.callAgain('submit', { request_id: crypto.randomUUID(), jobs: [{ ops }] });
+    terminal.err(`${name} was started paused; job ${jobs[0]} resumes it.\r\n`);
+  } finally {
+    await session.disconnect();
+  }
+}
+
+/** Keeps the text only: a guest's escape sequences would clear the screen, or make the terminal type an answer. */
+export function plainText(output: string): string {
+  return stripVTControlCharacters(output).replace(/[^\P{Cc}\n\t]/gu, '');
+}
+
+async function printLog(session: Session, name: string): Promise<ExitStatus> {
+  const { node, base64 } = await session.call(
+    'instance.console-log',
+    { instance: name },
+    { timeout_ms: 60_000 },
+  );
+  const text = plainText(Buffer.from(base64, 'base64').toString());
+  if (session.globals.json) session.printJson({ node, text });
+  else if (text === '')
+    session.terminal.err(`${name} has written nothing to its serial console on ${node}.\n`);
+  else session.print(text.trimEnd());
+  return exit_status.ok;
+}
+
+/** Prints a command for each console that the instance has. */
+async function printCommands(session: Session, name: string): Promise<ExitStatus> {
+  const where = await session.call('instance.console', { instance: name, attach: false });
+  const [row] = await session.query('instance', [name], false, ['name', 'hvparams', 'network_port']);
+  const { serial_console, spice_bind, vnc_bind_address } = (row?.hvparams ?? {}) as Record<string, unknown>;
+  const commands =
+    serial_console === false ? [] : [`skein instance console ${shellWord(String(row?.name ?? name))}`];
+  const bind = String(spice_bind || vnc_bind_address || '');
+  if (bind !== '' && typeof row?.network_port === 'number') {
+    const port = row.network_port;
+    // A wildcard or the name of an interface says nothing to a client.
+    const address = isIP(bind) !== 0 && !['0.0.0.0', '::'].includes(bind) ? bind : where.node;
+    const url = `${spice_bind ? 'spice' : 'vnc'}://${address.includes(':') ? `[${address}]` : address}:${port}`;
+    const local = /^(127\.|::1$|lo$)/.test(bind) ? `   # on ${where.node} only` : '';
+    commands.push(`remote-viewer ${shellWord(url)}${local}`);
+  }
+  if (session.globals.json) session.printJson({ ...where, commands });
+  else if (commands.length > 0) session.printLines(commands);
+  else
+    throw new CliError(
+      `instance ${name} has no serial console, and no graphical console on a port`,
+      `skein instance modify -H serial_console=true ${shellWord(name)}`,
+    );
+  return exit_status.ok;
+}
+
 async function attach(session: Session, name: string, options: ConsoleOptions): Promise<ExitStatus> {
   const seconds = options.seconds === undefined ? null : Number(options.seconds);
   if (seconds !== null && !(seconds > 0))
@@ -73,6 +135,7 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
     terminal.stdin.resume();
   }
   try {
+    if (result.started_paused) await wake(session, name);
     const who = await done.promise;
     if (typing && terminal.stdin_is_tty)
       terminal.err(`\r\n${who === 'guest' ? 'The guest’s console ended' : 'Left'}.\r\n`);
@@ -115,23 +178,20 @@ export function registerConsole(parent: Command, wrap: Wrap): void {
     .command('console')
     .description('the serial console of a running instance; ^] leaves')
     .argument('<instance>')
-    .option('--show-cmd', 'only say where the console is')
+    .option('--show-cmd', 'print the commands that open its serial and graphical consoles')
+    .option('--log', 'print the recent output, such as the boot messages, and exit')
     .option('--no-stdin', 'only show what the guest prints')
     .option('--follow', 'the same as --no-stdin')
     .option('--seconds <n>', 'leave after so many seconds')
     .action(
       wrap(async (session, name: string, options: ConsoleOptions) => {
+        if (options.log) return printLog(session, name);
         const line = session.globals.ganeti ? await lineOfGaneti(session, name, options) : null;
         if (line !== null) {
           session.print(line);
           return exit_status.ok;
         }
-        if (!options.showCmd) return attach(session, name, options);
-        const where = await session.call('instance.console', { instance: name, attach: false });
-        if (session.globals.json) session.printJson(where);
-        else
-          session.print(`${where.kind} on ${where.node}${where.message === '' ? '' : `: ${where.message}`}`);
-        return exit_status.ok;
+        return options.showCmd ? printCommands(session, name) : attach(session, name, options);
       }),
     );
 }

@@ -32,6 +32,7 @@ beforeEach(() => {
   world.apply({ type: 'cluster-set', time: 1, changes });
   engine = lead(world, 1);
   agent.requests.length = 0;
+  agent.handle('instance.dry-start', () => ({ problem: null, unchecked: [] }));
   agent.handle('config.get', () => presentIn(world.state));
   agent.handle('submit', ({ params }) => ({
     jobs: world.submit(...(params.jobs as { ops: OpInput[] }[]).map(({ ops }) => ops)),
@@ -89,6 +90,20 @@ test('--yes enters it, once; --steps tells how its guests come', async () => {
   const steps = await run('import', 'ganeti', '--steps', '--node', 'n2', 'config.data');
   assert.match(steps.out, /^skein instance startup vm2.example.com$/m);
   assert.doesNotMatch(steps.out, /vm1.example.com/);
+});
+
+test('an instance that QEMU refuses is named, and no step stops its guest', async () => {
+  agent.handle('instance.dry-start', ({ params }) => ({
+    problem: params.instance === 'vm2.example.com' ? 'no such device' : null,
+    unchecked: [],
+  }));
+  const entered = await run('import', 'ganeti', '--yes', 'config.data');
+  assert.equal(entered.status, 1);
+  assert.match(entered.err, /^vm2.example.com would not start on n2: no such device$/m);
+  const steps = await run('import', 'ganeti', '--steps', 'config.data');
+  assert.equal(steps.status, 1);
+  assert.match(steps.out, /vm1.example.com/);
+  assert.doesNotMatch(steps.out, /vm2.example.com/);
 });
 
 test('a job that fails ends it, and what was entered stays', async () => {

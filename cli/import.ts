@@ -2,11 +2,13 @@
 import { resolve } from 'node:path';
 import { DocumentError, type GanetiDocument, parseDocument, releaseOf } from '../src/ganeti/document.ts';
 import { type ImportPlan, planImport, shownPlan } from '../src/ganeti/import-plan.ts';
+import type { WaitingGuest } from '../src/ganeti/planning.ts';
 import { takeoverSteps } from '../src/ganeti/takeover-steps.ts';
 import { oneLine } from '../src/text/escape.ts';
 import { input_limits } from '../src/text/input-limits.ts';
 import { readTextFileSync } from '../src/text/read-file.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
+import { checkGuests } from './import-check.ts';
 import type { Register } from './register.ts';
 import type { Session } from './session.ts';
 import { submitJobs } from './submit.ts';
@@ -96,14 +98,34 @@ function planOrRefuse(...given: Parameters<typeof planImport>): ImportPlan {
   }
 }
 
+async function refusedByQemu(
+  session: Session,
+  guests: readonly WaitingGuest[],
+): Promise<ReadonlySet<string>> {
+  if (guests.length > 0)
+    session.terminal.err(`Checking ${guests.length} instances with QEMU on their nodes\n`);
+  const { refused, lines } = await checkGuests(session, guests);
+  for (const line of lines) session.terminal.err(`${oneLine(line)}\n`);
+  return refused;
+}
+
+const notStartable = (names: ReadonlySet<string>, consequence: string): CliError =>
+  new CliError(
+    `some instances would not start here (${some([...names])}); ${consequence}`,
+    'correct their parameters with skein instance modify -H, then run this command again',
+  );
+
 async function importGaneti(session: Session, path: string, options: ImportOptions): Promise<ExitStatus> {
   const extent_mib = readExtent(options.extentSize);
   const document = readDocument(path, session.terminal.cwd);
   const plan = planOrRefuse(document, await session.call('config.get', {}), extent_mib);
   if (options.steps === true) {
-    const guests = plan.guests.filter(({ node }) => node === (options.node ?? node));
+    const wanted = plan.guests.filter(({ node }) => node === (options.node ?? node));
+    const refused = await refusedByQemu(session, wanted);
+    const guests = wanted.filter(({ name }) => !refused.has(name));
     if (session.globals.json) session.printJson(guests);
     else session.printLines([...takeoverSteps(guests), ...(plan.filters.length === 0 ? [] : [last_step])]);
+    if (refused.size > 0) throw notStartable(refused, 'their steps are left out');
     return exit_status.ok;
   }
   const real = options.yes === true && options.dryRun !== true;
@@ -126,6 +148,8 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
       status,
     );
   }
+  const refused = await refusedByQemu(session, plan.guests);
+  if (refused.size > 0) throw notStartable(refused, 'they are imported, but leave them running under Ganeti');
   for (const { reason_trail, ...rule } of options.filters ? plan.filters : []) {
     await session.call('filter.set', { ...rule, reason: reason_trail });
     session.terminal.err(`job filter ${oneLine(rule.uuid)} is in force\n`);

@@ -665,6 +665,12 @@ export interface HypervisorDriver {
   /** Every guest of this driver on this host, from the processes that really exist. */
   list(): Promise<readonly GuestInfo[]>;
   console(name: string): ConsoleInfo;
+  /** The end of what a guest has written to its serial console on this host, also after it has stopped. */
+  consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
+  /** Whether a guest was started `paused` and has not run since. */
+  isStartedPaused?(name: string): Promise<boolean>;
+  /** Rejects if the hypervisor would refuse to start the guest. Runs nothing and opens no disk. Resolves with what it could not check. */
+  dryStart?(guest: GuestSpec): Promise<readonly string[]>;
   /** Removes sockets, logs and taps of a guest that is gone. */
   cleanup(name: string): Promise<void>;
   /** Ends the guest if it is this helper, which has `timeout_ms` to power off. Absent: it boots no helpers. */

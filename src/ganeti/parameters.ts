@@ -29,7 +29,9 @@ const shown = (value: Scalar): string => {
 /** Only those that would let a guest start here. */
 export function takeHvParams(hypervisor: string, given: Params, about: string, notes: Notes): Params {
   const known = default_hvparams[hypervisor] ?? {};
-  return taken(given, (key, value) => {
+  // Under Ganeti an empty type is QEMU's default model, which migrates between unlike processors. Here it is the host's.
+  const same_cpu = hypervisor === 'kvm' && given['cpu_type'] === '' ? { cpu_type: 'qemu64' } : {};
+  return taken({ ...given, ...same_cpu }, (key, value) => {
     if (value === null) return false;
     const what = `hypervisor parameter ${key}=${shown(value)}`;
     if (!Object.hasOwn(known, key)) {
@@ -41,6 +43,19 @@ export function takeHvParams(hypervisor: string, given: Params, about: string, n
     notes.add(about, `${what} is left out: possible is ${rule.expected}`);
     return false;
   });
+}
+
+/** Under Ganeti a CD-ROM that is booted from is IDE, and one without a type has that of the disks. Here the latter is IDE. */
+export function sameCdromType(
+  cluster: GanetiCluster,
+  instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>,
+): Params {
+  const filled = fillHvParams(cluster, instance);
+  if (!filled['cdrom_image_path'] && !filled['cdrom2_image_path']) return {};
+  const boots = filled['boot_order'] === 'cdrom' && !filled['kernel_path'];
+  const theirs = boots ? 'ide' : String(filled['cdrom_disk_type'] || filled['disk_type']);
+  const differs = theirs !== (filled['cdrom_disk_type'] || 'ide');
+  return differs && kvm_rules['cdrom_disk_type']!.accepts(theirs) ? { cdrom_disk_type: theirs } : {};
 }
 
 /** An instance's own, and the default for each that it has or inherits and could not be started with. */

@@ -3,7 +3,7 @@ import type { Nic, Node, Params } from '../config/model.ts';
 import type { TakenDisks } from './disks.ts';
 import type { GanetiDocument, GanetiInstance } from './document.ts';
 import type { Notes } from './notes.ts';
-import { takeBeParams, takeHvParams, takeNicParams, withoutConflicts } from './parameters.ts';
+import { sameCdromType, takeBeParams, takeHvParams, takeNicParams, withoutConflicts } from './parameters.ts';
 import type { Addition, InstanceAddition } from './trial.ts';
 
 interface Aged {
@@ -75,7 +75,10 @@ export function takeInstance(
       primary_node: node.uuid,
       os: given.os ?? '',
       hypervisor: given.hypervisor,
-      hvparams: withoutConflicts(document.cluster, own, about, notes),
+      hvparams: {
+        ...withoutConflicts(document.cluster, own, about, notes),
+        ...sameCdromType(document.cluster, own),
+      },
       beparams: takeBeParams(given.beparams, about, notes),
       osparams: given.osparams,
       // Its guest may run under Ganeti still.

@@ -394,6 +394,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     'ha.lift-brake',
     'events',
     'instance.console',
+    'instance.console-log',
+    'instance.dry-start',
     'instance.why',
     'cluster.capacity',
     'raft.status',

@@ -21,9 +21,10 @@ import { no_jobs } from '../ops/opcodes/no-jobs.ts';
 import { type ApiContext, ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods, JobEvent, RaftStatus } from './api-types.ts';
 import { awaitLink } from './await-link.ts';
-import { checkLocalConsole, openLocalConsole } from './console.ts';
+import { type ConsoleCheck, checkLocalConsole, localConsoleLog, openLocalConsole } from './console.ts';
 import { endWithCluster, isDestroyed } from './destroyed.ts';
 import { hypervisorOf } from './drivers.ts';
+import { dryStartHere } from './dry-start.ts';
 import { joinSettings } from './first-settings.ts';
 import { formerName } from './former-names.ts';
 import { whyLines } from './instance-why.ts';
@@ -396,21 +397,63 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
     });
   });
 
-  on('instance.console', async (params, ctx) => {
-    const { instance: name, attach } = parse(
-      z.object({ instance: z.string().min(1), attach: z.boolean() }),
-      'instance.console',
-      params,
-    );
+  async function withOwner(name: string) {
     await readState(member, false);
     const instance = findNamedInstance(state, name);
     if (!instance)
       throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
     const node = state.get('nodes', instance.owner.node);
     if (!node) throw new ApiFailure('internal', `instance ${instance.name} belongs to no known node`);
+    return { instance, node };
+  }
+
+  /** Answers a question about an instance on its node: by `here` if that is this one, otherwise by the mesh call `verb`. */
+  async function askOwner<T>(name: string, verb: string, here: (instance: Instance) => Promise<T>) {
+    const { instance, node } = await withOwner(name);
+    try {
+      if (node.member === member.file.member) return { node: node.name, answer: await here(instance) };
+      await awaitLink(member, node.member);
+      const options = { timeout_ms: owner_timeout_ms };
+      const answer = await member.mesh.call(node.member, verb, { instance: instance.uuid }, options);
+      return { node: node.name, answer: answer as T };
+    } catch (error) {
+      throw new ApiFailure(
+        'unavailable',
+        `node ${node.name} did not answer for ${instance.name}: ${(error as Error).message}`,
+        'skein node list; the node must be up and run this version of Skein',
+      );
+    }
+  }
+  const one_instance = z.object({ instance: z.string().min(1) });
+
+  on('instance.console-log', async (params) => {
+    const { instance: name } = parse(one_instance, 'instance.console-log', params);
+    const { node, answer } = await askOwner(name, 'console.log', (instance) =>
+      localConsoleLog(hypervisorOf(member.drivers, instance.hypervisor), instance.name),
+    );
+    return { node, base64: answer };
+  });
+
+  on('instance.dry-start', async (params) => {
+    const { instance: name } = parse(one_instance, 'instance.dry-start', params);
+    const here = (instance: Instance) => dryStartHere({ state, drivers: member.drivers }, instance);
+    return (await askOwner(name, 'instance.dry-start', here)).answer;
+  });
+
+  on('instance.console', async (params, ctx) => {
+    const { instance: name, attach } = parse(
+      z.object({ instance: z.string().min(1), attach: z.boolean() }),
+      'instance.console',
+      params,
+    );
+    const { instance, node } = await withOwner(name);
+    const message = `serial console of ${instance.name} on ${node.name}`;
+    const where = { node: node.name, kind: 'serial', message };
     if (attach) {
       try {
-        ctx.upgrade(await openConsole(member, instance, node.member));
+        const { stream, started_paused } = await openConsole(member, instance, node.member);
+        ctx.upgrade(stream);
+        if (started_paused) return { ...where, started_paused };
       } catch (error) {
         const next = instance.admin_state === 'up' ? 'info' : 'startup';
         throw new ApiFailure(
@@ -420,7 +463,7 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
         );
       }
     }
-    return { node: node.name, kind: 'serial', message: `serial console of ${instance.name} on ${node.name}` };
+    return where;
   });
 
   on('instance.why', async (params) => {
@@ -492,17 +535,26 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
   return methods;
 }
 
+/** Long enough for the node to probe its accelerator and start QEMU once. */
+const owner_timeout_ms = 45_000;
+
 /** The guest's console, from here or from the node that runs it. @throws Error that says why there is none */
-async function openConsole(member: Member, instance: Instance, on: number): Promise<ByteStream> {
+async function openConsole(
+  member: Member,
+  instance: Instance,
+  on: number,
+): Promise<ConsoleCheck & { readonly stream: ByteStream }> {
   if (on === member.file.member) {
     const driver = hypervisorOf(member.drivers, instance.hypervisor);
-    await checkLocalConsole(member.env, driver, instance.name);
-    return openLocalConsole(driver, instance.name);
+    const check = await checkLocalConsole(member.env, driver, instance.name);
+    return { ...check, stream: await openLocalConsole(driver, instance.name) };
   }
   const hello = { instance: instance.uuid };
   await awaitLink(member, on);
-  await member.mesh.call(on, 'console.check', hello, { timeout_ms: read_timeout_ms });
-  return member.mesh.openStream(on, 'console', hello, read_timeout_ms);
+  // An older agent answers null.
+  const check = await member.mesh.call(on, 'console.check', hello, { timeout_ms: read_timeout_ms });
+  const started_paused = (check as ConsoleCheck | null)?.started_paused === true;
+  return { started_paused, stream: await member.mesh.openStream(on, 'console', hello, read_timeout_ms) };
 }
 
 /** Refuses what consensus would, in the operator's words. */

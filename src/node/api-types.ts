@@ -245,7 +245,15 @@ export interface ApiMethods {
   /** Where an instance's console is. After the answer, if `attach`, the connection becomes the raw byte stream, wherever in the cluster the guest runs. */
   'instance.console': {
     params: { instance: string; attach: boolean };
-    result: { node: string; kind: string; message: string };
+    /** `started_paused`: the guest was started paused and has not run yet. */
+    result: { node: string; kind: string; message: string; started_paused?: true };
+  };
+  /** The end of what the guest has written to its serial console on its present node. */
+  'instance.console-log': { params: { instance: string }; result: { node: string; base64: string } };
+  /** Whether the hypervisor on the instance's node accepts its parameters. Nothing is started. */
+  'instance.dry-start': {
+    params: { instance: string };
+    result: { problem: string | null; unchecked: readonly string[] };
   };
   'instance.why': {
     params: { instance: string };

@@ -3,7 +3,7 @@
  * stream is opened: a refusal in the stream itself would look like something the guest has said.
  */
 import type { StateView } from '../config/api.ts';
-import { checkLocalConsole, openLocalConsole, pipeStreams } from './console.ts';
+import { checkLocalConsole, localConsoleLog, openLocalConsole, pipeStreams } from './console.ts';
 import { type Drivers, hypervisorOf } from './drivers.ts';
 import type { Mesh } from './mesh-types.ts';
 import type { Env } from './real-env.ts';
@@ -21,8 +21,12 @@ export function serveConsoles({ env, state, drivers, mesh }: ConsoleServerDeps):
   mesh.handle('console.check', async (_from, params) => {
     const instance = named(params);
     if (!instance) throw new Error('its node does not know it');
-    await checkLocalConsole(env, hypervisorOf(drivers, instance.hypervisor), instance.name);
-    return null;
+    return await checkLocalConsole(env, hypervisorOf(drivers, instance.hypervisor), instance.name);
+  });
+  mesh.handle('console.log', async (_from, params) => {
+    const instance = named(params);
+    if (!instance) throw new Error('its node does not know it');
+    return await localConsoleLog(hypervisorOf(drivers, instance.hypervisor), instance.name);
   });
   mesh.handleStream('console', (_from, hello, stream) => {
     const instance = named(hello);

@@ -33,6 +33,7 @@ import { isDestroyed } from './destroyed.ts';
 import { createDisarm } from './disarm.ts';
 import { serveDiskReads } from './disk-copy.ts';
 import type { Drivers } from './drivers.ts';
+import { serveDryStarts } from './dry-start.ts';
 import { createEndedGuests } from './ended-guests.ts';
 import { createEventHooks } from './event-hooks.ts';
 import { watchEventLoop } from './event-loop-watch.ts';
@@ -710,6 +711,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
   serveCommands({ env, mesh, driver: drivers.commands, allowed: options.remote_commands });
   serveConsoles({ env, state, drivers, mesh });
+  serveDryStarts({ state, drivers, mesh, catchUp });
   serveHashes({ state, drivers, mesh, node_uuid: file.node_uuid });
   serveDiskReads({ state, drivers, mesh, catchUp, node_uuid: file.node_uuid });
   serveBackupReads({ state, drivers, mesh, catchUp, node_uuid: file.node_uuid });

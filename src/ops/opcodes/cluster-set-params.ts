@@ -6,6 +6,7 @@ import type { Command } from '../../config/commands.ts';
 import { shrinking } from '../../config/horizon.ts';
 import { least_domain_secret_chars } from '../../config/limits.ts';
 import type { Cluster, HaParams, Params } from '../../config/model.ts';
+import { fillHvParams } from '../../config/params.ts';
 import { checkDirectory } from '../../config/validate.ts';
 import { needLoss } from '../loss-asked.ts';
 import type { RunContext } from '../op-context.ts';
@@ -37,6 +38,7 @@ import { changedClusterIPolicy, ipolicyChange } from './ipolicy-change.ts';
 import { cluster_params, cluster_shared, clusterOf } from './lookup.ts';
 import { readMacPrefix } from './network-spec.ts';
 import { checkNicDefaults } from './nic-check.ts';
+import { openScreenWarning } from './open-screen.ts';
 import { image_source } from './os-image.ts';
 import {
   checkBeParams,
@@ -210,6 +212,9 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     const warning = newViolators(violators(ctx.state, cluster), violators(ctx.state, after));
     // Before the change: afterwards another leader could not tell any more who kept to the policy of then.
     if (warning !== null) await ctx.log(warning, 'warning');
+    const kvm_defaults = fillHvParams(after, { hypervisor: 'kvm', os: '', hvparams: {} });
+    const open_screen = openScreenWarning(kvm_defaults, given.hvparams?.['kvm'] ?? {});
+    if (open_screen) await ctx.log(open_screen, 'warning');
     if (given.ha?.['lease_ms'] === undefined && given.ha?.['guard_slack_ms'] === undefined) {
       await ctx.commit('set', [...before, { type: 'cluster-set', time: ctx.wall(), changes }]);
       return null;

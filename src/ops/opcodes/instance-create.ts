@@ -73,6 +73,7 @@ import {
 } from './lookup.ts';
 import { checkName, type NameChecks, name_checks } from './name-check.ts';
 import { checkNics } from './nic-check.ts';
+import { openScreenWarning } from './open-screen.ts';
 import { candidateLocks, checkOpportunistic, nodesNotHeld } from './opportunistic.ts';
 import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
 import { osImageIn, warnOfUnreadParams, writeOsImage } from './os-image.ts';
@@ -281,6 +282,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     const { plan, by_helper } = await planAndCheck(ctx, given, found);
     const { instance, disks } = plan;
     const node = instance.primary_node;
+    const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
+    if (open_screen) await ctx.log(open_screen, 'warning');
     const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
     await checkSecond(ctx, plan);
     const { sender } = given;

@@ -49,6 +49,7 @@ import {
   refuseBlacklisted,
 } from './lookup.ts';
 import { changePrimary } from './new-primary.ts';
+import { openScreenWarning } from './open-screen.ts';
 import { neededOs } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 import {
@@ -248,6 +249,8 @@ export const instanceSetParams: Opcode<SetParams> = {
     if (devices !== null) await prepareDevices(ctx, devices);
     if (plan.memory) await setMemory(ctx, start.node, plan.memory);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
+    const open_screen = openScreenWarning(start.hvparams, given.hvparams);
+    if (open_screen) await ctx.log(open_screen, 'warning');
     const { uuid, changes } = plan;
     // A guest that has let go of something may have been given up meanwhile, and started elsewhere with all of it.
     const if_epoch = devices?.when === 'now' ? devices.facts.owner.epoch : null;

@@ -28,8 +28,10 @@ import { balloon, memoryOf } from './balloon.ts';
 import { isUrl } from './cdrom-image.ts';
 import { changesUser, confine, isConfined } from './confinement.ts';
 import { checkNamedCpus, createCpuBinding } from './cpu-binding.ts';
+import { dryStart } from './dry-start.ts';
 import { fullDisks, io_error } from './full-disks.ts';
 import { growDisk } from './grow-disk.ts';
+import { isStartedPaused, readConsoleLog } from './guest-console.ts';
 import { diskNames, withQueues } from './guest-devices.ts';
 import {
   boundConsoleLog,
@@ -858,6 +860,13 @@ export function createKvmDriver(options: KvmDriverOptions): HypervisorDriver {
       return await Promise.all(processes.map(describe));
     },
 
+    async dryStart(guest) {
+      await checkFiles({ ...withHardware(guest), disks: [] });
+      screenAddress(guest.hvparams);
+      return await dryStart(choice, guest);
+    },
+    consoleLog: (name, most_bytes) => readConsoleLog(guestFiles(run_dir, name), most_bytes),
+    isStartedPaused: (name) => onGuest(name, command_timeout_ms, isStartedPaused),
     console(name) {
       if (starting.has(name))
         return { kind: 'starting', path: '', message: `instance ${name} is still being started` };

@@ -1,0 +1,122 @@
+/**
+ * Asks QEMU whether it accepts a guest's command line, by building the machine and quitting before a CPU runs. The real
+ * guest may be running on this host under another cluster manager, so this QEMU gets empty disks, no tap and no screen,
+ * and nothing from `kvm_extra` that could open the guest's files, sockets or devices.
+ */
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { outputTail, runCommand } from '../../process/run-command.ts';
+import { DriverError, type GuestSpec } from '../../types.ts';
+import { str } from './guest-devices.ts';
+import { guestFiles } from './guest-directory.ts';
+import { withHardware } from './hardware-revision.ts';
+import { kvmArguments } from './kvm-arguments.ts';
+import { type ExtraOption, extraOptions, property, wordsOf } from './kvm-extra.ts';
+import { validateKvmParameters } from './kvm-parameters.ts';
+import { withSlots } from './pci-slots.ts';
+import { usbDevices } from './peripherals.ts';
+import type { QemuChoice } from './qemu-choice.ts';
+
+const timeout_ms = 20_000;
+const quit = '{"execute":"qmp_capabilities"}\n{"execute":"quit"}\n';
+
+const words = (text: string): readonly string[] => text.split(' ');
+/** Options that use something of the host, and that no device depends on. */
+const left_out = words(
+  '-vnc -spice -display -monitor -mon -qmp-pretty -gdb -s -pidfile -D -trace -chroot -mem-path -mem-prealloc -overcommit -debugcon -add-fd -action -perfmap -jitdump -dump-vmstate',
+);
+/** Options that use something of the host, and for which there is no stand-in. */
+const untestable = words(
+  '-blockdev -net -nic -tpmdev -readconfig -set -plugin -audiodev -audio -usbdevice -pflash -mtdblock -sd -loadvm -nographic',
+);
+const image_options = words('-hda -hdb -hdc -hdd -fda -fdb -cdrom');
+const host_device = /^(\{.*)?(vfio|vhost|usb-host|u2f-passthru)/;
+const harmless_object = /^(rng-random|rng-builtin|iothread|memory-backend-ram|secret|throttle-group),/;
+
+/** The option with a stand-in for what it uses of the host; null if there is none. */
+function harmless(option: ExtraOption, image: string): readonly ExtraOption[] | null {
+  const { name, value = '' } = option;
+  if (left_out.includes(name)) return [];
+  if (untestable.includes(name)) return null;
+  if (image_options.includes(name)) return [{ name, value: image }];
+  switch (name) {
+    case '-chardev':
+      return [{ name, value: `null,id=${property(option, 'id')}` }];
+    case '-serial':
+    case '-parallel':
+      return [{ name, value: 'null' }];
+    case '-netdev':
+      return [{ name, value: `hubport,hubid=0,id=${property(option, 'id')}` }];
+    case '-drive': {
+      if (/(^|,)(file\.|if=pflash)/.test(value)) return null;
+      const placement = value
+        .split(',')
+        .filter((part) => /^(id|if|bus|unit|index|media|readonly)=/.test(part));
+      return [{ name, value: [...placement, 'format=raw', 'file=null-co://'].join(',') }];
+    }
+    case '-device':
+      return host_device.test(value) ? null : [option];
+    case '-object':
+      return harmless_object.test(value) ? [option] : null;
+    default:
+      return [option];
+  }
+}
+
+const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
+
+/**
+ * Resolves with what could not be checked, as sentences.
+ * @throws DriverError with QEMU's own message if it refuses
+ */
+export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<readonly string[]> {
+  validateKvmParameters(given.hvparams);
+  const dir = await mkdtemp(join(tmpdir(), 'skein-dry-'));
+  try {
+    const image = async (name: string): Promise<string> => {
+      await writeFile(join(dir, name), Buffer.alloc(4096));
+      return join(dir, name);
+    };
+    const options = extraOptions(str(given.hvparams, 'kvm_extra'));
+    const stand_ins = await Promise.all(
+      options.map(async (each, at) => harmless(each, await image(`extra${at}`))),
+    );
+    const blocker = options[stand_ins.indexOf(null)];
+    const extra = blocker ? [] : stand_ins.flatMap((each) => each ?? []);
+    const hvparams = {
+      ...given.hvparams,
+      kvm_extra: extra.flatMap(wordsOf).map(quoted).join(' '),
+      mem_path: '',
+      usb_devices: (str(given.hvparams, 'usb_devices').match(/[^ ,]+/g) ?? [])
+        .filter((item) => !usbDevices(item)[0]?.startsWith('usb-host'))
+        .join(' '),
+    };
+    const disks = await Promise.all(
+      given.disks.map(async ({ uuid, mode }, at) => ({ uuid, mode, path: await image(`disk${at}`) })),
+    );
+    const nics = given.nics.map((nic) => ({ ...nic, mode: 'user' }));
+    // The stand-ins may be on a file system without direct I/O.
+    const buffered = { ...hvparams, disk_cache: 'default', disk_aio: 'threads' };
+    const guest = withSlots(withHardware({ ...given, hvparams: buffered, disks, nics }));
+    const qemu = await choice.qemu(guest.hvparams);
+    const { accel } = await choice.accelerator(qemu, guest.hvparams);
+    const files = guestFiles(dir, 'guest');
+    await mkdir(files.directory);
+    // SPICE's devices need the server, which listens nowhere without a port.
+    const spice = guest.hvparams['spice_bind'] ? ['-spice', 'port=0,disable-ticketing=on'] : [];
+    const argv = kvmArguments({ qemu, accel, guest, files, taps: nics.map(() => null) });
+    const { code, stderr } = await runCommand([...argv, ...spice, '-qmp', 'stdio'], {
+      input: quit,
+      timeout_ms,
+      allow_failure: true,
+    });
+    if (code !== 0)
+      throw new DriverError('invalid', `QEMU refuses its command line: ${outputTail(stderr, 2)}`);
+    return blocker
+      ? [`kvm_extra was not checked, because the running guest may be using its ${blocker.name}`]
+      : [];
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+}

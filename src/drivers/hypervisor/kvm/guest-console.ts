@@ -1,0 +1,37 @@
+/** What the console needs from a guest besides its socket: the output so far, and whether the guest waits to be started. */
+import { open } from 'node:fs/promises';
+import { type GuestFiles, readGuestRecord } from './guest-directory.ts';
+import { queryStatus } from './guest-monitor.ts';
+import type { QmpClient } from './qmp.ts';
+
+const status_timeout_ms = 2_000;
+
+async function tail(path: string, most_bytes: number): Promise<Buffer> {
+  try {
+    const file = await open(path);
+    try {
+      const { size } = await file.stat();
+      const length = Math.min(size, most_bytes);
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, size - length);
+      return buffer.subarray(0, bytesRead);
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return Buffer.alloc(0);
+    throw error;
+  }
+}
+
+/** The end of what a guest has written to its serial port on this host, across one rotation of the log. */
+export async function readConsoleLog({ console_log }: GuestFiles, most_bytes: number): Promise<Uint8Array> {
+  const recent = await tail(console_log, most_bytes);
+  return Buffer.concat([await tail(`${console_log}.1`, most_bytes - recent.length), recent]);
+}
+
+/** Whether a guest was started paused and has never run. One that fencing or a migration has paused does not count. */
+export async function isStartedPaused(client: QmpClient, files: GuestFiles): Promise<boolean> {
+  const record = await readGuestRecord(files);
+  if (record?.paused !== true || record.incoming) return false;
+  return (await queryStatus(client, status_timeout_ms)) === 'prelaunch';
+}
