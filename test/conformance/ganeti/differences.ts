@@ -14,6 +14,7 @@ export const differences: readonly (readonly [pattern: RegExp, why: string])[] =
   [/ body\.vcs_version: /, 'says whose software it is'],
   [/ body\.hvparams\.kvm\.(disk_discard|kernel_path|vhost_net): /, 'as from 3.1 on; guests boot from disk'],
   [/^GET \/2\/os \| body: "skein-busybox\+default" ours alone/, 'comes with Skein'],
+  [/^GET \/2\/os \| body: "skein-debian\+default" ours alone/, 'comes with Skein'],
   [/^GET \/2\/query\/\w+\/fields \| body\.fields\.\S+: ours alone/, 'more to ask for'],
   [/ job\.summary: "(TAGS_SET|INSTANCE_RENAME|GROUP_RENAME)(\(\w+\))?" /, 'says of what'],
 
