@@ -207,7 +207,7 @@ function printFindings(session: Session, result: unknown, codes: boolean): ExitS
   const verdict = Object.values(record).find((value) => typeof value === 'boolean');
   const failed =
     verdict === undefined ? (findings ?? []).some(([type]) => type === 'ERROR') : verdict === false;
-  if (!codes) session.print(failed ? 'The cluster has errors.' : 'The cluster is well.');
+  if (!codes) session.print(failed ? 'The cluster has errors.' : 'No errors found.');
   if (!codes && failed)
     session.terminal.err(
       'Try: skein repair status to see what is mended by itself, skein instance why NAME for a guest that does not run\n',

@@ -199,7 +199,7 @@ test('cluster verify: findings, verdict, status', async () => {
     /^ERROR: node n2: x\nERROR: node n10: x\nWARNING: node n1: x\n/,
   );
   agent.handle('job.watch', () => fakeJob(40, 'success', { result: [] }));
-  assert.deepEqual((await run('cluster', 'verify')).out, 'The cluster is well.\n');
+  assert.deepEqual((await run('cluster', 'verify')).out, 'No errors found.\n');
 });
 
 test('status, raft transfer, why, watch', async () => {

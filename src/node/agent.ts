@@ -265,7 +265,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     const warnings = [member?.master.trouble() ?? '', node_warning ?? ''].filter((text) => text !== '');
     const nameOf = (id: number) => nodes.find((node) => node.member === id)?.name ?? `member ${id}`;
     if (stood) warnings.push(`${supersededText(stood)}; ${superseded_next}`);
-    if (member) warnings.push(...unseenWarnings(member.state));
+    if (member) warnings.push(...unseenWarnings(member.state), ...member.storageWarnings());
     const too_few = member ? tooFewHosts(nodes) : '';
     if (too_few !== '') warnings.push(too_few);
     if (raft) warnings.push(...faultWarnings(raft, nameOf));

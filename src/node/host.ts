@@ -6,7 +6,7 @@ import type { LogDisk } from '../consensus/types.ts';
 import type { HostAddress } from '../drivers/host/addresses.ts';
 import type { Finding, HostCheckContext, HostCheckSettings } from '../drivers/host/host-check.ts';
 import type { LogCursor, LogPage } from '../drivers/host/log-file.ts';
-import type { FoundName } from '../drivers/types.ts';
+import type { FoundName, StorageProbe } from '../drivers/types.ts';
 import type { Image } from './image.ts';
 import type { JobArchive } from './job-archive.ts';
 import type { Mesh, MeshCluster } from './mesh-types.ts';
@@ -40,6 +40,8 @@ export interface Measures {
     readonly sockets: number;
   };
   memory(): Space;
+  /** Absent: storage always works, as in simulations. */
+  readonly storage?: StorageProbe;
   /** How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations. */
   readonly storage_patience_ms?: number;
   /** Nothing is free in a directory that does not exist. */

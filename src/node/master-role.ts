@@ -38,6 +38,8 @@ export interface MasterRole {
   held(): boolean;
   /** Why the address is not held although this member leads; '' if nothing is wrong. */
   trouble(): string;
+  /** Like `trouble`, but also looks whether the address is really there. A new leader is given a moment to take it. */
+  check(): Promise<string>;
   /** Takes the address down and stays down. */
   close(): Promise<void>;
 }
@@ -47,6 +49,9 @@ const first_retry_ms = 1_000;
 const last_retry_ms = 10_000;
 /** The next leader may be waiting for the address. */
 const hooks_head_start_ms = 500;
+
+const check_tries = 10;
+const check_pause_ms = 500;
 
 const same = (a: MasterIpParams | null, b: MasterIpParams | null) => JSON.stringify(a) === JSON.stringify(b);
 
@@ -205,6 +210,25 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
   };
   cancel_timer = env.after(extend_every_ms, extend);
 
+  const trouble = (): string => [stop_trouble, start_trouble].filter((text) => text !== '').join('; ');
+
+  async function check(): Promise<string> {
+    for (let tries = 1; ; tries += 1) {
+      const params = wanted();
+      if (params === null) return '';
+      // The operator's script may route the address to this host without putting it on an interface.
+      if (announced && (params.script !== '' || (await driver.holds(params).catch(() => false)))) return '';
+      if (tries === check_tries)
+        return (
+          trouble() ||
+          (announced
+            ? `something removed it from ${params.netdev}; run skein cluster deactivate-master-ip, then activate-master-ip`
+            : 'its start script or a hook has not finished')
+        );
+      await new Promise<void>((resolve) => void env.after(check_pause_ms, resolve));
+    }
+  }
+
   return {
     wake,
     dropped() {
@@ -213,7 +237,8 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
       wake();
     },
     held: () => up !== null,
-    trouble: () => [stop_trouble, start_trouble].filter((text) => text !== '').join('; '),
+    trouble,
+    check,
     async close() {
       closing = true;
       cancel_timer();

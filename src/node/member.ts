@@ -8,6 +8,7 @@ import { default_ha } from '../config/defaults.ts';
 import { meta_key } from '../config/keys.ts';
 import { known_levels } from '../config/levels.ts';
 import type { HaParams, OpInput } from '../config/model.ts';
+import { storageDirsOf } from '../config/storage-dirs.ts';
 import { isPauseOp } from '../config/watcher-pause.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import { openReplica } from '../consensus/index.ts';
@@ -20,6 +21,7 @@ import { tell_wait_every_ms } from '../ops/waiting.ts';
 import { createAcquaintance } from './acquaintance.ts';
 import { createStepServer, type StepCall } from './actions/index.ts';
 import { verifyReport } from './actions/node.ts';
+import { hasMarker, marker_method } from './actions/node-storage.ts';
 import type { ActionWorld } from './actions/types.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { RaftStatus, RecoverLook } from './api-types.ts';
@@ -63,6 +65,7 @@ import { serveMigrationDoors } from './migration-door.ts';
 import { serveHashes } from './mirror/compare.ts';
 import { serveFollow } from './mirror/follow.ts';
 import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
+import { createStallWatch } from './mirror/stalls.ts';
 import type { PlacementService } from './placement-service.ts';
 import type { Env } from './real-env.ts';
 import { serveSurvey } from './recover-survey.ts';
@@ -71,6 +74,7 @@ import { createReleaseRecord, type ReleaseRecord } from './release-record.ts';
 import { beginAnew, watchOwnNumber } from './renewal.ts';
 import { type SharedArchive, shareArchive } from './shared-archive.ts';
 import { openStores } from './storage-fault.ts';
+import { createStorageWatch } from './storage-watch.ts';
 import { tellRemoved } from './tell-removed.ts';
 import { createWatchdogRecord } from './watchdog-record.ts';
 import { createWatcherHooks } from './watcher-hooks.ts';
@@ -98,6 +102,8 @@ export interface Member {
   /** Tests only; null in a real agent. */
   readonly crash: CrashPoint | null;
   liveNodes(): ReadonlyMap<string, LiveNode>;
+  /** Storage directories that hang or fail on this node; on the leader, also those of the other nodes. */
+  storageWarnings(): readonly string[];
   /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
   repairHeld(): string;
   /** How many committed entries each member lacked when the leader last heard of it; by member number. */
@@ -261,6 +267,13 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     directories: () => ['/', options.data_dir, state.get('cluster', 'cluster')?.file_storage_dir || '/'],
     leaseMs: () => ha().lease_ms,
   });
+  const storage = createStorageWatch({
+    env,
+    probe: host.measures.storage,
+    directories: () => storageDirsOf(state, file.node_uuid),
+    onChange: (text) => events.note(state.index, env.wall_s(), 'storage', nodeName(file.node_uuid), text),
+  });
+  const markStalled = createStallWatch(env.now_ms);
   const facts = createFacts(
     env,
     host.measures,
@@ -289,13 +302,15 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     ha,
     async facts() {
       const dir = state.get('cluster', 'cluster')?.file_storage_dir ?? options.data_dir;
-      const progress = mirrors?.progress() ?? [];
+      const progress = markStalled(mirrors?.progress() ?? []);
+      const storage_problems = storage.problems();
       const { reboot_program } = options;
       const can_reboot = await host.measures.isProgram(reboot_program);
       const found = {
         ...(await facts.collect(dir)),
         levels: env.levels ?? known_levels,
         ...(!can_reboot && { no_reboot_program: reboot_program }),
+        ...(storage_problems.length > 0 && { storage_problems }),
       };
       void tryFullDisks(found.guests);
       return progress.length === 0 ? found : { ...found, mirrors: progress };
@@ -366,6 +381,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       const { index } = (await leader.call('lead.propose', { command }, options)) as { index: number };
       await replica.waitApplied(index, propose_timeout_ms);
     },
+    masterIpProblem: () => master.check(),
     flush: () => machine.flush(),
     hash: () => ({ index: state.index, hash: state.hash() }),
   };
@@ -684,6 +700,9 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     steps.serve(params as StepCall, (progress: Progress) => ctx.note(progress)),
   );
   mesh.handle('node.verify', () => verifyReport(world));
+  mesh.handle(marker_method, async (_from, params) =>
+    hasMarker(world, String((params as { name: unknown }).name)),
+  );
   mesh.handle('os.list', () => drivers.os.list());
   mesh.handle('member.removed', async (from) => {
     // Only the leader says so, and only after the change was committed.
@@ -764,6 +783,12 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     measures: host.measures,
     opcodeNames: [...opcodes.keys()],
     crash: deps.crash,
+    storageWarnings: () => [
+      ...storage.problems(),
+      ...[...(duties?.live() ?? [])].flatMap(([uuid, { storage_problems = [] }]) =>
+        uuid === file.node_uuid ? [] : storage_problems.map((text) => `node ${nodeName(uuid)}: ${text}`),
+      ),
+    ],
     liveNodes: () => (duties ? duties.live() : live_from_leader),
     repairHeld: () =>
       duties?.held() ?? (env.now_ms() < held_from_leader.until_ms ? held_from_leader.text : ''),
@@ -804,6 +829,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       await master.close();
       lease.stop();
       health.stop();
+      storage.stop();
       guard?.stop();
       await written;
       await placement.close();

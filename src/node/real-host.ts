@@ -2,6 +2,7 @@
 import { constants, readFileSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { storage_probe } from '../drivers/health/storage-probe.ts';
 import { hostAddresses } from '../drivers/host/addresses.ts';
 import { checkHost } from '../drivers/host/host-check.ts';
 import { readLog } from '../drivers/host/log-file.ts';
@@ -88,6 +89,7 @@ export function createRealMeasures(
     },
     // Well within a lease: an agent that has just started renews it only once it has facts.
     storage_patience_ms: 3_000,
+    storage: storage_probe,
     memory() {
       const text = readFileSync('/proc/meminfo', 'latin1');
       const field = (name: string) =>

@@ -8,7 +8,7 @@ import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine, Params } from '../config/model.ts';
-import type { OobCommand, OobPayload } from '../drivers/types.ts';
+import type { OobCommand, OobPayload, StorageProblem } from '../drivers/types.ts';
 import type { LockWish } from './locks.ts';
 
 export interface PlacedDisk {
@@ -359,7 +359,20 @@ export type CertificateReport =
   | { readonly state: 'given'; readonly path: string; readonly ends: number }
   | { readonly state: 'unusable'; readonly path: string; readonly problem: string };
 
+/** What is wrong with a storage directory on one node. */
+export interface StorageReport {
+  readonly problem?: StorageProblem;
+  /** The uuid of a node that does not see a file that was written here. */
+  readonly not_shared_with?: string;
+  /** Instances of other nodes whose shared disks are not to be seen here. */
+  readonly unseen?: { readonly count: number; readonly first: readonly string[] };
+}
+
 export interface NodeVerifyReport {
+  /** By directory. Absent: an older agent, which does not look. */
+  readonly storage?: Readonly<Record<string, StorageReport>>;
+  /** Why it does not hold the master IP although it leads. Absent: it does, or need not. */
+  readonly master_ip_problem?: string;
   /** Absent: it has no remote API that needs one. */
   readonly certificate?: CertificateReport;
   readonly guests: readonly {
@@ -487,6 +500,8 @@ export interface LiveNode {
     readonly problem?: string;
     /** It has failed for as long as a lost host is waited for: `since` of the pair that is meant. */
     readonly keeps_failing?: number;
+    /** It has not advanced for a minute. */
+    readonly stalled?: true;
   }[];
   readonly os: readonly string[];
   /** Feature levels that its agent knows. Absent: the first. */
@@ -497,6 +512,8 @@ export interface LiveNode {
   readonly no_reboot_program?: string;
   /** What the host says to be wrong with itself. Absent: nothing. */
   readonly ailing?: string;
+  /** Storage directories that hang or fail, a sentence each. Absent: none. */
+  readonly storage_problems?: readonly string[];
   /** Guests that shut themselves down here, and the epoch that they had. Absent: none. */
   readonly ended?: readonly { readonly uuid: string; readonly epoch: number }[];
   readonly age_ms: number;

@@ -1,5 +1,6 @@
 /** What a host says to be wrong with itself, and what is no answer. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +30,8 @@ function rig(changes: Partial<HealthDriverOptions> = {}) {
     now_ms: () => clock.ms,
     ...changes,
   });
-  const texts = async () => (await driver.look('n1', [])).map(({ text }) => text);
+  const texts = async (directories: readonly string[] = []) =>
+    (await driver.look('n1', directories)).map(({ text }) => text);
   return { texts, warnings, clock };
 }
 
@@ -109,4 +111,18 @@ test('the operator’s program: 0 is well, 2 ailing; whatever else it does, what
   assert.match(warnings[1]!, /status 1: expected 0 \(well\) or 2 \(ailing\): oops/);
   say('exit 0');
   assert.deepEqual(await texts(), []);
+});
+
+test('a file system that refuses writes counts although the mount table calls it writable', async (t) => {
+  const at = join(dir, 'mounted');
+  mkdirSync(at);
+  if (spawnSync('mount', ['-t', 'tmpfs', '-o', 'ro', 'none', at]).status !== 0)
+    return t.skip('needs the right to mount a file system');
+  t.after(() => spawnSync('umount', [at]));
+  // What an ext4 shows after it has given up.
+  const mountinfo = join(dir, 'mountinfo');
+  writeFileSync(mountinfo, `1 1 8:1 / / rw - ext4 a rw\n2 1 8:2 / ${at} rw - ext4 b rw,errors=remount-ro\n`);
+  const directories = [at, dir, join(dir, 'missing')];
+  assert.deepEqual(await rig({ mountinfo }).texts(directories), [`the file system of ${at} went read-only`]);
+  assert.deepEqual(await rig().texts(directories), [], 'mounted read-only on purpose');
 });

@@ -2,15 +2,17 @@
  * Looks for what is certainly wrong with this host: memory errors, a file system that went read-only, a disk that says
  * that it fails, and whatever the operator's own program looks at.
  *
- * A source that cannot be asked says nothing new: what it said last stands. Guarantees: changes nothing on the host, wakes
- * no sleeping disk, and each look ends in bounded time.
+ * A source that cannot be asked says nothing new: what it said last stands. Guarantees: leaves nothing on the host, wakes
+ * no sleeping disk to ask for its health, and each look ends in bounded time.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { findProgram } from '../process/program-path.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
+import { filesIn } from '../storage/storage-files.ts';
 import { type Ailment, DriverError, type HealthDriver } from '../types.ts';
-import { wentReadOnly } from './mounts.ts';
+import { mountOf, wentReadOnly } from './mounts.ts';
+import { tryWrite } from './storage-probe.ts';
 
 export interface HealthDriverOptions {
   /** Absolute path of the operator's program; there need be none. It is given the node's name. */
@@ -58,8 +60,24 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     return found;
   }
 
+  /** An ext4 that has given up still shows as `rw` in the mount table: only a write tells. */
+  async function refusesWrites(table: string, directory: string): Promise<readonly string[]> {
+    let path = directory;
+    try {
+      path = await filesIn(directory).realpath(directory);
+      if (mountOf(table, path)?.writable) await tryWrite(directory);
+      return [];
+    } catch (error) {
+      // A directory that is missing, full or hanging is no reason to move guests away.
+      const { code } = error as NodeJS.ErrnoException;
+      return code === 'EROFS' || code === 'EIO' ? [mountOf(table, path)?.at ?? path] : [];
+    }
+  }
+
   async function mounts(directories: readonly string[]): Promise<readonly Ailment[]> {
-    return wentReadOnly(await readFile(mountinfo, 'utf8'), directories).map((at) => ({
+    const table = await readFile(mountinfo, 'utf8');
+    const refusing = await Promise.all(directories.map((directory) => refusesWrites(table, directory)));
+    return [...new Set([...wentReadOnly(table, directories), ...refusing.flat()])].map((at) => ({
       source: `mount ${at}`,
       text: `the file system of ${at} went read-only`,
     }));

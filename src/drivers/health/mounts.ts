@@ -7,6 +7,8 @@
 
 interface Mount {
   readonly at: string;
+  /** It was mounted for writing. */
+  readonly writable: boolean;
   readonly gave_up: boolean;
 }
 
@@ -27,23 +29,31 @@ function parseLine(line: string): Mount | null {
   const [, , , , at = '', options = ''] = before.split(' ');
   const [type = '', , super_options = ''] = after.split(' ');
   const has = (list: string, option: string) => list.split(',').includes(option);
+  const writable = has(options, 'rw') && !never_writable.has(type);
   return {
+    writable,
     at: at.replace(/\\(\d{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8))),
-    gave_up: has(options, 'rw') && has(super_options, 'ro') && !never_writable.has(type),
+    gave_up: writable && has(super_options, 'ro'),
   };
+}
+
+/** The mount that `directory` is on. */
+export function mountOf(mountinfo: string, directory: string): Mount | null {
+  return (
+    mountinfo
+      .split('\n')
+      .flatMap((line) => parseLine(line) ?? [])
+      .filter(({ at }) => at === '/' || directory === at || directory.startsWith(`${at}/`))
+      // Of those mounted on the same place the last is what is seen.
+      .reduce<Mount | null>((best, mount) => (best && best.at.length > mount.at.length ? best : mount), null)
+  );
 }
 
 /** Mount points of those file systems that hold any of `directories` and went read-only by themselves. */
 export function wentReadOnly(mountinfo: string, directories: readonly string[]): readonly string[] {
-  const mounts = mountinfo.split('\n').flatMap((line) => parseLine(line) ?? []);
-  const holds = ({ at }: Mount, directory: string) =>
-    at === '/' || directory === at || directory.startsWith(`${at}/`);
   const found = directories.flatMap((directory) => {
-    // Of those mounted on the same place the last is what is seen.
-    const holder = mounts
-      .filter((mount) => holds(mount, directory))
-      .reduce<Mount | null>((best, mount) => (best && best.at.length > mount.at.length ? best : mount), null);
-    return holder?.gave_up ? [holder.at] : [];
+    const mount = mountOf(mountinfo, directory);
+    return mount?.gave_up ? [mount.at] : [];
   });
   return [...new Set(found)];
 }

@@ -1,4 +1,5 @@
 /** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
+import { default_nicparams } from '../../config/defaults.ts';
 import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
 import { DriverError, type NicLink } from '../../drivers/types.ts';
@@ -51,12 +52,14 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
   const { state } = world;
   const cluster = clusterOf(state);
   const group = needGroup(state, needNode(state, world.node_uuid).group);
+  const keyOf = (hypervisor: string, nic: NicLink) =>
+    `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''}`;
   const seen = new Set<string>();
   const found: string[] = [];
   for (const { name, nics, owner, hypervisor } of state.list('instances')) {
     if (state.get('nodes', owner.node)?.group !== group.uuid) continue;
     for (const nic of nics.map((each) => fillNicParams(cluster, each, group))) {
-      const key = `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''}`;
+      const key = keyOf(hypervisor, nic);
       if (seen.has(key)) continue;
       seen.add(key);
       await checkLink(world, hypervisor, nic).catch((error: Error) =>
@@ -64,6 +67,15 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
       );
     }
   }
+  // What new instances get unless they ask for another.
+  const usual = { ...default_nicparams, ...cluster.nicparams };
+  const [hypervisor = ''] = cluster.enabled_hypervisors;
+  if (!seen.has(keyOf(hypervisor, usual)))
+    await checkLink(world, hypervisor, usual).catch((error: Error) =>
+      found.push(
+        `cannot connect new instances to the default link: ${error.message}${error instanceof DriverError && error.hint ? ` (${error.hint})` : ''}`,
+      ),
+    );
   return found;
 }
 
@@ -73,7 +85,7 @@ async function lackedOs(world: ActionWorld): Promise<readonly string[]> {
     .filter(({ owner, os }) => owner.node === world.node_uuid && os !== '');
   const found: string[] = [];
   for (const [os, name] of new Map(own.map((instance) => [instance.os, instance.name]))) {
-    const problem = await osProblem(world, os);
+    const problem = await osProblem(world, os).catch((error: Error) => error.message);
     if (problem !== null) found.push(`cannot install instances such as ${name}: ${problem}`);
   }
   return found;

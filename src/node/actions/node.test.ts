@@ -28,7 +28,11 @@ async function host(name: string, files: readonly string[], wall_s = 0, version 
   const report = await verifyReport({
     ...{ state, version, node_uuid: `u-${name}`, hash: () => ({ index: 1, hash: '' }) },
     env: { wall_s: () => wall_s },
-    drivers: { storage, hypervisors: new Map() },
+    drivers: {
+      storage,
+      hypervisors: new Map(),
+      network: new Map([['bridged', { check: async () => undefined }]]),
+    },
     measures: { memory: room, disk: room, filesUnder: () => files },
   } as unknown as ActionWorld);
   return { uuid: `u-${name}`, name, report, problem: '' };

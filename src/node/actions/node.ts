@@ -2,12 +2,14 @@
  * Verbs that look at the host itself.
  */
 
+import { join } from 'node:path';
 import { diskLabel } from '../../config/apply-detached.ts';
 import { known_levels } from '../../config/levels.ts';
-import { DriverError } from '../../drivers/types.ts';
+import { type DiskSpec, DriverError } from '../../drivers/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
+import { lookAtDirectories } from './node-storage.ts';
 import type { Actions, ActionWorld } from './types.ts';
 
 /** Everything that would make a creation fail later, found before anything is changed. */
@@ -54,24 +56,28 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   };
 };
 
+/** A disk whose storage directory does not exist is a missing disk, not the end of the report. */
+const absent =
+  ({ logical_id }: Pick<DiskSpec, 'logical_id'>) =>
+  (error: unknown) => {
+    if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
+    return { exists: false, path: String(logical_id[1]) };
+  };
+
 export async function verifyReport(world: ActionWorld): ReturnType<Actions['node.verify']> {
-  const cluster = world.state.get('cluster', 'cluster');
-  const known_paths = new Set(world.state.list('disks').map((disk) => String(disk.logical_id[1] ?? '')));
-  const orphan_files: string[] = [];
-  // `memory` is the host's; the other keys are directories.
-  const free_mib: Record<string, number> = { memory: world.measures.memory().free };
-  for (const directory of [cluster?.file_storage_dir ?? '', cluster?.shared_file_storage_dir ?? '']) {
-    if (directory === '') continue;
-    free_mib[directory] = (await world.measures.disk(directory)).free;
-    orphan_files.push(
-      ...(await world.measures.filesUnder(directory)).filter((file) => !known_paths.has(file)),
-    );
-  }
+  const { orphan_files, free_mib, storage } = await lookAtDirectories(world);
+  // A directory that does not work is reported once, not with each of its disks.
+  const broken = Object.keys(storage).filter(
+    (path) => (storage[path]?.problem?.kind ?? 'missing') !== 'missing',
+  );
+  const inBroken = ({ logical_id }: Pick<DiskSpec, 'logical_id'>) =>
+    broken.some((path) => String(logical_id[1]).startsWith(join(path, '/')));
   const missing_disks: { instance: string; disk: string; path: string }[] = [];
   for (const instance of world.state.list('instances')) {
     if (instance.owner.node !== world.node_uuid || instance.forthcoming) continue;
     for (const spec of diskSpecs(world.state, instance)) {
-      const info = await storageOf(world.drivers, instance.disk_template).info(spec);
+      if (inBroken(spec)) continue;
+      const info = await storageOf(world.drivers, instance.disk_template).info(spec).catch(absent(spec));
       if (!info.exists)
         missing_disks.push({ instance: instance.name, disk: `disk/${spec.index}`, path: info.path });
     }
@@ -82,11 +88,14 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   for (const disk of world.state.list('disks')) {
     const node = disk.detached?.node;
     if (node === null ? !has_guests : node !== world.node_uuid) continue;
-    const { exists, path } = await storageOf(world.drivers, disk.dev_type).info({
-      ...disk,
-      instance_name: '',
-      index: 0,
-    });
+    if (inBroken(disk)) continue;
+    const { exists, path } = await storageOf(world.drivers, disk.dev_type)
+      .info({
+        ...disk,
+        instance_name: '',
+        index: 0,
+      })
+      .catch(absent(disk));
     if (!exists) missing_detached.push({ disk: diskLabel(disk), path });
   }
   const guests = [];
@@ -119,13 +128,20 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     levels: world.env.levels ?? known_levels,
     wall_time: world.env.wall_s(),
     hypervisors,
-    free_mib,
+    // `memory` is the host's; the other keys are directories.
+    free_mib: { memory: world.measures.memory().free, ...free_mib },
+    storage,
   };
 }
 
 export const verifyNode: Actions['node.verify'] = async (world) => {
   const certificate = await world.certificate();
-  return { ...(await verifyReport(world)), ...(certificate && { certificate }) };
+  const master_ip_problem = await world.masterIpProblem?.();
+  return {
+    ...(await verifyReport(world)),
+    ...(certificate && { certificate }),
+    ...(master_ip_problem && { master_ip_problem }),
+  };
 };
 
 export const storageOfNode: Actions['node.storage'] = async ({ measures }, { directory }) => {

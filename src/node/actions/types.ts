@@ -38,6 +38,8 @@ export interface ActionWorld {
   certificate(): Promise<CertificateReport | null>;
   /** The keeper was started before an upgrade. */
   readonly outdated_keeper?: boolean;
+  /** Why this node does not hold the master IP although it leads; '' if nothing is wrong. */
+  masterIpProblem?(): Promise<string>;
   /** Makes the applied state durable. */
   flush(): Promise<unknown>;
   /** State hash as of an index. */

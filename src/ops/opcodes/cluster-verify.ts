@@ -84,7 +84,7 @@ async function nodeFindings(
   const found = [
     ...verifyCertificates(reports, ctx.wall()),
     ...verifyNodes(ctx.state, reports, ctx.wall()),
-    ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node)),
+    ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node), ctx.wall()),
   ];
   if (skipped.includes('nplusone_mem')) return found;
   const nodes = reports.map(({ uuid }) => uuid);

@@ -70,11 +70,11 @@ test('a full disk is named, and a guest that stands still for it, with what lets
     version: '1',
     wall_time: now,
     hypervisors: {},
-    free_mib: { memory: 50, '/srv/file': 3, '/srv/shared': 20_000 },
+    free_mib: { memory: 50, '/srv/skein/file': 3, '/srv/shared': 20_000 },
   };
   const found = verifyNodes(state, [{ uuid: 'node-1', name: 'node1', report, problem: '' }], now);
   assert.equal(found.length, 2);
-  assert.match(String(found[0]), /^ERROR,.*,node1,has 3 MiB free in \/srv\/file/);
+  assert.match(String(found[0]), /^ERROR,.*,node1,has 3 MiB free in \/srv\/skein\/file/);
   assert.match(
     String(found[1]),
     /^ERROR,EINSTANCEDOWN,instance,web1,stands still .*skein instance startup web1$/,

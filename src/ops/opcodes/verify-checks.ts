@@ -13,6 +13,7 @@ import { violators } from '../policy-check.ts';
 import type { LiveNode, NodeVerifyReport } from '../types.ts';
 import { clusterOf, guardWouldChange, isLost } from './lookup.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
+import { verifyMirrors, verifyStorage } from './verify-storage.ts';
 
 /** [type, error code, object type, object name, text] */
 export type Finding = readonly ['ERROR' | 'WARNING', string, string, string, string];
@@ -27,8 +28,6 @@ export interface NodeReport {
 
 /** Ganeti's limit for the difference of wall clocks. */
 const clock_skew_s = 150;
-/** Of a directory for disks: images take their room only as they are written. */
-const least_free_mib = 100;
 
 export function verifyConfiguration(state: StateView): readonly Finding[] {
   const cluster = clusterOf(state);
@@ -41,6 +40,14 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
       'cluster',
       cluster.cluster_name,
       `${ailing.length} nodes are ailing at once: too many to be believed, so nothing is moved off them`,
+    ]);
+  if (cluster.master_ip !== '' && cluster.master_ip_down === true)
+    found.push([
+      'ERROR',
+      'ENODENET',
+      'cluster',
+      cluster.cluster_name,
+      `the master IP ${cluster.master_ip} is deactivated: run skein cluster activate-master-ip`,
     ]);
   // Nobody takes a single host for more than it is.
   const too_few = state.list('nodes').length > 1 ? tooFewHosts(state.list('nodes')) : '';
@@ -145,12 +152,12 @@ export function verifyNodes(
       const enabled = clusterOf(state).enabled_hypervisors.includes(hypervisor);
       if (enabled && !available) say('ENODEHV', `cannot run hypervisor ${hypervisor}: ${reason}`);
     }
-    for (const [directory, free_mib] of Object.entries(report.free_mib))
-      if (directory !== 'memory' && free_mib < least_free_mib)
-        say(
-          'ENODEFILESTORAGEPATHS',
-          `has ${free_mib} MiB free in ${directory}: guests whose disks grow there stand still when it is full`,
-        );
+    found.push(...verifyStorage(state, { uuid, name }, report));
+    if (report.master_ip_problem !== undefined)
+      say(
+        'ENODENET',
+        `leads but does not hold the master IP ${clusterOf(state).master_ip}: ${report.master_ip_problem}`,
+      );
     for (const text of report.lacks?.links ?? []) say('ENODENET', text);
     // Guests run without it; they cannot be installed anew.
     for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');
@@ -178,16 +185,18 @@ export function verifyDisks(
   state: StateView,
   reports: readonly NodeReport[],
   live: (node_uuid: string) => LiveNode | undefined,
+  now_s = 0,
 ): readonly Finding[] {
   const nodes = new Set(reports.map(({ uuid }) => uuid));
   return state
     .list('instances')
     .filter(({ owner }) => nodes.has(owner.node))
-    .flatMap((instance) =>
-      diskTroubles(state, instance, live(instance.owner.node)).map(
+    .flatMap((instance) => [
+      ...diskTroubles(state, instance, live(instance.owner.node)).map(
         (text): Finding => ['ERROR', 'EINSTANCEFAULTYDISK', 'instance', instance.name, text],
       ),
-    );
+      ...verifyMirrors(state, instance, live(instance.owner.node), now_s),
+    ]);
 }
 
 /** Whether everybody knows more than is used: only then is there anything to do. */

@@ -1,0 +1,38 @@
+/** The directories that a cluster keeps disks in. Pure. */
+import type { StateView } from './api.ts';
+import { cluster_key } from './keys.ts';
+
+export interface StorageDir {
+  readonly path: string;
+  readonly shared: boolean;
+  /** For messages. */
+  readonly label: string;
+  /** false: a shared directory that holds no disk yet. New clusters enable sharedfile whether they have a share or not. */
+  readonly needed: boolean;
+}
+
+/** Those of the enabled disk templates; none on a node that runs no guests. */
+export function storageDirsOf(
+  state: Pick<StateView, 'get' | 'list'>,
+  node_uuid: string,
+): readonly StorageDir[] {
+  const cluster = state.get('cluster', cluster_key);
+  if (!cluster || !state.get('nodes', node_uuid)?.vm_capable) return [];
+  const { enabled_disk_templates: enabled, file_storage_dir, shared_file_storage_dir } = cluster;
+  const found: StorageDir[] = [];
+  if (file_storage_dir !== '' && (enabled.includes('file') || enabled.includes('mirror')))
+    found.push({
+      path: file_storage_dir,
+      shared: false,
+      label: `file storage directory ${file_storage_dir}`,
+      needed: true,
+    });
+  if (shared_file_storage_dir !== '' && enabled.includes('sharedfile'))
+    found.push({
+      path: shared_file_storage_dir,
+      shared: true,
+      label: `shared storage directory ${shared_file_storage_dir}`,
+      needed: state.list('disks').some(({ dev_type }) => dev_type === 'sharedfile'),
+    });
+  return found;
+}

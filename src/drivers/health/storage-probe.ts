@@ -1,0 +1,85 @@
+/** Finds out whether a storage directory works by using it: the mount table does not show a server or a disk that gave up. */
+import { randomUUID } from 'node:crypto';
+import { constants } from 'node:fs';
+import { join } from 'node:path';
+import { filesIn, isHanging, type OpenFile } from '../storage/storage-files.ts';
+import { DriverError, probe_file_prefix, type StorageProbe } from '../types.ts';
+
+const write_timeout_ms = 30_000;
+/** Linux's O_TMPFILE: a file without a name, which nobody sees and no crash leaves behind. */
+const unnamed_file = 0o20000000 | constants.O_DIRECTORY | constants.O_WRONLY;
+/** The write that is under way in each directory, so that a hanging one is not joined by more. */
+const writes = new Map<string, Promise<void>>();
+
+const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
+
+async function fill(file: OpenFile): Promise<void> {
+  await file.write(Buffer.from('Skein tests this directory. The file may be removed.\n'), 0);
+  await file.sync();
+}
+
+async function withMarker<T>(directory: string, use: (name: string) => Promise<T>): Promise<T> {
+  const files = filesIn(directory);
+  const name = `${probe_file_prefix}${randomUUID()}`;
+  try {
+    await files.withFile(join(directory, name), 'wx', fill);
+    return await use(name);
+  } finally {
+    // The first error is the one to report, and a marker that stays does no harm.
+    await files.rm(join(directory, name), { force: true }).catch(() => undefined);
+  }
+}
+
+async function write(directory: string): Promise<void> {
+  await filesIn(directory).statfs(directory);
+  try {
+    await filesIn(directory).withFile(directory, unnamed_file, fill);
+  } catch (error) {
+    // NFS and most FUSE file systems have no unnamed files.
+    if (!['ENOTSUP', 'EOPNOTSUPP', 'EISDIR'].includes(codeOf(error))) throw error;
+    await withMarker(directory, async () => undefined);
+  }
+}
+
+/** Writes and syncs a small file in `directory`. Rejects as `node:fs` does, or with a DriverError `timeout`. */
+export function tryWrite(directory: string): Promise<void> {
+  const written = writes.get(directory) ?? write(directory).finally(() => writes.delete(directory));
+  writes.set(directory, written);
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(
+      () => reject(new DriverError('timeout', `a write in "${directory}" has not finished`)),
+      write_timeout_ms,
+    );
+    written.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
+export const storage_probe: StorageProbe = {
+  async problemOf(directory) {
+    try {
+      await tryWrite(directory);
+      return null;
+    } catch (error) {
+      if (isHanging(error)) return { kind: 'hangs', text: 'does not answer: check its file server or disk' };
+      const code = codeOf(error);
+      // A full file system is reported by its free space.
+      if (code === 'ENOSPC' || code === 'EDQUOT') return null;
+      if (code === 'ENOENT') return { kind: 'missing', text: 'does not exist: create or mount it' };
+      const next =
+        code === 'EACCES' ? 'on NFS, export it with no_root_squash' : 'check its mount and the kernel log';
+      return { kind: 'fails', text: `cannot be written (${code || (error as Error).message}): ${next}` };
+    }
+  },
+  withMarker,
+  async hasMarker(directory, name) {
+    if (!name.startsWith(probe_file_prefix) || name.includes('/'))
+      throw new DriverError('invalid', `${JSON.stringify(name)}: expected the name of a marker file`);
+    try {
+      await filesIn(directory).access(join(directory, name));
+      return true;
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return false;
+      throw error;
+    }
+  },
+};

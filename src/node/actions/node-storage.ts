@@ -1,0 +1,103 @@
+/** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
+import { basename } from 'node:path';
+import { storageDirsOf } from '../../config/storage-dirs.ts';
+import { probe_file_prefix } from '../../drivers/types.ts';
+import type { NodeVerifyReport, StorageReport } from '../../ops/types.ts';
+import { storageOf } from '../drivers.ts';
+import { diskSpecs } from '../guest-spec.ts';
+import type { ActionWorld } from './types.ts';
+
+/** Asks a node whether it sees a marker file in the shared directory. */
+export const marker_method = 'storage.has-marker';
+const most_peers_asked = 2;
+
+export function hasMarker({ state, measures }: ActionWorld, name: string): Promise<boolean> {
+  const directory = state.get('cluster', 'cluster')?.shared_file_storage_dir ?? '';
+  if (measures.storage === undefined || directory === '') throw new Error('there is no shared directory');
+  return measures.storage.hasMarker(directory, name);
+}
+
+/** The other hosts of its group, beginning after itself. If each sees the files of the next, all share the directory. */
+function peersOf({ state, node_uuid }: ActionWorld): readonly string[] {
+  const group = state.get('nodes', node_uuid)?.group;
+  const peers = state
+    .list('nodes')
+    .filter((node) => node.group === group && node.vm_capable && !node.offline && node.health === 'member')
+    .map(({ uuid }) => uuid)
+    .sort();
+  return [...peers.filter((uuid) => uuid > node_uuid), ...peers.filter((uuid) => uuid < node_uuid)];
+}
+
+/** The uuid of a node that does not see a file written here; undefined if it does, or if none can tell. */
+async function notSharedWith(world: ActionWorld, directory: string): Promise<string | undefined> {
+  const peers = peersOf(world).slice(0, most_peers_asked);
+  if (peers.length === 0) return undefined;
+  const asked = world.measures.storage?.withMarker(directory, async (name) => {
+    for (const peer of peers) {
+      // An older agent does not know the question, and a node whose share hangs reports that itself.
+      const seen = await world.ask(peer, marker_method, { name }).catch(() => null);
+      if (seen !== null) return seen ? undefined : peer;
+    }
+    return undefined;
+  });
+  // A directory that is full takes no marker, and is reported for that.
+  return asked?.catch(() => undefined);
+}
+
+/** Instances of its group that run elsewhere and could not be failed over to it. */
+async function unseenInstances(world: ActionWorld, files: readonly string[]): Promise<readonly string[]> {
+  const { state, node_uuid } = world;
+  const group = state.get('nodes', node_uuid)?.group;
+  const listed = new Set(files);
+  const unseen: string[] = [];
+  for (const instance of state.list('instances')) {
+    const { disk_template, owner, forthcoming } = instance;
+    if (disk_template !== 'sharedfile' || forthcoming || owner.node === node_uuid) continue;
+    if (state.get('nodes', owner.node)?.group !== group) continue;
+    for (const spec of diskSpecs(state, instance)) {
+      // The listing may be older than the disk.
+      if (listed.has(String(spec.logical_id[1]))) continue;
+      if ((await storageOf(world.drivers, disk_template).info(spec)).exists) continue;
+      unseen.push(instance.name);
+      break;
+    }
+  }
+  return unseen;
+}
+
+export interface DirectoriesReport extends Pick<NodeVerifyReport, 'orphan_files' | 'free_mib'> {
+  readonly storage: Readonly<Record<string, StorageReport>>;
+}
+
+export async function lookAtDirectories(world: ActionWorld): Promise<DirectoriesReport> {
+  const { state, measures } = world;
+  const known_paths = new Set(state.list('disks').map((disk) => String(disk.logical_id[1] ?? '')));
+  const orphan_files: string[] = [];
+  const free_mib: Record<string, number> = {};
+  const storage: Record<string, StorageReport> = {};
+  for (const { path, shared } of storageDirsOf(state, world.node_uuid)) {
+    // An older leader knows only this sign of a directory that does not work.
+    free_mib[path] = 0;
+    const problem = measures.storage && (await measures.storage.problemOf(path));
+    if (problem) {
+      storage[path] = { problem };
+      continue;
+    }
+    try {
+      free_mib[path] = (await measures.disk(path)).free;
+      const files = await measures.filesUnder(path);
+      for (const file of files)
+        if (!known_paths.has(file) && !basename(file).startsWith(probe_file_prefix)) orphan_files.push(file);
+      if (!shared || measures.storage === undefined) continue;
+      const not_shared_with = await notSharedWith(world, path);
+      const unseen = await unseenInstances(world, files);
+      storage[path] = {
+        ...(not_shared_with !== undefined && { not_shared_with }),
+        ...(unseen.length > 0 && { unseen: { count: unseen.length, first: unseen.slice(0, 3) } }),
+      };
+    } catch (error) {
+      storage[path] = { problem: { kind: 'fails', text: `cannot be read: ${(error as Error).message}` } };
+    }
+  }
+  return { orphan_files, free_mib, storage };
+}

@@ -1,0 +1,18 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createStallWatch } from './stalls.ts';
+
+test('a copy is stalled after a minute without progress, until it advances or begins anew', () => {
+  let now_s = 0;
+  const mark = createStallWatch(() => now_s * 1000);
+  const stalled = (at_s: number, left_bytes: number) => {
+    now_s = at_s;
+    return mark([{ disk: 'd', left_bytes }])[0]?.stalled === true;
+  };
+  assert.deepEqual(
+    [stalled(0, 9), stalled(59, 9), stalled(60, 9), stalled(61, 8)],
+    [false, false, true, false],
+  );
+  mark([]);
+  assert.equal(stalled(200, 8), false);
+});

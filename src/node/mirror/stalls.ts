@@ -1,0 +1,24 @@
+/** Notices second copies that are being brought up to date and get no further, for `cluster verify`. */
+
+const stalled_after_ms = 60_000;
+
+interface Copying {
+  readonly disk: string;
+  readonly left_bytes: number;
+}
+
+/** Call the result with the copies that are under way, regularly. It marks those that have not advanced for a minute. */
+export function createStallWatch(now_ms: () => number) {
+  let last = new Map<string, { readonly left_bytes: number; readonly advanced_ms: number }>();
+  return <T extends Copying>(copies: readonly T[]): readonly (T & { readonly stalled?: true })[] => {
+    const before = last;
+    last = new Map();
+    return copies.map((copy) => {
+      const { disk, left_bytes } = copy;
+      const was = before.get(disk);
+      const advanced_ms = was === undefined || left_bytes < was.left_bytes ? now_ms() : was.advanced_ms;
+      last.set(disk, { left_bytes, advanced_ms });
+      return now_ms() - advanced_ms < stalled_after_ms ? copy : { ...copy, stalled: true };
+    });
+  };
+}
