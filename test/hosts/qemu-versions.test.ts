@@ -1,0 +1,131 @@
+/**
+ * Runs the tests of mirrors, migration, hotplug and post-copy with QEMU 10 on every host, and in a mixed cluster where
+ * guests go from this machine's QEMU 7.2 to QEMU 10. Scripts at the front of PATH choose the version for each host.
+ */
+import assert from 'node:assert/strict';
+import { execFile, execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, type TestContext, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { findProgram, requireProgram } from '../../src/drivers/process/program-path.ts';
+import { withHookedLab } from '../cluster/jobs-support.ts';
+import { cli, cliOk, rowOf, waitUntil } from '../cluster/support.ts';
+import { debianMirror, qemu10Programs } from './qemu10.ts';
+
+type Hosts = 'QEMU 10' | 'QEMU 7.2 to 10';
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const drivers = 'src/drivers/hypervisor/kvm';
+const file_timeout_ms = 280_000;
+const both: readonly Hosts[] = ['QEMU 10', 'QEMU 7.2 to 10'];
+
+/** Linux guests are slow under emulation, so of the cluster tests only those named by `only` run. */
+const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; readonly only?: string }[] = [
+  { file: 'test/cluster/mirror.test.ts', on: both, only: 'what is missing on the second host|its host dies' },
+  { file: 'test/cluster/mirror-migration.test.ts', on: both },
+  { file: 'test/cluster/hotplug.test.ts', on: both },
+  { file: 'test/cluster/postcopy.test.ts', on: both, only: 'it goes on before its memory is there' },
+  { file: `${drivers}/migration.test.ts`, on: both },
+  { file: `${drivers}/postcopy.test.ts`, on: both },
+  { file: `${drivers}/replica-migration.test.ts`, on: both },
+  { file: `${drivers}/platform.test.ts`, on: both },
+  { file: `${drivers}/own-errors.test.ts`, on: ['QEMU 10'] },
+];
+
+const own_qemu = await findProgram('qemu-system-x86_64');
+const mirror = own_qemu !== null && (await findProgram('apt-get')) !== null ? debianMirror() : undefined;
+const skip =
+  (process.getuid?.() !== 0 && 'needs root for the labs') ||
+  (mirror === undefined && 'needs qemu-system-x86 and a Debian mirror in the configuration of apt');
+const has_7_2 = own_qemu !== null && /version 7\.2\./.test(String(execFileSync(own_qemu, ['--version'])));
+
+/**
+ * A script that starts one of the two versions and notes which. A host is recognised by its run directory among the
+ * arguments: in a mixed cluster the lab's n3 and the target "b" of the driver tests have QEMU 10. As docs/upgrade.md
+ * advises for such a cluster, every guest gets the machine type of 7.2.
+ */
+function chooser(hosts: Hosts, old_program: string, new_program: string, log: string): string {
+  if (hosts === 'QEMU 10') return `#!/bin/sh\necho 10 >>'${log}'\nexec '${new_program}' "$@"\n`;
+  return `#!/bin/sh
+for word; do shift; [ "$word" = pc ] && word=pc-i440fx-7.2; set -- "$@" "$word"; done
+case "$*" in
+  *[/-]n3/* | */migration-*/b[/-]*) echo 10 >>'${log}'; exec '${new_program}' "$@" ;;
+  *) echo 7.2 >>'${log}'; exec '${old_program}' "$@" ;;
+esac
+`;
+}
+
+async function runOn(t: TestContext, hosts: Hosts, file: string, only: string | undefined): Promise<void> {
+  const qemu10 = qemu10Programs(mirror!);
+  const dir = mkdtempSync(join(tmpdir(), 'qemu-versions-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const log = join(dir, 'started');
+  for (const program of ['qemu-system-x86_64', 'qemu-storage-daemon']) {
+    const script = chooser(hosts, await requireProgram(program), join(qemu10, program), log);
+    writeFileSync(join(dir, program), script, { mode: 0o755 });
+  }
+  const { NODE_TEST_CONTEXT: _context, ...env } = process.env;
+  const argv = ['--test-reporter=tap', ...(only ? [`--test-name-pattern=${only}`] : []), file];
+  const options = { cwd: root, env: { ...env, PATH: `${dir}:${env['PATH']}` }, timeout: file_timeout_ms };
+  const output = await new Promise<string>((resolve, reject) =>
+    execFile(process.execPath, argv, options, (error, stdout) =>
+      error ? reject(new Error(`${error.message}\n${stdout}`)) : resolve(stdout),
+    ),
+  );
+  assert.match(output, /^# pass [1-9]/m, 'no test ran');
+  const versions = new Set(readFileSync(log, 'utf8').trim().split('\n'));
+  assert.deepEqual([...versions].sort(), hosts === 'QEMU 10' ? ['10'] : ['10', '7.2']);
+}
+
+describe('versions of QEMU', { skip, concurrency: 2 }, () => {
+  for (const { file, on, only } of runs) {
+    for (const hosts of on) {
+      const skip = hosts !== 'QEMU 10' && !has_7_2 && 'needs QEMU 7.2 on this machine, as on Debian 12';
+      test(`${hosts}: ${file}`, { skip }, (t) => runOn(t, hosts, file, only));
+    }
+  }
+});
+
+test('a guest that booted on QEMU 10 is not sent to 7.2, and its emulation is reported', {
+  skip: skip || (!has_7_2 && 'needs QEMU 7.2 on this machine, as on Debian 12'),
+}, async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'qemu-versions-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const script = `#!/bin/sh
+case "$*" in
+  *'-accel kvm'*) echo 'no KVM module' >&2; exit 1 ;;
+  *[/-]n2/*) exec '${own_qemu}' "$@" ;;
+  *) exec '${qemu10Programs(mirror!)}/qemu-system-x86_64' "$@" ;;
+esac
+`;
+  writeFileSync(join(dir, 'qemu-system-x86_64'), script, { mode: 0o755 });
+  const env = { PATH: `${dir}:${process.env['PATH']}`, SKEIN_ALLOW_EMULATION: 'no' };
+  const lab = await withHookedLab(t, { hypervisor: 'kvm', lease: 'default' }, env);
+  const run = (...argv: string[]) => cliOk(lab, 'n1', argv);
+  const web = () => rowOf(lab, 'n1', 'instance', 'web');
+  const add = ['instance', 'add', '-t', 'sharedfile', '--disk', '0:size=1m', '--no-install'];
+  // With a guest on each of the other two nodes, placement prefers n2.
+  for (const [name, node] of [
+    ['web', 'n3'],
+    ['other', 'n1'],
+  ] as const) {
+    await run(...add, '-B', 'memory=64m', '-n', node, name);
+    await run('instance', 'startup', name);
+  }
+  await waitUntil(async () => (await web())['accelerator'] === 'tcg', 'the accelerator to be listed');
+  assert.match(String((await rowOf(lab, 'n1', 'node', 'n3'))['accelerator_reason']), /no KVM module/);
+  const verified = await cli(lab, 'n1', ['cluster', 'verify']);
+  assert.notEqual(verified.code, 0);
+  assert.match(verified.stdout + verified.stderr, /web.*is emulated on node n3/);
+
+  const refused = await cli(lab, 'n1', ['instance', 'migrate', '-f', '-n', 'n2', 'web']);
+  assert.match(refused.stderr, /node n2 cannot take instance web: .*pc-i440fx-10.*unsupported machine type/);
+  await run('instance', 'migrate', '-f', 'web');
+  assert.equal((await web())['pnode'], 'n1');
+
+  await run('instance', 'modify', '-H', 'machine_version=pc-i440fx-10.0', 'web');
+  await run('instance', 'failover', '-f', '--shutdown-timeout', '0', 'web');
+  assert.equal((await web())['pnode'], 'n3');
+});

@@ -1,0 +1,87 @@
+/**
+ * Debian 13's QEMU 10 for tests, unpacked into the test cache. Nothing is installed: apt runs with a private state, and
+ * small shell scripts start the programs with Debian 13's own loader and libraries.
+ */
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+const programs = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img', 'qemu-nbd'];
+const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
+
+const run = (program: string, ...args: string[]): string =>
+  execFileSync(program, args, { encoding: 'utf8', timeout: 240_000, stdio: ['ignore', 'pipe', 'pipe'] });
+
+/** The Debian mirror in apt's configuration, or undefined if this machine has none. */
+export function debianMirror(): string | undefined {
+  if (!existsSync(keyring)) return undefined;
+  const found = run('apt-get', 'indextargets', '--format', '$(REPO_URI)', 'Label: Debian');
+  return found.split('\n')[0] || undefined;
+}
+
+function unpack(mirror: string, work: string): void {
+  const apt = join(work, 'apt');
+  for (const name of ['lists/partial', 'archives/partial', 'empty'])
+    mkdirSync(join(apt, name), { recursive: true });
+  writeFileSync(join(apt, 'status'), '');
+  writeFileSync(join(apt, 'sources.list'), `deb [signed-by=${keyring}] ${mirror} trixie main\n`);
+  const options = [
+    `Dir::State=${apt}`,
+    `Dir::State::status=${apt}/status`,
+    `Dir::Cache=${apt}`,
+    `Dir::Etc::sourcelist=${apt}/sources.list`,
+    `Dir::Etc::sourceparts=${apt}/empty`,
+    'Acquire::Languages=none',
+  ].flatMap((option) => ['-o', option]);
+  run('apt-get', ...options, 'update');
+  const packages = ['qemu-system-x86', 'qemu-utils'];
+  run('apt-get', ...options, 'install', '--yes', '--download-only', '--no-install-recommends', ...packages);
+  for (const name of readdirSync(join(apt, 'archives')).filter((each) => each.endsWith('.deb')))
+    run('dpkg-deb', '--extract', join(apt, 'archives', name), join(work, 'root'));
+  rmSync(apt, { recursive: true });
+}
+
+function wrapper(root: string, program: string): string {
+  const lib = `${root}/usr/lib/x86_64-linux-gnu`;
+  const firmware = ['share/qemu', 'share/seabios', 'lib/ipxe/qemu'].map((path) => `-L '${root}/usr/${path}'`);
+  return [
+    '#!/bin/sh',
+    `export QEMU_MODULE_DIR='${lib}/qemu'`,
+    `exec '${root}/loader/${program}' --library-path '${lib}' '${root}/usr/bin/${program}' \\`,
+    `  ${program.startsWith('qemu-system') ? firmware.join(' ') : ''} "$@"`,
+    '',
+  ].join('\n');
+}
+
+/** Returns a directory that holds QEMU 10's programs under their usual names. The first call downloads them. */
+export function qemu10Programs(mirror: string): string {
+  const cache = process.env['SKEIN_TEST_CACHE'] ?? join(tmpdir(), 'skein-test-cache');
+  const target = join(cache, 'qemu10');
+  if (existsSync(target)) return join(target, 'bin');
+  mkdirSync(cache, { recursive: true });
+  const work = mkdtempSync(`${target}-`);
+  try {
+    unpack(mirror, work);
+    mkdirSync(join(work, 'bin'));
+    mkdirSync(join(work, 'root/loader'));
+    for (const program of programs) {
+      // The loader runs under the program's name, because tests find processes by it.
+      symlinkSync('../usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2', join(work, 'root/loader', program));
+      writeFileSync(join(work, 'bin', program), wrapper(join(target, 'root'), program), { mode: 0o755 });
+    }
+    renameSync(work, target);
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+  return join(target, 'bin');
+}
