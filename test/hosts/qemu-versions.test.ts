@@ -21,16 +21,16 @@ const drivers = 'src/drivers/hypervisor/kvm';
 const file_timeout_ms = 280_000;
 const both: readonly Hosts[] = ['QEMU 10', 'QEMU 7.2 to 10'];
 
-/** Linux guests are slow under emulation, so of the cluster tests only those named by `only` run. */
+/** `only` selects tests of a file by name. All guests are boot sectors, except where Linux must release a device. */
 const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; readonly only?: string }[] = [
-  { file: 'test/cluster/mirror.test.ts', on: both, only: 'what is missing on the second host|its host dies' },
-  { file: 'test/cluster/mirror-migration.test.ts', on: both },
+  { file: 'test/hosts/mirrored-record-guest.ts', on: both },
   { file: 'test/cluster/hotplug.test.ts', on: both },
   { file: 'test/cluster/postcopy.test.ts', on: both, only: 'it goes on before its memory is there' },
   { file: `${drivers}/migration.test.ts`, on: both },
   { file: `${drivers}/postcopy.test.ts`, on: both },
   { file: `${drivers}/replica-migration.test.ts`, on: both },
   { file: `${drivers}/platform.test.ts`, on: both },
+  { file: `${drivers}/hotplug.test.ts`, on: ['QEMU 10'] },
   { file: `${drivers}/own-errors.test.ts`, on: ['QEMU 10'] },
 ];
 
