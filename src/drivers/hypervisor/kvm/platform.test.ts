@@ -34,6 +34,9 @@ test('a host refuses a machine type, accelerator or CPU that it cannot provide',
     check({ ...copy.hvparams, kvm_extra: '-cpu qemu64,-cx16' }, platform),
     /flags cx16 \(/,
   );
+  // The model has this flag, but the emulator cannot provide it.
+  const skylake = { ...platform, cpu_vendor: 'GenuineIntel', cpu_flags: ['avx512f', 'sse4.2'] };
+  await assert.rejects(check({ cpu_type: 'Skylake-Server' }, skylake), /flags avx512f \(/);
   assert.deepEqual(await readdir(target.dir), [], 'the trials leave nothing behind');
 });
 

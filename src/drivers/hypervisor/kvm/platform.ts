@@ -24,22 +24,29 @@ const max_flags_named = 12;
 /** These follow from the number of virtual CPUs, not from the host. */
 const topology_flags: ReadonlySet<string> = new Set(['ht', 'cmp-legacy']);
 
-/** The vendor and the enabled flags of the first virtual CPU. */
+/**
+ * The vendor and the enabled flags of the first virtual CPU. QEMU expands a model with the options of `-cpu` and of the
+ * machine type, but does not remove what the host lacks. Asking for each flag would take seconds under a busy guest.
+ */
 export async function cpuOf(client: QmpClient): Promise<Cpu> {
   const cpus = await client.execute('query-cpus-fast', undefined, command_timeout_ms);
   const path = (cpus as { 'qom-path'?: string }[])[0]?.['qom-path'];
-  // Expanding the empty model lists every flag that this QEMU knows, each under one name.
-  const base = { type: 'static', model: { name: 'base' } };
-  const expanded = await client.execute('query-cpu-model-expansion', base, command_timeout_ms);
-  const known = (expanded as { model?: { props?: Record<string, unknown> } }).model?.props;
-  if (path === undefined || known === undefined)
-    throw new DriverError('failed', 'QEMU did not report the path or the flags of its virtual CPU');
   const get = (property: string): Promise<unknown> =>
     client.execute('qom-get', { path, property }, command_timeout_ms);
-  const names = Object.keys(known).filter((name) => known[name] === false && !topology_flags.has(name));
-  const values = await Promise.all(names.map(get));
-  const cpu_flags = names.filter((_name, at) => values[at] === true).sort();
-  return { cpu_vendor: String(await get('vendor')), cpu_flags };
+  const model = { name: String(await get('type')).replace(/-x86_64-cpu$/, '') };
+  const expanded = await client.execute(
+    'query-cpu-model-expansion',
+    { type: 'static', model },
+    command_timeout_ms,
+  );
+  const asked = (expanded as { model?: { props?: Record<string, unknown> } }).model?.props;
+  const lacking = await get('unavailable-features');
+  if (asked === undefined || !Array.isArray(lacking))
+    throw new DriverError('unsupported', 'QEMU did not report the flags of its virtual CPU');
+  const cpu_flags = Object.keys(asked).filter(
+    (name) => asked[name] === true && !lacking.includes(name) && !topology_flags.has(name),
+  );
+  return { cpu_vendor: String(await get('vendor')), cpu_flags: cpu_flags.sort() };
 }
 
 /** The options that decide on the machine and the CPU. `kvm_extra` comes last on a guest's command line, so it wins. */
