@@ -15,7 +15,7 @@ import { takeKeeperLock } from './keeper-lock.ts';
 import { first_delay_ms } from './restart-policy.ts';
 import { inhibitSleep, takePriority } from './standing.ts';
 import { delegatedCgroup } from './unit-cgroup.ts';
-import { findWatchdog, mayBeRunning } from './watchdog-device.ts';
+import { findWatchdog, isLeftRunning } from './watchdog-device.ts';
 
 interface Arguments {
   readonly data_dir: string;
@@ -92,7 +92,7 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
   const boot = beginBoot(data_dir, readBootId(process.env));
   const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1, delegatedCgroup());
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
-  const swept = sweepLeftovers(freezer, mayBeRunning(path));
+  const swept = sweepLeftovers(freezer, isLeftRunning(path));
   const watchdog = findWatchdog(path, watchdogSeconds(process.env));
   log('keeper started', {
     pid: process.pid,

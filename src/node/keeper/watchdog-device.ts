@@ -71,7 +71,7 @@ export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
   if (about('nowayout') !== '0') return cannotBeStopped(path);
   const trouble = setTimeout_s(path, wanted_s);
   // One that a dead keeper left running was stopped by that.
-  if (mayBeRunning(path)) return none(`${path} is in use, by systemd's RuntimeWatchdogSec perhaps${trouble}`);
+  if (isLeftRunning(path)) return none(`${path} is in use, by systemd's RuntimeWatchdogSec perhaps${trouble}`);
   return usable(path, about('identity') ?? basename(sysfsDirectory(path)), about('timeout'), trouble);
 }
 
@@ -126,7 +126,7 @@ function isIpmi(path: string): boolean {
  * Whether it may be running before this keeper has opened it: an earlier one died while it guarded something, or somebody else
  * has it. The IPMI driver does not tell, so its watchdog is assumed to run.
  */
-export function mayBeRunning(path: string): boolean {
+export function isLeftRunning(path: string): boolean {
   return isIpmi(path) || read(join(sysfsDirectory(path), 'state')) === 'active';
 }
 
