@@ -3,7 +3,7 @@
  * checks (support/kvm-host-checks.ts). The last of them has the watchdog reset it.
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -27,6 +27,8 @@ test('a host with KVM and an IPMI watchdog', { skip: await whyNoEmulatedHost() }
     platform: 'node',
     format: 'esm',
   });
+  // The KVM driver looks for it beside its own bundle.
+  copyFileSync(path('../../dist/storage-helper.mjs'), join(dir, 'storage-helper.mjs'));
   const keepers = [path('../../dist/keeper.cjs'), ...(no_old_keeper ? [] : [join(dir, 'dist/keeper.cjs')])];
   const { status, output } = await runInEmulatedHost(
     [process.execPath, checks, ...keepers],
