@@ -3,7 +3,7 @@
  * qemu-versions.test.ts runs this file with each choice of QEMU versions.
  */
 import assert from 'node:assert/strict';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff } from '../../cli/lab/faults.ts';
@@ -23,7 +23,8 @@ test('a mirrored guest migrates without a restart, and fails over with all of it
     );
   const writesOn = async (node: string): Promise<void> => {
     await waitUntil(async () => (await runsOnce(lab, 'n1', instance)).node === node, `the guest on ${node}`);
-    await waitUntil(() => said(node, 'A').length > 3, `records on ${node}`);
+    const log = join(lab.node(node).run_dir, 'kvm', instance, 'console.log');
+    await waitUntil(() => existsSync(log) && said(node, 'A').length > 3, `records on ${node}`);
   };
 
   const disk = ['-t', 'mirror', '--disk', `0:size=${record_disk_mib}m`, '--no-install'];
