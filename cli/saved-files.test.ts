@@ -104,7 +104,8 @@ test('a secret that could be meant in two ways is refused, and not repeated', as
 
 test('utilisation: tabs separate too, and a file that names no instance gets a warning', async () => {
   assert.deepEqual(await run(utilisation, 'a\t5\t1  1\t1\n'), await run(utilisation, 'a 5 1 1 1\n'));
-  assert.match((await run(utilisation, 'x 5 1 1 1\n')).err, /no line of .* names an instance/);
+  for (const text of ['x 5 1 1 1\n', ''])
+    assert.match((await run(utilisation, text)).err, /no line of .* names an instance/);
 });
 
 test('a dump without the blank line before its policies is refused', async () => {

@@ -38,7 +38,7 @@ export async function loadCluster(options: CommonOptions, world: World): Promise
   try {
     const read = await readCluster(options, world);
     if (
-      measured.size > 0 &&
+      options.utilisation_file !== null &&
       options.verbosity !== 0 &&
       !read.instances.some(({ name }) => measured.has(name))
     )

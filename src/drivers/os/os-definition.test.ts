@@ -156,3 +156,8 @@ test('its lists are read however they were saved; Latin-1 is refused only in a n
   assert.equal((await read({ 'parameters.list': Buffer.from('size Größe\n', 'latin1') })).valid, true);
   assert.match((await read({ 'variants.list': Buffer.from('groß\n', 'latin1') })).reason, /not UTF-8/);
 });
+
+test('scripts with Windows line ends are refused with that cause', async () => {
+  for (const first of ['#!/bin/sh', '#!/usr/bin/env bash'])
+    assert.match((await read({ create: `${first}\r\ntrue\r\n` })).reason, /CRLF/);
+});

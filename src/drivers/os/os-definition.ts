@@ -61,6 +61,18 @@ async function requireScript(directory: string, name: string): Promise<void> {
         error.code === 'EACCES' ? `script "${name}" is not executable` : `${path}: ${error.message}`,
       );
     });
+  if (name === 'create') await refuseCrlf(path);
+}
+
+/** The kernel takes the carriage return for a part of the interpreter's name, and reports only "No such file". */
+async function refuseCrlf(path: string): Promise<void> {
+  const head = await filesFor(path)
+    .withFile(path, 'r', (file) => file.read(128, 0))
+    .catch((error: Error) => {
+      throw new Invalid(`${path}: ${error.message}`);
+    });
+  if (/^#! *(\S+\/env +)?\S+\r\n/.test(head.toString('latin1')))
+    throw new Invalid('script "create" has Windows line ends (CRLF): convert the scripts with dos2unix');
 }
 
 async function apiVersions(directory: string): Promise<readonly number[]> {

@@ -105,3 +105,14 @@ test('a guest that runs though it should not is found out; names change all the 
   ]);
   assert.equal(world.nodes.get(node_uuid(1))!.disks.size, 1);
 });
+
+test('a stored name that the rule for new names refuses does not block other changes', async () => {
+  const world = led();
+  await modify(world, { nics: [['add', {}]] });
+  const { uuid, nics } = web(world);
+  const named = [{ ...nics[0]!, name: 'a|b' }];
+  world.apply({ type: 'instance-nics', time: 1, uuid, nics: named });
+  await modify(world, { nics: [['modify', 0, { link: 'br7' }]] });
+  assert.deepEqual([web(world).nics[0]?.name, web(world).nics[0]?.nicparams.link], ['a|b', 'br7']);
+  assert.match(String(await modify(world, { nics: [['modify', 0, { name: 'c|d' }]] })), /not a valid name/);
+});
