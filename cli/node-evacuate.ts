@@ -88,7 +88,8 @@ export async function evacuateCommand(
       ? `node ${node} is drained: nothing new comes there`
       : `node ${node} is not drained by this, and takes new instances; to change that: skein node modify ${node} --drained yes`;
   const status = await submitJobs(session, [[op]], submit);
-  if (status === exit_status.ok) session.terminal.err(`${hint}\n`);
+  const takes_nothing = row.offline === true || row.health === 'lost' || row.health === 'fenced';
+  if (status === exit_status.ok && !takes_nothing) session.terminal.err(`${hint}\n`);
   return status;
 }
 

@@ -207,7 +207,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       throw new ApiFailure(
         'exists',
         `this host is a member of cluster ${member.file.cluster_name} already`,
-        'skein status',
+        'skein status; if it was removed from that cluster while it was down: skein node leave --force',
       );
     if (stood) throw new ApiFailure('exists', supersededText(stood), superseded_next);
     if (changing)

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
 
-const release = '38cd619';
+export const release = '38cd619';
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
 const timeout = 60_000;
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
-import { cli, cliOk, killAgent, leaderOf, othersThan, waitUntil, withLab } from '../cluster/support.ts';
-import { addGuest, countedOn } from '../cluster/support-guest.ts';
+import { cli, cliOk, killAgent, leaderOf, othersThan, withLab } from '../cluster/support.ts';
+import { addGuest, countOnConsole } from '../cluster/support-guest.ts';
 
 const skip =
   (process.getuid?.() !== 0 && 'needs root') || (!existsSync('/usr/bin/qemu-system-x86_64') && 'needs QEMU');
@@ -24,11 +24,11 @@ test('a guest boots, and keeps running when the leader’s agent dies', {
   assert.equal(no_bridge.code, 1);
   assert.match(no_bridge.stdout, /^ERROR +bridge: .*br9.*\n +Fix: ip link add br9 type bridge/m);
 
-  await waitUntil(() => countedOn(lab, home, 'web1') > 0, 'the guest to count', 180_000);
+  const [before = 0] = await countOnConsole(lab, other, 'web1', 1, 180_000);
   await killAgent(lab, leader);
   await cliOk(lab, other, ['tag', 'add', 'cluster', 'after-the-kill']);
-  const count = countedOn(lab, home, 'web1');
-  await waitUntil(() => countedOn(lab, home, 'web1') > count, 'the guest to count on');
+  const [after = 0] = await countOnConsole(lab, other, 'web1', 1);
+  assert.ok(after > before, `the guest counted ${before}, and then ${after}`);
   assert.match(
     await cliOk(lab, other, ['instance', 'list', '-o', 'pnode,status']),
     new RegExp(`${home} +running`),
