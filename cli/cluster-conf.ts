@@ -63,10 +63,10 @@ export function registerConf(cluster: Command, wrap: Wrap): void {
       wrap(async (session) => {
         const info = await session.call('queue.info', {});
         if (session.globals.json) session.printJson(info);
-        else
-          session.print(
-            `The drain flag is ${info.drained ? 'set' : 'unset'}; ${info.running} jobs run, ${info.waiting} wait`,
-          );
+        else {
+          const jobs = session.globals.ganeti ? '' : `; ${info.running} jobs run, ${info.waiting} wait`;
+          session.print(`The drain flag is ${info.drained ? 'set' : 'unset'}${jobs}`);
+        }
       }),
     );
   addSubmitOptions(cluster.command('deactivate-master-ip'))

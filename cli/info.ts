@@ -23,7 +23,7 @@ function readable(row: Row): Record<string, unknown> {
   return shown;
 }
 
-/** Rows by name; every name must exist. `all` permits no names. `shown`: the lines of a row. */
+/** Rows by name; every name must exist. `all` permits no names. `shown`: the lines of a row. `between`: those between two rows. */
 export async function printInfo(
   session: Session,
   resource: QueryKind,
@@ -31,6 +31,7 @@ export async function printInfo(
   all: boolean,
   stale: boolean,
   shown: (row: Row) => readonly string[] = (row) => dumpLines(readable(row)),
+  between: readonly string[] = [''],
 ): Promise<void> {
   if (names.length === 0 && !all) {
     throw usageError(`${resource} info: nothing was named`, `skein ${resource} info NAME, or --all`);
@@ -47,7 +48,7 @@ export async function printInfo(
     return;
   }
   rows.forEach((row, at) => {
-    if (at > 0) session.print('');
+    for (const line of at > 0 ? between : []) session.print(line);
     session.printLines(shown(row));
   });
 }

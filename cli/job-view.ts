@@ -8,6 +8,7 @@ import { ApiCallError } from '../src/node/api-client.ts';
 import type { JobEvent } from '../src/node/api-types.ts';
 import { printable } from '../src/text/escape.ts';
 import { CliError, type ExitStatus, exit_status } from './exit-status.ts';
+import { ctime } from './ganeti/ctime.ts';
 import { isFinal, jobSummary, logText, opAdvice, opError } from './job-text.ts';
 import { retry_pauses_ms, type Session } from './session.ts';
 import type { Terminal } from './terminal.ts';
@@ -35,12 +36,15 @@ export class JobView {
   private readonly terminal: Terminal;
   private readonly live: boolean;
   private readonly show_log: boolean;
+  private readonly as_ganeti: boolean;
   private readonly seen = new Map<number, number>();
   private readonly waits = new Set<string>();
   private status: string | null = null;
   private shown = '';
 
-  constructor(terminal: Terminal, show_log = true) {
+  /** @param as_ganeti the log goes to standard output, in Ganeti's form */
+  constructor(terminal: Terminal, show_log = true, as_ganeti = false) {
+    this.as_ganeti = as_ganeti;
     this.terminal = terminal;
     this.show_log = show_log;
     this.live = terminal.err_is_tty;
@@ -66,6 +70,10 @@ export class JobView {
       for (const [serial, [seconds], kind, text] of op.log) {
         if (serial <= last) continue;
         this.seen.set(at, serial);
+        if (this.as_ganeti) {
+          this.line(`${ctime(seconds)} ${kind === 'warning' ? ' - WARNING: ' : ''}${logText(text)}`, 'out');
+          continue;
+        }
         const time = new Date(seconds * 1000).toISOString().slice(11, 19);
         this.line(`${time} ${kind === 'warning' ? 'WARNING: ' : ''}${logText(text)}`);
       }
@@ -76,10 +84,10 @@ export class JobView {
   }
 
   /** A line above the status line. */
-  line(text: string): void {
+  line(text: string, stream: 'out' | 'err' = 'err'): void {
     const shown = this.shown;
     this.setShown('');
-    this.terminal.err(`${text}\n`);
+    this.terminal[stream](`${text}\n`);
     this.setShown(shown);
   }
 
@@ -97,9 +105,15 @@ export class JobView {
 
 export type Watched = { readonly type: 'ended'; readonly job: Job } | { readonly type: 'detached' };
 
-/** Follows a job to its end, over new connections when one breaks (bounded), or until Ctrl-C. `show_log`: its log lines too. */
-export async function watchJob(session: Session, id: number, show_log = true): Promise<Watched> {
-  const view = new JobView(session.terminal, show_log);
+/** Follows a job to its end, over new connections when one breaks (bounded), or until Ctrl-C. `show_log`: its log lines too. `prints_data`: never on standard output. */
+export async function watchJob(
+  session: Session,
+  id: number,
+  show_log = true,
+  prints_data = false,
+): Promise<Watched> {
+  const { ganeti = false, json = false } = session.globals;
+  const view = new JobView(session.terminal, show_log, ganeti && !json && !prints_data);
   const detached = Promise.withResolvers<Watched>();
   const state = { detached: false };
   const undo = session.terminal.onInterrupt(() => {

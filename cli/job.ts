@@ -94,8 +94,13 @@ async function cancel(
   return answers.every(({ canceled }) => canceled) ? exit_status.ok : exit_status.failure;
 }
 
-async function watch(session: Session, id: number): Promise<ExitStatus> {
-  const watched = await watchJob(session, id);
+/** @param announce false: it only waits, as `gnt-job wait` does */
+async function watch(session: Session, id: number, announce: boolean): Promise<ExitStatus> {
+  if (session.globals.ganeti && !session.globals.json && announce) {
+    const head = `Output from job ${id} follows`;
+    session.printLines([head, '-'.repeat(head.length)]);
+  }
+  const watched = await watchJob(session, id, announce);
   if (watched.type === 'detached') {
     session.terminal.err(`\nThe job goes on. To see it again: skein job watch ${id}\n`);
     return exit_status.failure;
@@ -142,7 +147,11 @@ export const register: Register = (program, wrap) => {
     .alias('wait')
     .description('follow a job to its end; its exit status is the job’s')
     .argument('<job>')
-    .action(wrap((session, id: string) => watch(session, jobId(id))));
+    .action(
+      wrap((session, id: string) =>
+        watch(session, jobId(id), !(session.globals.ganeti && job.args[0] === 'wait')),
+      ),
+    );
   job
     .command('cancel')
     .description(
@@ -178,7 +187,8 @@ export const register: Register = (program, wrap) => {
       wrap(async (session, ids: string[]) => {
         const { archived } = await session.call('job.archive', { jobs: ids.map(jobId) });
         if (session.globals.json) session.printJson({ archived });
-        else session.print(`${archived} of ${ids.length} archived`);
+        else if (!session.globals.ganeti) session.print(`${archived} of ${ids.length} archived`);
+        else if (archived < ids.length) session.terminal.err(`${archived} of ${ids.length} archived\n`);
         return archived === ids.length ? exit_status.ok : exit_status.failure;
       }),
     );
@@ -191,6 +201,7 @@ export const register: Register = (program, wrap) => {
         const age_s = age === 'all' ? 0 : parseDuration(age, 'age');
         const { archived } = await session.call('job.autoarchive', { age_s });
         if (session.globals.json) session.printJson({ archived });
+        else if (session.globals.ganeti) session.print(`Archived ${archived} jobs, 0 unchecked left`);
         else session.print(`${archived} archived`);
       }),
     );

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { OpInput } from '../src/config/model.ts';
 import { confirm } from './confirm.ts';
-import type { ExitStatus } from './exit-status.ts';
+import { type ExitStatus, exit_status } from './exit-status.ts';
 import { addMigrationOptions, type MigrationOptions, migrationParams } from './migration-options.ts';
 import type { Session } from './session.ts';
 import { childJobs, submitJobs } from './submit.ts';
@@ -21,6 +21,13 @@ export async function nodeMigrateCommand(
   options: MigrationOptions,
 ): Promise<ExitStatus> {
   const op: OpInput = { OP_ID: 'OP_NODE_MIGRATE', node_name: name, ...migrationParams(options) };
+  if (session.globals.ganeti && !session.globals.json) {
+    const node = await session.queryOne('node', name);
+    if (node.pinst_cnt === 0) {
+      session.print(`No primary instances on node ${node.name}, exiting.`);
+      return exit_status.ok;
+    }
+  }
   if (!options.force) {
     const node = (await session.queryOne('node', name)).name;
     const rows = await session.query('instance', [], false, ['name', 'pnode', 'admin_state']);

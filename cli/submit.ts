@@ -5,6 +5,7 @@
 import type { Command } from 'commander';
 import type { Job, OpInput } from '../src/config/model.ts';
 import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
+import type { JobLines } from './ganeti/job-lines.ts';
 import { reportEnd, watchJob } from './job-view.ts';
 import type { Session } from './session.ts';
 
@@ -79,15 +80,20 @@ export async function submitJobs(
       reason,
     })),
   });
+  const { ganeti, json } = session.globals;
+  const lines = ganeti && !json ? (await import('./ganeti/job-lines.ts')).jobLines(session.called, jobs) : {};
   if (options.submit || options.printJobid) {
-    if (options.submit && session.globals.json) session.printJson({ jobs: answer.jobs });
-    else for (const id of answer.jobs) session.print(String(id));
+    const { submitted = String } = options.printJobid ? {} : lines;
+    if (options.submit && json) session.printJson({ jobs: answer.jobs });
+    else session.printLines(answer.jobs.map((id, at) => submitted(id, at)));
   }
   if (options.submit) {
     if (options.sayJobId) for (const id of answer.jobs) terminal.err(`JobID: ${id}\n`);
     return exit_status.ok;
   }
-  const status = await waitForJobs(session, answer.jobs, options.dryRun ? {} : following);
+  const status = await (options.dryRun
+    ? waitForJobs(session, answer.jobs, {}, {})
+    : waitForJobs(session, answer.jobs, following, lines));
   if (options.dryRun && status === exit_status.ok) terminal.err('this was a dry run: nothing was changed\n');
   return status;
 }
@@ -96,12 +102,20 @@ async function waitForJobs(
   session: Session,
   submitted: readonly number[],
   { onSuccess, show_log = true, left }: Following,
+  lines: JobLines,
 ): Promise<ExitStatus> {
+  const say = (said: readonly string[] = []): void => {
+    for (const line of said) session.print(line);
+  };
+  // A table or a document on standard output is not mixed with the log.
+  const prints_data = onSuccess !== undefined && lines.result === undefined;
+  say(lines.begun?.(submitted, false));
   const ids = [...submitted];
   const ended: Job[] = [];
   let status: ExitStatus = exit_status.ok;
   for (const [at, id] of ids.entries()) {
-    const watched = await watchJob(session, id, show_log);
+    say(lines.waiting?.(id, at));
+    const watched = await watchJob(session, id, show_log, prints_data);
     if (watched.type === 'detached') {
       const rest = ids.slice(at);
       session.terminal.err(
@@ -115,9 +129,13 @@ async function waitForJobs(
       status = own;
       continue;
     }
-    if (!session.globals.json) onSuccess?.(watched.job);
-    ids.push(...(left?.(watched.job) ?? []));
+    if (lines.result) say(lines.result(watched.job));
+    else if (!session.globals.json) onSuccess?.(watched.job);
+    const more = left?.(watched.job) ?? [];
+    say(lines.begun?.(more, true));
+    ids.push(...more);
   }
+  say(lines.closing?.(ended));
   if (session.globals.json) session.printJson(ids.length === 1 ? ended[0] : ended);
   return status;
 }

@@ -2,12 +2,12 @@
 import type { Command } from 'commander';
 import type { Job } from '../../src/config/model.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../exit-status.ts';
-import { formatTime } from '../fields.ts';
 import type { Wrap } from '../register.ts';
 import { resumeRepair, suspendRepair } from '../repair.ts';
 import type { Session } from '../session.ts';
 import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../submit.ts';
 import { searchTags } from '../tag.ts';
+import { ctime } from './ctime.ts';
 import { addEpo } from './epo.ts';
 
 /** The name of the node that leads, as the cluster agrees now. */
@@ -53,12 +53,14 @@ async function watcher(session: Session, word: string, duration: string | undefi
       const status = await resumeRepair(session, [], {});
       if (status !== exit_status.ok) return status;
     }
+    session.print('The watcher is no longer paused.');
+    return exit_status.ok;
   } else if (word !== 'info') {
     throw usageError(`watcher "${word}" is not known`, 'pause TIME, continue or info');
   }
   const until_s = await pausedUntil(session);
   if (until_s === null) session.print('The watcher is not paused.');
-  else session.print(`The watcher is paused until ${formatTime(until_s)} UTC.`);
+  else session.print(`The watcher is paused until ${ctime(until_s)}.`);
   return exit_status.ok;
 }
 

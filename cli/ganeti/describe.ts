@@ -1,26 +1,29 @@
 /** What Ganeti's `info` commands tell of an object, under the words that scripts look for. Pure. */
 import { formatTime, type Row } from '../fields.ts';
 import { formatSize } from '../sizes.ts';
+import { pythonText } from './job-lines.ts';
 
 export type Dict = Readonly<Record<string, unknown>>;
 const dict = (value: unknown): Dict => (value ?? {}) as Dict;
 const list = (value: unknown): readonly unknown[] => (value ?? []) as readonly unknown[];
 
-/** Ganeti is written in Python, and so are its yes, no and nothing. */
-export function asPython(value: unknown): unknown {
-  if (value === null || value === undefined) return 'None';
-  if (typeof value === 'boolean') return value ? 'True' : 'False';
-  if (Array.isArray(value)) return value.map(asPython);
-  if (typeof value !== 'object') return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, asPython(item)]));
+const joined = (value: unknown): string => list(value).join(', ');
+
+/** Ganeti prints parameters in the order of their names, at every level. */
+function sorted(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return Object.fromEntries(entries.map(([key, item]) => [key, sorted(item)]));
 }
 
 /** All parameters; those that were not set here as `default (64)`. */
 const withDefaults = (filled: unknown, custom: unknown): Dict =>
   Object.fromEntries(
-    Object.entries(dict(filled)).map(([key, value]) => [
+    Object.entries(dict(sorted(filled))).map(([key, value]) => [
       key,
-      Object.hasOwn(dict(custom), key) ? value : `default (${asPython(value)})`,
+      Object.hasOwn(dict(custom), key)
+        ? value
+        : `default (${Array.isArray(value) ? joined(value) : pythonText(value)})`,
     ]),
   );
 
@@ -43,15 +46,15 @@ function describeInstance(row: Row): Dict {
       { secondaries: secondaries.join(', ') },
     ],
     'Operating system': row.os,
-    'Operating system parameters': { ...dict(row.osparams), ...dict(row.osparams_private) },
+    'Operating system parameters': sorted({ ...dict(row.osparams), ...dict(row.osparams_private) }),
     'Allocated network port': row.network_port,
     Hypervisor: row.hypervisor,
     'Hypervisor parameters': withDefaults(row.hvparams, row.custom_hvparams),
-    'Back-end parameters': {
+    'Back-end parameters': sorted({
       ...withDefaults(row.beparams, row.custom_beparams),
       // Its name before there were two.
-      memory: withDefaults(row.beparams, row.custom_beparams).maxmem,
-    },
+      memory: withDefaults(row.beparams, {}).maxmem,
+    }),
     NICs: list(row['nic.macs']).map((mac, at) => {
       const of = (field: string) => list(row[field])[at];
       const more = String(of('nic.addresses') ?? '')
@@ -61,7 +64,7 @@ function describeInstance(row: Row): Dict {
         [`nic/${at}`]: '',
         MAC: mac,
         IP: of('nic.ips'),
-        ...(more.length > 0 && { 'further IPs': more }),
+        ...(more.length > 0 && { 'further IPs': joined(more) }),
         mode: of('nic.modes'),
         link: of('nic.links'),
         vlan: of('nic.vlans') ?? '',
@@ -74,12 +77,12 @@ function describeInstance(row: Row): Dict {
     Disks: list(row['disk.sizes']).map((size, at) => ({
       [`disk/${at}`]: `${row.disk_template}, size ${formatSize(Number(size), 'h')}`,
       'access mode': list(row['disk.modes'])[at],
-      logical_id: list(row['disk.paths'])[at],
-      'on primary': list(row['disk.paths'])[at],
+      logical_id: `['loop', '${list(row['disk.paths'])[at]}']`,
+      'on primary': `${list(row['disk.paths'])[at]} (N/A:N/A)`,
       name: list(row['disk.names'])[at],
       UUID: list(row['disk.uuids'])[at],
     })),
-    Tags: row.tags,
+    ...(list(row.tags).length > 0 && { Tags: joined(row.tags) }),
   };
 }
 
@@ -141,14 +144,14 @@ export function describeCluster(info: Dict): Dict {
     'Modification time': formatTime(info.mtime),
     'Master node': info.master,
     'Architecture (this node)': `${list(info.architecture)[0]} (${list(info.architecture)[1]})`,
-    Tags: list(info.tags).length === 0 ? '(none)' : info.tags,
+    Tags: list(info.tags).length === 0 ? '(none)' : joined(info.tags),
     'Default hypervisor': info.default_hypervisor,
-    'Enabled hypervisors': info.enabled_hypervisors,
-    'Hypervisor parameters': info.hvparams,
-    'OS-specific hypervisor parameters': info.os_hvp,
-    'OS parameters': info.osparams,
-    'Hidden OSes': info.hidden_os,
-    'Blacklisted OSes': info.blacklisted_os,
+    'Enabled hypervisors': joined(info.enabled_hypervisors),
+    'Hypervisor parameters': sorted(info.hvparams),
+    'OS-specific hypervisor parameters': sorted(info.os_hvp),
+    'OS parameters': sorted(info.osparams),
+    'Hidden OSes': joined(info.hidden_os),
+    'Blacklisted OSes': joined(info.blacklisted_os),
     'Cluster parameters': {
       'candidate pool size': info.candidate_pool_size,
       'maximal number of jobs running simultaneously': info.max_running_jobs,
@@ -166,15 +169,15 @@ export function describeCluster(info: Dict): Dict {
       'default instance allocator': info.default_iallocator,
       'primary ip version': info.primary_ip_version,
       'preallocation wipe disks': info.prealloc_wipe_disks,
-      'enabled disk templates': info.enabled_disk_templates,
+      'enabled disk templates': joined(info.enabled_disk_templates),
       'install image': info.install_image,
       'instance communication network': info.instance_communication_network,
       'enabled user shutdown': info.enabled_user_shutdown,
     },
-    'Default node parameters': info.ndparams,
-    'Default instance parameters': info.beparams,
-    'Default nic parameters': info.nicparams,
-    'Default disk parameters': info.diskparams,
+    'Default node parameters': sorted(info.ndparams),
+    'Default instance parameters': sorted(info.beparams),
+    'Default nic parameters': sorted(info.nicparams),
+    'Default disk parameters': sorted(info.diskparams),
     'Instance policy - limits for instances': describePolicy(info.ipolicy, info.ipolicy),
   };
 }
@@ -183,13 +186,14 @@ export function describeCluster(info: Dict): Dict {
 function describePolicy(filled: unknown, custom: unknown = filled): Dict {
   const { minmax, std, 'disk-templates': templates, ...ratios } = withDefaults(filled, custom);
   const bounds = Array.isArray(minmax) ? minmax : list(dict(filled).minmax);
+  const specs = (values: unknown) => (Array.isArray(minmax) ? sorted(values) : withDefaults(values, {}));
   return {
     'bounds specs': bounds.map((pair, at) => ({
-      [`min/${at}`]: dict(pair).min,
-      [`max/${at}`]: dict(pair).max,
+      [`min/${at}`]: specs(dict(pair).min),
+      [`max/${at}`]: specs(dict(pair).max),
     })),
-    ...(custom === filled ? { std } : {}),
-    'allowed disk templates': templates,
+    ...(custom === filled ? { std: sorted(std) } : {}),
+    'allowed disk templates': Array.isArray(templates) ? joined(templates) : templates,
     ...ratios,
   };
 }
@@ -202,53 +206,10 @@ function describeGroup(row: Row): Dict {
     'Disk parameters': Object.fromEntries(
       Object.entries(dict(row.diskparams)).map(([template, filled]) => [
         template,
-        withDefaults(filled, custom[template]),
+        Object.keys(dict(filled)).length === 0 ? 'default ({})' : withDefaults(filled, custom[template]),
       ]),
     ),
     'Instance policy': describePolicy(row.ipolicy, dict(row.custom_ipolicy)),
-  };
-}
-
-/** Addresses in a line of the map of a network. */
-const map_width = 64;
-
-function describeNetwork(row: Row): Dict {
-  const map = String(row.map ?? '');
-  const [free, size] = [Number(row.free_count), Number(row.free_count) + Number(row.reserved_count)];
-  const starts = Array.from({ length: Math.ceil(map.length / map_width) }, (_, line) => line * map_width);
-  const users = list(row.inst_list);
-  return {
-    'Network name': row.name,
-    UUID: row.uuid,
-    'Serial number': row.serial_no,
-    Subnet: row.network,
-    Gateway: row.gateway,
-    'IPv6 Subnet': row.network6,
-    'IPv6 Gateway': row.gateway6,
-    'Mac Prefix': row.mac_prefix,
-    // Only IPv4 addresses are counted: `Free: 0` would say that an IPv6 network is full.
-    ...(row.network !== null && { Size: size, Free: `${free} (${((100 * free) / size).toFixed(2)}%)` }),
-    'Usage map': Object.fromEntries(starts.map((at) => [`from ${at}`, map.slice(at, at + map_width)])),
-    'externally reserved IPs': row.external_reservations,
-    'connected to node groups': list(row.group_list).map((connection) => {
-      const [group, mode, link, vlan] = list(connection);
-      return `${group} (mode:${mode} link:${link} vlan:${vlan ?? ''})`;
-    }),
-    [`used by ${users.length} instances`]: users,
-  };
-}
-
-function describeOs(row: Row): Dict {
-  return {
-    [String(row.name)]: {
-      valid: row.valid,
-      hidden: row.hidden,
-      blacklisted: row.blacklisted,
-      'API versions': row.api_versions,
-      variants: row.variants,
-      parameters: Object.fromEntries(list(row.parameters).map(list)),
-      trusted: row.trusted,
-    },
   };
 }
 
@@ -258,6 +219,4 @@ export const described = {
   node: describeNode,
   job: describeJob,
   group: describeGroup,
-  network: describeNetwork,
-  os: describeOs,
 } as const;

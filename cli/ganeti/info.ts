@@ -1,43 +1,45 @@
 /** The `info` commands of Ganeti's programs: what Skein's say, under the words that scripts look for. */
 import type { Command } from 'commander';
-import { dumpLines } from '../dump.ts';
+import type { Row } from '../fields.ts';
 import { printInfo } from '../info.ts';
 import type { Wrap } from '../register.ts';
 import type { Session } from '../session.ts';
-import { asPython, describeCluster, described } from './describe.ts';
+import { describeCluster, described } from './describe.ts';
+import { layoutLines } from './layout.ts';
+import { networkLines, osLines } from './plain-info.ts';
 import type { GanetiNoun } from './program.ts';
-
-/** Lines as Ganeti prints them: nothing where there is nothing. */
-const linesOf = (value: unknown): readonly string[] =>
-  dumpLines(asPython(value)).map((line) => line.replace(/: (''|-)$/, ':'));
 
 async function clusterInfo(session: Session): Promise<void> {
   const info = await session.call('cluster.info', {});
   if (session.globals.json) session.printJson(info);
-  else session.printLines(linesOf(describeCluster(info)));
+  else session.printLines(layoutLines(describeCluster(info)));
 }
 
-const isDescribed = (noun: string): noun is keyof typeof described => Object.hasOwn(described, noun);
 /** Without names they tell of all. */
 const tell_of_all: ReadonlySet<string> = new Set(['group', 'network', 'node', 'os']);
+
+type Lines = (row: Row) => readonly string[];
+
+async function linesFor(session: Session, noun: Described): Promise<Lines> {
+  if (noun === 'os') return osLines;
+  if (noun !== 'network') return (row) => layoutLines([described[noun](row)]);
+  const instances = await session.query('instance', [], true, ['name', 'nic.ips', 'nic.networks']);
+  return (row) => networkLines(row, instances);
+}
+
+type Described = keyof typeof described | 'network' | 'os';
+const isDescribed = (noun: string): noun is Described =>
+  noun === 'network' || noun === 'os' || Object.hasOwn(described, noun);
 
 /** Gives the `info` of a program, if it has one, Ganeti's words; options and arguments stay. */
 export function speakGaneti(program: Command, noun: GanetiNoun, wrap: Wrap): void {
   const info = program.commands.find((command) => command.name() === 'info');
   if (noun === 'cluster') info?.action(wrap((session) => clusterInfo(session)));
   if (!isDescribed(noun)) return;
-  const describe = described[noun];
   info?.action(
-    wrap((session, names: string[], options: { readonly all?: boolean; readonly stale?: boolean }) =>
-      printInfo(
-        session,
-        noun,
-        names,
-        tell_of_all.has(noun) || options.all === true,
-        options.stale === true,
-        // Networks and definitions are no items of a list.
-        (row) => linesOf(noun === 'network' || noun === 'os' ? describe(row) : [describe(row)]),
-      ),
-    ),
+    wrap(async (session, names: string[], options: { readonly all?: boolean; readonly stale?: boolean }) => {
+      const all = tell_of_all.has(noun) || options.all === true;
+      await printInfo(session, noun, names, all, options.stale === true, await linesFor(session, noun), []);
+    }),
   );
 }

@@ -4,6 +4,14 @@ import { CliError, type ExitStatus, exit_status } from '../exit-status.ts';
 import type { Wrap } from '../register.ts';
 import type { Session } from '../session.ts';
 
+/** @param told what the node says: path, valid, why not, variants, parameters, API versions, trusted */
+function statusOn(valid: boolean, told: readonly unknown[] | undefined): string {
+  if (told === undefined) return valid ? 'valid' : 'OS not found';
+  const [path, , why, , , versions] = told;
+  const api = Array.isArray(versions) && versions.length > 0 ? ` [API versions: ${versions.join(', ')}]` : '';
+  return `${valid ? 'valid' : `invalid - ${why}`} (path: ${path})${api}`;
+}
+
 /** Which nodes have each definition; the exit status says whether all are valid. */
 async function diagnose(session: Session): Promise<ExitStatus> {
   const definitions = await session.query('os', [], false, [
@@ -25,9 +33,9 @@ async function diagnose(session: Session): Promise<ExitStatus> {
     for (const node of asked) {
       const found = (having as readonly unknown[]).includes(node.name);
       const told = (node_status as Record<string, unknown[][]> | null)?.[String(node.uuid)];
-      const why = told?.[0]?.[2] ?? 'it is not there';
-      session.print(`  Node: ${node.name}, status: ${found ? 'VALID' : `INVALID (${why})`}`);
+      session.print(`  Node: ${node.name}, status: ${statusOn(found, told?.[0])}`);
     }
+    session.print('');
   }
   return definitions.every(({ valid }) => valid) ? exit_status.ok : exit_status.failure;
 }

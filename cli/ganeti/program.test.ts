@@ -114,7 +114,7 @@ test('the same commands, options, output and exit statuses as Ganeti’s', async
   const { err } = await run('gnt-instance remove web1');
   assert.match(err, /will remove instance web1 .*its disks are lost \(2048 MiB/);
   const { out, status } = await run('gnt-instance start --submit --force-multiple web1 db1');
-  assert.deepEqual([status, out], [0, '40\n41\n']);
+  assert.deepEqual([status, out], [0, '40: web1\n41: db1\n']);
   assert.equal((await run('gnt-instance start --submit web1')).err, 'JobID: 40\n');
   assert.deepEqual(
     submitted().map((op) => [op.OP_ID, op.instance_name]),
@@ -211,9 +211,9 @@ test('gnt-cluster: who leads, and whether repair is paused', async () => {
   assert.equal((await run('gnt-cluster getmaster')).out, 'n2\n');
   assert.equal((await run('gnt-cluster watcher info')).out, 'The watcher is not paused.\n');
   tags = ['ganeti:watcher:autorepair:suspend:4000000000', 'ganeti:watcher:pause:until:4000000000'];
-  assert.equal(
+  assert.match(
     (await run('gnt-cluster watcher info')).out,
-    'The watcher is paused until 2096-10-02 07:06:40 UTC.\n',
+    /^The watcher is paused until (Mon|Tue) Oct {2}[12] \d\d:\d\d:40 2096\.\n$/,
   );
   await run('gnt-cluster watcher continue');
   assert.deepEqual(submitted(), [{ OP_ID: 'OP_TAGS_DEL', kind: 'cluster', tags }]);
@@ -223,7 +223,7 @@ test('gnt-cluster: who leads, and whether repair is paused', async () => {
 test('info has the words that scripts look for', async () => {
   const { out } = await run('gnt-instance info web1');
   assert.match(out, /^- Instance name: web1\n {2}UUID: u-web1\n/);
-  assert.match(out, /\n {2}Disk template: sharedfile\n {2}Disks:\n {4}- disk\/0: sharedfile, size 2.0G\n/);
+  assert.match(out, /\n {2}Disk template: sharedfile\n {2}Disks: \n {4}- disk\/0: sharedfile, size 2.0G\n/);
   assert.match(out, /\n {4}maxmem: default \(1536\)\n/);
   const nodes = (await run('gnt-node info')).out;
   assert.match(
@@ -243,9 +243,9 @@ test('info of networks, groups and definitions, too', async () => {
   };
   serveRows(agent, { network: [network] });
   const { out } = await run('gnt-network info net1');
-  assert.match(out, /^Network name: net1\nUUID: u\n[\s\S]*\nSize: 128\nFree: 32 \(25.00%\)\n/);
-  assert.match(out, /\n {2}from 64: X{32}\.{32}\n/);
-  assert.match(out, /\nconnected to node groups: default \(mode:bridged link:br0 vlan:\)\n/);
+  assert.match(out, /^Network name: net1\nUUID: u\n[\s\S]*\n {2}Size: 128\n {2}Free: 32 \(25.00%\)\n/);
+  assert.match(out, /\n {7}64 X{32}\.{32} 127\n/);
+  assert.match(out, /\n {2}connected to node groups:\n {4}default \(mode:bridged link:br0 vlan:\)\n/);
   serveRows(agent, { network: [{ ...network, network: null, free_count: null, reserved_count: null }] });
   assert.doesNotMatch((await run('gnt-network info net1')).out, /Size|Free/);
   const nics = { 'nic.macs': ['m'], 'nic.ips': ['10.0.0.2'], 'nic.addresses': ['10.0.0.2+fd00::2+10.0.0.9'] };
@@ -253,7 +253,7 @@ test('info of networks, groups and definitions, too', async () => {
   assert.match((await run('gnt-instance info web1')).out, /IP: 10.0.0.2\n +further IPs: fd00::2, 10.0.0.9\n/);
   resetFakeCluster(agent);
   assert.match((await run('gnt-group info')).out, /^- Node group: default\n {2}Node parameters:/);
-  assert.match((await run('gnt-os info noop')).out, /^noop:\n {2}valid: True\n/);
+  assert.match((await run('gnt-os info noop')).out, /^noop:\n {2}- valid: True\n/);
 });
 
 test('gnt-cluster init: addresses are looked up unless given, and never loopback ones', async () => {

@@ -3,6 +3,7 @@
 import type { StateView } from '../config/api.ts';
 import { default_hvparams } from '../config/defaults.ts';
 import type { Node } from '../config/model.ts';
+import { fillNdParams } from '../config/params.ts';
 import { rangeTexts } from '../ops/opcodes/uid-pool.ts';
 import { oneLine } from '../text/escape.ts';
 import { ganeti_version } from './api-types.ts';
@@ -17,6 +18,8 @@ export function ssconfOf(state: StateView, master: string): Readonly<Record<stri
   const candidates = nodes.filter((node) => node.master_candidate);
   const names = (of: readonly { readonly name: string }[]) => of.map(({ name }) => name).sort();
   const each = (of: readonly Node[], text: (node: Node) => string) => of.map(text);
+  const sshPort = (node: Node) =>
+    fillNdParams(cluster, state.get('groups', node.group) ?? { ndparams: {} }, node).ssh_port;
   const hypervisors = cluster.enabled_hypervisors.map((name) => {
     const params = { ...default_hvparams[name], ...cluster.hvparams[name] };
     const lines = Object.entries(params).map(([key, value]) => `${key}=${value ?? ''}`);
@@ -28,12 +31,14 @@ export function ssconfOf(state: StateView, master: string): Readonly<Record<stri
     enabled_user_shutdown: [yesNo(cluster.enabled_user_shutdown === true)],
     file_storage_dir: [cluster.file_storage_dir],
     shared_file_storage_dir: [cluster.shared_file_storage_dir],
+    gluster_storage_dir: [''],
     hypervisor_list: cluster.enabled_hypervisors,
     ...Object.fromEntries(hypervisors),
     instance_list: names(state.list('instances')),
     maintain_node_health: [yesNo(false)],
     master_candidates: names(candidates),
     master_candidates_ips: each(candidates, (node) => node.primary_ip),
+    master_candidates_certs: [],
     master_ip: [cluster.master_ip],
     master_netdev: [cluster.master_netdev],
     master_netmask: [String(cluster.master_netmask)],
@@ -48,6 +53,7 @@ export function ssconfOf(state: StateView, master: string): Readonly<Record<stri
     online_nodes: names(nodes.filter((node) => !node.offline)),
     primary_ip_family: [String(cluster.primary_ip_family)],
     release_version: [ganeti_version],
+    ssh_ports: each(nodes, (node) => `${node.name}=${sshPort(node)}`),
     uid_pool: rangeTexts(cluster.uid_pool ?? []),
   };
   return Object.fromEntries(

@@ -62,10 +62,10 @@ export function toHttpError(error: unknown): HttpError {
   const { code, message } = toApiError(error);
   // What nobody foresaw may say anything, such as paths of this host: its log has it.
   const unforeseen = code === 'internal' && !(error instanceof ApiFailure);
-  return new HttpError(
-    status_of[code],
-    unforeseen ? 'Internal error: the log of the node says more' : message,
-  );
+  if (unforeseen) return new HttpError(status_of[code], 'Internal error: the log of the node says more');
+  // Clients know Ganeti's first words for an opcode that it does not take.
+  const of_opcode = code === 'invalid' && /^OP_\w+: /.test(message);
+  return new HttpError(status_of[code], of_opcode ? `Invalid body parameters: ${message}` : message);
 }
 
 export function createClusterApi(

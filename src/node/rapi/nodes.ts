@@ -78,7 +78,7 @@ const setRole: Resource = {
           400,
           typeof body === 'string'
             ? `Can't set '${body}' role`
-            : `Invalid body contents: ${shortened(body)}, expected one of ${Object.keys(flags_of_role).join(', ')}`,
+            : `Body contents: found ${shortened(body)}, expected one of ${Object.keys(flags_of_role).join(', ')}`,
         );
       return { ...flags, force: query.flag('force'), auto_promote: query.flag('auto-promote') };
     },

@@ -74,5 +74,5 @@ export function isDict(value: unknown): value is Dict {
 export function dictBody(body: unknown): Dict {
   if (body === undefined || body === null) return {};
   if (isDict(body)) return body;
-  throw new HttpError(400, `Invalid body contents: ${shortened(body)}, expected an object`);
+  throw new HttpError(400, `Body contents: found ${shortened(body)}, expected an object`);
 }
