@@ -172,6 +172,7 @@ export function describeCluster(info: Dict): Dict {
       'enabled disk templates': joined(info.enabled_disk_templates),
       'install image': info.install_image,
       'instance communication network': info.instance_communication_network,
+      'zeroing image': info.zeroing_image,
       'enabled user shutdown': info.enabled_user_shutdown,
     },
     'Default node parameters': sorted(info.ndparams),
@@ -186,12 +187,13 @@ export function describeCluster(info: Dict): Dict {
 function describePolicy(filled: unknown, custom: unknown = filled): Dict {
   const { minmax, std, 'disk-templates': templates, ...ratios } = withDefaults(filled, custom);
   const bounds = Array.isArray(minmax) ? minmax : list(dict(filled).minmax);
+  // Ganeti has one order for the cluster and another for groups.
+  const ends = custom === filled ? ['max', 'min'] : ['min', 'max'];
   const specs = (values: unknown) => (Array.isArray(minmax) ? sorted(values) : withDefaults(values, {}));
   return {
-    'bounds specs': bounds.map((pair, at) => ({
-      [`min/${at}`]: specs(dict(pair).min),
-      [`max/${at}`]: specs(dict(pair).max),
-    })),
+    'bounds specs': bounds.map((pair, at) =>
+      Object.fromEntries(ends.map((end) => [`${end}/${at}`, specs(dict(pair)[end])])),
+    ),
     ...(custom === filled ? { std: sorted(std) } : {}),
     'allowed disk templates': Array.isArray(templates) ? joined(templates) : templates,
     ...ratios,

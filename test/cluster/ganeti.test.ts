@@ -6,33 +6,17 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { packageRoot } from '../../cli/lab/host.ts';
-import { rounds } from '../conformance/ganeti/api-calls.ts';
-import { askAll, runAll } from '../conformance/ganeti/ask-both.ts';
-import { acts, looks } from '../conformance/ganeti/commands.ts';
-import { contrast } from '../conformance/ganeti/contrast.ts';
+import { answersOf, differencesOf, questions } from '../conformance/ganeti/compare.ts';
 import { differences } from '../conformance/ganeti/differences.ts';
-import { ganetiPeer, type Peer, skeinPeer } from '../conformance/ganeti/peer.ts';
+import { ganetiPeer, skeinPeer } from '../conformance/ganeti/peer.ts';
+import { readBack } from '../conformance/ganeti/read-back.ts';
 import { NoGanetiError, startGaneti } from '../conformance/ganeti/real-ganeti.ts';
 import { table_differences } from '../conformance/ganeti/table-differences.ts';
 import { findAll, tablesOf } from '../conformance/ganeti/tables.ts';
 import { withLab } from './support.ts';
 
-const questions = [
-  ...rounds.flat().map(({ method, path, body, text, user }) => {
-    const sent = text ?? (body === undefined ? '' : JSON.stringify(body));
-    return [method, path, sent, user].filter(Boolean).join(' ');
-  }),
-  ...[...looks, ...acts].map(({ line }) => line),
-];
-
-const answers = async (peer: Peer): Promise<readonly unknown[]> => [
-  ...(await askAll(peer, rounds)),
-  ...(await runAll(peer, looks, 2)),
-  ...(await runAll(peer, acts)),
-];
-
 /** Each of the lines has a reason, and each reason a line. */
-function assertMeant(lines: readonly string[], meant: typeof differences): void {
+function assertMeant(lines: readonly string[], meant: typeof table_differences): void {
   const unexplained = lines.filter((line) => !meant.some(([pattern]) => pattern.test(line)));
   assert.deepEqual(unexplained, []);
   const gone = meant.filter(([pattern]) => !lines.some((line) => pattern.test(line)));
@@ -56,12 +40,19 @@ test('Skein answers as a real Ganeti does', { timeout: 590_000 }, async (t) => {
   });
   const daemon = [join(packageRoot(), 'bin', 'skeind'), '--rapi-require-authentication'];
   const lab = await withLab(t, { nodes: 1, namespaces: false, daemon });
-  const [theirs, ours] = await Promise.all([answers(ganetiPeer(real)), skeinPeer(lab).then(answers)]);
+  const [theirs, ours] = await Promise.all([answersOf(ganetiPeer(real)), skeinPeer(lab).then(answersOf)]);
   t.diagnostic(`${questions.length} questions`);
-  assertMeant(
-    questions.flatMap((question, at) =>
-      contrast(theirs[at], ours[at]).map((difference) => `${question} | ${difference}`),
-    ),
-    differences,
-  );
+  await t.test('every difference is listed, and every listed one is there', () => {
+    const found = new Set(differencesOf(theirs, ours));
+    const listed = new Set(
+      differences.flatMap(({ asked, differs }) =>
+        asked.flatMap((question) => differs.map((difference) => `${question} | ${difference}`)),
+      ),
+    );
+    assert.deepEqual(
+      { unexplained: [...found.difference(listed)], gone: [...listed.difference(found)] },
+      { unexplained: [], gone: [] },
+    );
+  });
+  await t.test('its programs read the files that Skein writes in their formats', () => readBack(real, lab));
 });

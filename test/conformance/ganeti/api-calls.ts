@@ -12,13 +12,14 @@ function call(line: string, body?: unknown, extra: Extra = {}): ApiCall {
   return { method, path, ...(body === undefined ? {} : { body }), ...extra };
 }
 
+export const usual_instance = {
+  ...{ __version__: 1, mode: 'create', name: '', disk_template: 'diskless', disks: [], nics: [] },
+  ...{ os_type: 'noop', hypervisor: 'fake', pnode: 'n1', start: true },
+  ...{ ip_check: false, name_check: false, conflicts_check: false },
+};
+
 const create = (name: string, more: object = {}): ApiCall =>
-  call('POST /2/instances', {
-    ...{ __version__: 1, mode: 'create', name, disk_template: 'diskless', disks: [], nics: [] },
-    ...{ os_type: 'noop', hypervisor: 'fake', pnode: 'n1', start: true },
-    ...{ ip_check: false, name_check: false, conflicts_check: false },
-    ...more,
-  });
+  call('POST /2/instances', { ...usual_instance, name, ...more });
 
 const query_fields: Readonly<Record<string, readonly string[]>> = {
   instance: [
@@ -35,7 +36,8 @@ const query_fields: Readonly<Record<string, readonly string[]>> = {
   node: ['name', 'role', 'offline', 'drained', 'group', 'pinst_list', 'vm_capable', 'nosuch'],
   group: ['name', 'alloc_policy', 'node_cnt', 'node_list', 'pinst_cnt'],
   network: ['name', 'network', 'gateway', 'free_count', 'group_cnt'],
-  job: ['id', 'status', 'summary'],
+  // Not the status: jobs of the same round may still run.
+  job: ['id', 'summary'],
   export: ['node', 'export'],
   filter: ['uuid', 'priority', 'action'],
 };
@@ -67,7 +69,7 @@ const looks: readonly ApiCall[] = [
   call('POST /2/nodes/n1/powercycle'),
   // The network's: the first that both have.
   call('GET /2/jobs/2'),
-  call('PUT /2/query/job', { fields: query_fields['job'], qfilter: ['=', 'id', 2] }),
+  call('PUT /2/query/job', { fields: ['id', 'status', 'summary'], qfilter: ['=', 'id', 2] }),
 ];
 
 /** Names, methods, bodies and people that are refused at once. */

@@ -20,6 +20,12 @@ function resultOf(result: unknown): unknown {
   return { error: kind, code: Array.isArray(details) ? (details[1] ?? null) : null };
 }
 
+/** What follows the first colon of a 400 says what is wrong, in words of each side's own. */
+function errorOf({ status, body }: ApiAnswer): unknown {
+  const error = body as { readonly message: string } | null;
+  return error && status === 400 ? { ...error, message: error.message.split(':')[0] } : error;
+}
+
 async function ended(peer: Peer, id: number): Promise<unknown> {
   const deadline = Date.now() + job_timeout_ms;
   for (;;) {
@@ -52,24 +58,30 @@ export async function askAll(
       // As text: of numbers only the type is compared.
       const status = String(answer.status);
       if (makesJob(round[at]!, answer)) seen.push({ status, job: await ended(peer, body as number) });
-      // The text of an error is ours.
-      else seen.push(status === '200' ? { status, body } : { status });
+      else seen.push(status === '200' ? { status, body } : { status, error: errorOf(answer) });
     }
   }
   return seen;
 }
 
-function partOf({ output }: Command, stdout: string): unknown {
+/** A line of a job's log: its form is Ganeti's, its words are not. */
+const log_line = /^\w{3} \w{3} [ \d]\d \d\d:\d\d:\d\d \d{4} /;
+
+/** Without what is drawn or counted. */
+const general = (line: string): string =>
+  line
+    .replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'UUID')
+    .replace(/^(Waiting for job |Submitted jobs |Archived |)\d+(, \d+)*(?=: | |$)/, '$1N');
+
+function partOf({ output = 'all' }: Command, stdout: string): unknown {
+  if (output === 'none') return null;
   if (output === 'json') return JSON.parse(stdout || 'null');
-  const lines = stdout.trimEnd().split('\n');
-  if (output === 'all') return lines.map((line) => line.trim());
-  if (output === 'words') return lines[0]!.trim().split(/\s+/);
+  const lines = stdout.split('\n').slice(0, -1);
+  if (output === 'all') return lines.filter((line) => !log_line.test(line)).map(general);
+  if (output === 'words') return (lines[0] ?? '').trim().split(/\s+/);
   // By name, so that more of them are no difference.
-  if (output === 'labels')
-    return Object.fromEntries(
-      lines.flatMap((line) => (/^[\s-]*([^:]+):/.exec(line) ?? []).slice(1)).map((label) => [label, true]),
-    );
-  return null;
+  const labels = lines.map((line) => /^.*?: /.exec(line)?.[0] ?? line.replace(/\d{10,}/, 'N'));
+  return Object.fromEntries(labels.map((label) => [JSON.stringify(label), true]));
 }
 
 /** For each command its exit status and what of its output counts. */

@@ -2,8 +2,11 @@
 
 export interface Command {
   readonly line: string;
-  /** `all`: every line. `words`: of the first line, a table's head. `labels`: what stands before colons. `json`: its value. Absent: nothing. */
-  readonly output?: 'all' | 'words' | 'labels' | 'json';
+  /**
+   * Absent or `all`: every line but the log of a job. `words`: of the first line, a table's head. `labels`: each line up to its
+   * colon, with its indentation. `json`: its value. `none`: nothing, for help and versions.
+   */
+  readonly output?: 'all' | 'words' | 'labels' | 'json' | 'none';
 }
 
 const lists = ['instance', 'node', 'group', 'network', 'job', 'os', 'backup', 'filter'];
@@ -23,7 +26,7 @@ export const looks: readonly Command[] = [
   { line: 'gnt-instance list-fields', output: 'words' },
   { line: 'gnt-instance list -o name,nosuch' },
   { line: 'gnt-instance list --nosuch' },
-  { line: 'gnt-instance nosuch' },
+  { line: 'gnt-instance nosuch', output: 'none' },
   bare('instance', 'name,status,pnode,os,admin_state,be/maxmem,be/vcpus,disk_template,nic.count'),
   bare('instance', 'name,disk.sizes,disk.count,nic.ips,nic.modes,tags,hypervisor'),
   bare('instance', "name -F status=='running'"),
@@ -35,13 +38,13 @@ export const looks: readonly Command[] = [
   { line: 'gnt-cluster info', output: 'labels' },
   { line: 'gnt-instance info web1', output: 'labels' },
   { line: 'gnt-instance info web2', output: 'labels' },
-  { line: 'gnt-node info n1', output: 'labels' },
+  { line: 'gnt-node info n1' },
   { line: 'gnt-group info default', output: 'labels' },
-  { line: 'gnt-network info lan', output: 'labels' },
+  { line: 'gnt-network info lan' },
   { line: 'gnt-job info 2', output: 'labels' },
   { line: 'gnt-job info 999999' },
-  { line: 'gnt-os diagnose' },
-  { line: 'gnt-os info noop', output: 'labels' },
+  { line: 'gnt-os diagnose', output: 'labels' },
+  { line: 'gnt-os info noop' },
   { line: 'gnt-cluster getmaster', output: 'all' },
   { line: 'gnt-cluster version', output: 'labels' },
   { line: 'gnt-cluster list-tags', output: 'all' },
@@ -76,9 +79,9 @@ export const looks: readonly Command[] = [
   ),
   { line: 'gnt-debug allocator -t file -o noop -m allocate web1' },
   { line: 'gnt-cluster queue --reason=audit -d info' },
-  { line: 'gnt-instance --version' },
-  { line: 'gnt-instance' },
-  { line: 'gnt-instance --help' },
+  { line: 'gnt-instance --version', output: 'none' },
+  { line: 'gnt-instance', output: 'none' },
+  { line: 'gnt-instance --help', output: 'none' },
 ];
 
 /** One after the other. */
@@ -127,5 +130,10 @@ export const acts: readonly Command[] = [
   { line: 'gnt-job archive 999999' },
   { line: 'gnt-job watch 1' },
   { line: 'gnt-debug delay 0.01' },
+  ...[
+    'gnt-instance modify -B vcpus=2 --net 0:modify,ip=10.99.0.8 web3',
+    'gnt-instance modify --disk add:size=8 old',
+    'gnt-instance activate-disks old',
+  ].map((line) => ({ line })),
   { line: 'gnt-cluster destroy' },
 ];
