@@ -1,0 +1,33 @@
+/**
+ * npm's `prepare` step: the build, and a workaround for `npm install --global git+URL`. Runs on Node 18 and later.
+ *
+ * To prepare a git dependency, npm runs `npm install` in a temporary clone, and then this script once more. That inner
+ * npm inherits --global. So it installs no development dependencies, and it replaces the directory that the outer npm
+ * is about to fill with a link to the clone, which is then deleted. Both are corrected here. `bundleDependencies` in
+ * package.json makes the outer npm wait for all this before it unpacks other packages into that directory.
+ */
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import process from 'node:process';
+import { fileURLToPath } from 'node:url';
+
+const root = realpathSync(fileURLToPath(new URL('../..', import.meta.url)));
+const { env } = process;
+const is_global = env.npm_config_global === 'true' || env.npm_config_location === 'global';
+
+if (is_global && basename(root).startsWith('git-clone')) {
+  if (!existsSync(join(root, 'node_modules/esbuild'))) {
+    const here = ['--global=false', '--location=project', '--prefix', root];
+    const args = ['ci', ...here, '--ignore-scripts', '--include=dev', '--include=optional', '--no-audit'];
+    execFileSync(process.execPath, [env.npm_execpath, ...args], { stdio: 'inherit', timeout: 900_000 });
+  } else {
+    const destination = join(env.npm_config_global_prefix, 'lib/node_modules/skein');
+    if (existsSync(destination) && realpathSync(destination) === root) {
+      unlinkSync(destination);
+      mkdirSync(destination);
+    }
+  }
+}
+
+await import('../build.mjs');

@@ -1,0 +1,151 @@
+/**
+ * The Debian package under systemd, on minimal installations of Debian 12 and 13 that have only what the package
+ * depends on: installation, a cluster with a guest, an upgrade under that guest, a restart, and removal.
+ */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import {
+  bootContainer,
+  type Container,
+  containerSkipReason,
+  debianRoot,
+  until,
+} from './support/systemd-container.ts';
+
+const skip = containerSkipReason();
+const share = mkdtempSync(join(tmpdir(), 'skein-package-'));
+let first: string;
+let second: string;
+
+function buildPackage(version: string): string {
+  const args = [join(import.meta.dirname, '../../scripts/package/build-deb.ts'), '--out', share];
+  const options = { encoding: 'utf8', timeout: 240_000 } as const;
+  return basename(execFileSync(process.execPath, [...args, '--deb-version', version], options).trim());
+}
+
+function dependencies(): readonly string[] {
+  return execFileSync('dpkg-deb', ['--field', join(share, first), 'Depends'], { encoding: 'utf8' })
+    .split(',')
+    .map((dependency) => dependency.trim().split(' ')[0]!);
+}
+
+before(() => {
+  if (skip) return;
+  first = buildPackage('1.0');
+  second = buildPackage('1.1');
+  // A boot sector that halts: `hlt`, and a jump back to it.
+  const image = Buffer.alloc(1 << 20);
+  image.set([0xf4, 0xeb, 0xfd]);
+  image.set([0x55, 0xaa], 510);
+  writeFileSync(join(share, 'guest.img'), image);
+});
+after(() => rmSync(share, { recursive: true, force: true }));
+
+for (const suite of ['bookworm', 'trixie'])
+  describe(`the package on Debian ${suite}`, { skip, timeout: 1_200_000 }, () => {
+    let host: Container;
+    before(async () => {
+      host = await bootContainer(await debianRoot(suite, dependencies()), share);
+    });
+    after(() => host?.stop());
+
+    const install = (file: string) => host.sh(`apt-get install --yes --no-install-recommends /share/${file}`);
+    const unit = (property: string) => host.sh(`systemctl show --value --property ${property} skeind`);
+    /** The process ids whose command line matches, with its words joined by spaces. */
+    const pids = (pattern: string) =>
+      host.sh(`for p in /proc/[0-9]*; do
+        if tr '\\0' ' ' <$p/cmdline | grep -qE '${pattern}'; then echo \${p#/proc/}; fi
+      done 2>/dev/null`);
+    const agentPid = () => pids('^[^ ]*node [^ ]*agent.mjs');
+    const guestPid = () => pids('^[^ ]*qemu-system.*guest=web1');
+    const guestRuns = () =>
+      until('the guest to run', async () => {
+        const status = await host.sh('skein instance list --no-headers -o status web1');
+        return status === 'running' && guestPid();
+      });
+
+    test('installing starts and enables the agent', async () => {
+      await host.sh('ip link add br0 type bridge; ip address add 192.0.2.11/24 dev br0');
+      await host.sh('ip link add uplink type veth; ip link set uplink master br0 up; ip link set veth0 up');
+      await host.sh('ip link set br0 up; ip route add default via 192.0.2.1');
+      await install(first);
+      assert.equal(await unit('UnitFileState'), 'enabled');
+      assert.match(await host.sh('skein status || :'), /in no cluster/);
+      await host.sh('test -d /srv/skein/file-storage; touch /run/installed');
+      assert.match(await host.sh('skein --version; skeind --version'), /^skein \d.*\nskeind \d/);
+    });
+
+    test('it has manual pages and completion, and none of the paths of Ganeti’s packages', async () => {
+      assert.match(await host.sh('zcat /usr/share/man/man1/skein-instance.1.gz'), /\.SS skein instance add/);
+      assert.match(await host.sh('zcat /usr/share/man/man8/skeind.8.gz'), /\\-\\-listen/);
+      await host.sh('. /usr/share/bash-completion/completions/skein; complete -p skein');
+      assert.doesNotMatch(await host.sh('dpkg --listfiles skein'), /bin\/(gnt-|hbal)|man.\/(gnt-|hbal)/);
+      assert.match(await host.sh('/usr/lib/skein/ganeti/gnt-instance --help'), /gnt-instance/);
+      const override = 'do "/etc/needrestart/conf.d/skein.conf"; print %{$nrconf{override_rc}}';
+      assert.match(await host.sh(`perl -e '${override}'`), /\^skeind\)0$/);
+    });
+
+    test('a cluster and a guest need no edited file', async () => {
+      await host.sh('skein cluster init prod');
+      const guest = '-t file -s 1g -O os-image=/share/guest.img -B memory=128m';
+      await host.sh(`skein instance add ${guest} web1`);
+      await guestRuns();
+    });
+
+    test('an upgrade replaces the agent, and keeps the keeper, the guest and the settings', async () => {
+      await host.sh('echo SKEIN_REMOTE_COMMANDS=no >>/etc/skein/skeind.conf');
+      const [keeper, agent, guest] = [await unit('MainPID'), await agentPid(), await guestRuns()];
+      assert.equal(await host.sh('find /usr -newer /run/installed'), '', 'written under /usr at run time');
+      assert.doesNotMatch(await install(second), /old agent/);
+      await until('a new agent', async () => ![agent, ''].includes(await agentPid()));
+      assert.equal(await guestRuns(), guest);
+      assert.equal(await unit('MainPID'), keeper);
+      assert.equal(await unit('ReloadResult'), 'success');
+      await host.sh('grep -x SKEIN_REMOTE_COMMANDS=no /etc/skein/skeind.conf');
+    });
+
+    test('the guest is in the unit’s cgroup, and an OOM kill does not stop the unit', async () => {
+      assert.match(await host.sh(`cat /proc/${await guestRuns()}/cgroup`), /^0::.*\/skeind\.service\/./m);
+      assert.equal(await unit('OOMPolicy'), 'continue');
+    });
+
+    test('a restart runs go-down, and reads the configuration file', async () => {
+      // This guest ignores the power button, for which go-down would wait two minutes.
+      await host.sh('skein instance shutdown --timeout 0 web1');
+      await host.sh(`echo 'SKEIND_OPTIONS="--listen 192.0.2.11:1820"' >>/etc/skein/skeind.conf`);
+      await host.sh('systemctl restart skeind');
+      await until('go-down among the jobs', () =>
+        host.sh('skein job list | grep -iE "DOWN|DRAIN" | grep -v INSTANCE'),
+      );
+      assert.equal(await pids('^[^ ]*node [^ ]*agent.mjs.*--listen 192.0.2.11:1820'), await agentPid());
+      await until('the guest to start', () => host.sh('skein instance start web1'));
+      await guestRuns();
+      await host.sh('skein instance shutdown --timeout 0 web1');
+    });
+
+    test('removing stops everything and keeps the data, which a new installation uses', async () => {
+      await host.sh('apt-get remove --yes skein');
+      assert.equal(await pids('^/usr/.*lib/skein'), '');
+      await host.sh(
+        'test ! -e /usr/lib/skein; test ! -e /var/cache/skein; ls /srv/skein/file-storage/web1/*',
+      );
+      await install(second);
+      await until('the instance to be listed', () => host.sh('skein instance list web1'));
+    });
+
+    test('a bad option fails the unit instead of restarting it for ever', async () => {
+      await host.sh(`echo 'SKEIND_OPTIONS="--listen nonsense"' >>/etc/skein/skeind.conf`);
+      await host.sh('systemctl restart skeind || :');
+      await until('the unit to fail', async () => (await unit('ActiveState')) === 'failed');
+      assert.deepEqual([await unit('ExecMainStatus'), await unit('NRestarts')], ['2', '0']);
+    });
+
+    test('purging removes the configuration, but not state or disks', async () => {
+      await host.sh('apt-get purge --yes skein');
+      await host.sh('test ! -e /etc/skein/skeind.conf; ls /var/lib/skein/* /srv/skein/file-storage/web1/*');
+    });
+  });

@@ -1,0 +1,168 @@
+/**
+ * A minimal Debian with systemd as its first process, in a container without a network. The machine itself need not
+ * run systemd. The root is built once and cached; a container's changes go to an overlay.
+ */
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+
+const run = promisify(execFile);
+
+export interface Container {
+  /** Runs a shell command inside and returns its output. Rejects with that output if it fails. */
+  sh(command: string): Promise<string>;
+  stop(): Promise<void>;
+}
+
+/** Why this machine cannot run containers, or false. */
+export function containerSkipReason(): string | false {
+  if (process.getuid?.() !== 0) return 'needs root';
+  if (!existsSync('/usr/bin/systemd-nspawn')) return 'needs the Debian package systemd-container';
+  if (!existsSync('/usr/bin/mmdebstrap')) return 'needs the Debian package mmdebstrap';
+  return false;
+}
+
+function debianMirror(): string {
+  const args = ['indextargets', '--format', '$(REPO_URI)', 'Label: Debian'];
+  const [mirror] = execFileSync('apt-get', args, { encoding: 'utf8', timeout: 60_000 }).split('\n');
+  if (!mirror) throw new Error('apt knows no Debian mirror: run apt-get update');
+  return mirror;
+}
+
+/** A root with apt, systemd, `packages` and what these depend on, but nothing that they only recommend. */
+export async function debianRoot(suite: string, packages: readonly string[]): Promise<string> {
+  const cache = process.env['SKEIN_TEST_CACHE'] ?? join(tmpdir(), 'skein-test-cache');
+  const include = ['systemd', 'systemd-sysv', ...packages].join(',');
+  const root = join(
+    cache,
+    `systemd-${suite}-${createHash('sha256').update(include).digest('hex').slice(0, 8)}`,
+  );
+  if (existsSync(root)) return root;
+  mkdirSync(cache, { recursive: true });
+  const partial = mkdtempSync(`${root}.`);
+  const options = ['--variant=apt', `--include=${include}`, '--dpkgopt=force-unsafe-io'];
+  try {
+    // Its mounts end with its namespace, however it ends.
+    await run(
+      'unshare',
+      ['--mount', 'mmdebstrap', ...options, suite, join(partial, 'root'), debianMirror()],
+      {
+        timeout: 900_000,
+        maxBuffer: 64 << 20,
+      },
+    );
+    renameSync(join(partial, 'root'), root);
+  } finally {
+    rmSync(partial, { recursive: true, force: true });
+  }
+  return root;
+}
+
+export async function until<T>(
+  what: string,
+  look: () => Promise<T | false>,
+  timeout_ms = 90_000,
+): Promise<T> {
+  const deadline = Date.now() + timeout_ms;
+  for (let last = ''; ; await sleep(300)) {
+    try {
+      const found = await look();
+      if (found !== false) return found;
+    } catch (error) {
+      last = `: ${(error as Error).message}`;
+    }
+    if (Date.now() > deadline) throw new Error(`waited ${timeout_ms} ms for ${what}${last}`);
+  }
+}
+
+function removeCgroup(dir: string): void {
+  if (!existsSync(dir)) return;
+  for (const entry of readdirSync(dir, { withFileTypes: true }))
+    if (entry.isDirectory()) removeCgroup(join(dir, entry.name));
+  rmdirSync(dir);
+}
+
+/** $1: the work directory, $2: the root, $3: the shared directory, then the cgroups to join. */
+const boot = `work=$1 root=$2 share=$3; shift 3
+for group; do echo $$ >"$group/cgroup.procs"; done
+mount -t tmpfs tmpfs /run
+mount -t overlay overlay -o "lowerdir=$root,upperdir=$work/upper,workdir=$work/work" "$work/root"
+exec systemd-nspawn --quiet --directory "$work/root" --machine host1 --register=no --keep-unit --private-network \\
+  --link-journal=no --resolv-conf=off --console=passive --bind-ro "$share:/share" --boot`;
+
+/** Boots `root`. The directory `share` is /share inside. */
+export async function bootContainer(root: string, share: string): Promise<Container> {
+  const work = mkdtempSync(join(tmpdir(), 'skein-container-'));
+  for (const name of ['upper/etc', 'work', 'root']) mkdirSync(join(work, name), { recursive: true });
+  writeFileSync(join(work, 'upper/etc/hostname'), 'host1\n');
+  // The version 2 tree comes first. A machine with both versions has a second tree for systemd.
+  const trees = existsSync('/sys/fs/cgroup/unified') ? ['unified', 'systemd'] : [''];
+  const groups = trees
+    .map((tree) => join('/sys/fs/cgroup', tree))
+    .filter((tree) => existsSync(tree))
+    .map((tree) => join(tree, basename(work)));
+  for (const group of groups) mkdirSync(group);
+  const nspawn = spawn('unshare', ['--mount', 'sh', '-ec', boot, 'sh', work, root, share, ...groups], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+    // As on a real host, systemd sees only cgroup version 2.
+    env: { ...process.env, SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: '1' },
+  });
+  const ended = once(nspawn, 'exit');
+
+  async function sh(command: string): Promise<string> {
+    const init = readFileSync(`/proc/${nspawn.pid}/task/${nspawn.pid}/children`, 'utf8').trim();
+    const enter = [
+      '--target',
+      init,
+      '--mount',
+      '--uts',
+      '--ipc',
+      '--net',
+      '--pid',
+      '--cgroup',
+      '--root',
+      '--wd',
+    ];
+    const env = { PATH: '/usr/sbin:/usr/bin', HOME: '/root', DEBIAN_FRONTEND: 'noninteractive' };
+    // Never the machine's own namespaces: before the boot, the child is `mount` or a helper of nspawn.
+    if (readFileSync(`/proc/${init}/comm`, 'utf8') !== 'systemd\n')
+      throw new Error('systemd has not started');
+    const { stdout } = await run('nsenter', [...enter, 'bash', '-ec', command], {
+      env,
+      timeout: 240_000,
+    }).catch((error: Error & { stdout: string }) => {
+      throw new Error(`${error.message}${error.stdout}`);
+    });
+    return stdout.trim();
+  }
+
+  async function stop(): Promise<void> {
+    writeFileSync(join(groups[0]!, 'cgroup.kill'), '1');
+    await ended;
+    await until('the cgroups to be empty', async () => groups.forEach(removeCgroup));
+    rmSync(work, { recursive: true, force: true });
+  }
+
+  try {
+    await until('systemd to boot', () => sh('systemctl is-active multi-user.target'), 60_000);
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return { sh, stop };
+}
