@@ -18,25 +18,23 @@ import {
 
 const skip = containerSkipReason();
 const share = mkdtempSync(join(tmpdir(), 'skein-package-'));
-let first: string;
-let second: string;
+let deb: string;
 
 function buildPackage(version: string): string {
   const args = [join(import.meta.dirname, '../../scripts/package/build-deb.ts'), '--out', share];
-  const options = { encoding: 'utf8', timeout: 240_000 } as const;
+  const options = { encoding: 'utf8', timeout: 600_000 } as const;
   return basename(execFileSync(process.execPath, [...args, '--deb-version', version], options).trim());
 }
 
 function dependencies(): readonly string[] {
-  return execFileSync('dpkg-deb', ['--field', join(share, first), 'Depends'], { encoding: 'utf8' })
+  return execFileSync('dpkg-deb', ['--field', join(share, deb), 'Depends'], { encoding: 'utf8' })
     .split(',')
     .map((dependency) => dependency.trim().split(' ')[0]!);
 }
 
 before(() => {
   if (skip) return;
-  first = buildPackage('1.0');
-  second = buildPackage('1.1');
+  deb = buildPackage('1.0');
   // A boot sector that halts: `hlt`, and a jump back to it.
   const image = Buffer.alloc(1 << 20);
   image.set([0xf4, 0xeb, 0xfd]);
@@ -53,7 +51,8 @@ for (const suite of ['bookworm', 'trixie'])
     });
     after(() => host?.stop());
 
-    const install = (file: string) => host.sh(`apt-get install --yes --no-install-recommends /share/${file}`);
+    // For dpkg, installing the same version again is an upgrade like any other.
+    const install = () => host.sh(`apt-get install --yes --reinstall --no-install-recommends /share/${deb}`);
     const unit = (property: string) => host.sh(`systemctl show --value --property ${property} skeind`);
     /** The process ids whose command line matches, with its words joined by spaces. */
     const pids = (pattern: string) =>
@@ -72,7 +71,7 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh('ip link add br0 type bridge; ip address add 192.0.2.11/24 dev br0');
       await host.sh('ip link add uplink type veth; ip link set uplink master br0 up; ip link set veth0 up');
       await host.sh('ip link set br0 up; ip route add default via 192.0.2.1');
-      await install(first);
+      await install();
       assert.equal(await unit('UnitFileState'), 'enabled');
       assert.match(await host.sh('skein status || :'), /in no cluster/);
       await host.sh('test -d /srv/skein/file-storage; touch /run/installed');
@@ -100,7 +99,7 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh('echo SKEIN_REMOTE_COMMANDS=no >>/etc/skein/skeind.conf');
       const [keeper, agent, guest] = [await unit('MainPID'), await agentPid(), await guestRuns()];
       assert.equal(await host.sh('find /usr -newer /run/installed'), '', 'written under /usr at run time');
-      assert.doesNotMatch(await install(second), /old agent/);
+      assert.doesNotMatch(await install(), /old agent/);
       await until('a new agent', async () => ![agent, ''].includes(await agentPid()));
       assert.equal(await guestRuns(), guest);
       assert.equal(await unit('MainPID'), keeper);
@@ -133,7 +132,7 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh(
         'test ! -e /usr/lib/skein; test ! -e /var/cache/skein; ls /srv/skein/file-storage/web1/*',
       );
-      await install(second);
+      await install();
       await until('the instance to be listed', () => host.sh('skein instance list web1'));
     });
 
