@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { shellWord } from '../../text/escape.ts';
 import { findProgram, missingProgram } from '../process/program-path.ts';
 import { type CommandResult, runCommand } from '../process/run-command.ts';
 
@@ -43,8 +44,6 @@ const error = (message: string, fix: string): Result => ({ status: 'error', mess
 
 const command_timeout_ms = 10_000;
 const oldest_qemu = 7.2;
-const quoted = (word: string): string =>
-  /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 const run = (...argv: string[]): Promise<CommandResult> =>
   runCommand(argv, { timeout_ms: command_timeout_ms, allow_failure: true });
@@ -77,7 +76,7 @@ async function checkKvm({ root = '', kvmProblem }: HostCheckContext): Promise<Re
 }
 
 async function checkBridge(bridge: string): Promise<Result> {
-  const name = quoted(bridge);
+  const name = shellWord(bridge);
   const found = await run('ip', '-json', '-details', 'link', 'show', 'dev', bridge);
   if (found.code !== 0)
     return error(
@@ -96,19 +95,19 @@ async function checkBridge(bridge: string): Promise<Result> {
 async function fileSystemOf(directory: string, missing: Result): Promise<string | Result> {
   if ((await run('test', '-d', directory)).code !== 0) return missing;
   if ((await run('test', '-w', directory)).code !== 0)
-    return error(`${directory} is not writable`, `mount -o remount,rw ${quoted(directory)}`);
+    return error(`${directory} is not writable`, `mount -o remount,rw ${shellWord(directory)}`);
   const { stdout } = await run('findmnt', '--noheadings', '--output', 'FSTYPE', '--target', directory);
   return stdout.trim().split('\n').at(-1) ?? '';
 }
 
 async function checkFileStorage(directory: string): Promise<Result> {
-  const missing = error(`${directory} does not exist`, `mkdir -p ${quoted(directory)}`);
+  const missing = error(`${directory} does not exist`, `mkdir -p ${shellWord(directory)}`);
   const type = await fileSystemOf(directory, missing);
   return typeof type === 'string' ? ok(`${directory} is writable (${type})`) : type;
 }
 
 async function checkSharedStorage(directory: string): Promise<Result> {
-  const fix = `mkdir -p ${quoted(directory)} && mount -t nfs SERVER:/EXPORT ${quoted(directory)}`;
+  const fix = `mkdir -p ${shellWord(directory)} && mount -t nfs SERVER:/EXPORT ${shellWord(directory)}`;
   const needed = 'only sharedfile disks need it';
   const type = await fileSystemOf(directory, warning(`${directory} does not exist; ${needed}`, fix));
   if (typeof type !== 'string') return type;
