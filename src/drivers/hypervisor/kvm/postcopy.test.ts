@@ -24,6 +24,8 @@ const limits: MigrationLimits = {
   live: true,
   capabilities: [postcopy_capability],
 };
+/** So much that memory is still missing when a test breaks the connection, however busy this machine is. */
+const ballast_mib = 24;
 const never = new AbortController().signal;
 const nothing = () => undefined;
 
@@ -65,17 +67,25 @@ test('a guest is handed over when memory is sent after it, not when QEMU is only
 const talkTo = <T>({ dir }: Side, { name }: GuestSpec, act: (client: QmpClient) => Promise<T>): Promise<T> =>
   withMonitor(guestFiles(dir, name), 5_000, act);
 
-async function handOver({ source, target, guest, copy }: Rig, bandwidth_mib_s = limits.bandwidth_mib_s) {
+/** Once the connection is made anew, the rest is sent at full speed. */
+function breakConnection({ source, guest }: Rig): Promise<void> {
+  return talkTo(source, guest, async (client) => {
+    await client.executeNow('migrate-pause');
+    await client.execute('migrate-set-parameters', { 'max-postcopy-bandwidth': 0, 'max-bandwidth': 1 << 30 });
+  });
+}
+
+async function handOver({ source, target, guest, copy }: Rig) {
   assert.equal(await target.driver.receive(copy, false, '127.0.0.1', 0, true), null);
   assert.equal(await target.driver.receive(copy, false, '127.0.0.1', 0, true), null, 'twice is once');
   const door = await target.driver.door(guest.name);
-  return source.driver.send(guest.name, door, { ...limits, bandwidth_mib_s }, nothing, never);
+  return source.driver.send(guest.name, door, limits, nothing, never);
 }
 
 test('a guest goes on before its memory is there, and finds all of it as it was, though the connection breaks', {
   skip,
 }, async (t) => {
-  const rig = await setUp(t, 'churn', false);
+  const rig = await setUp(t, 'churn', false, [], ballast_mib);
   const { source, target, guest } = rig;
   await ticks(source, guest);
   const sent = await handOver(rig);
@@ -87,7 +97,7 @@ test('a guest goes on before its memory is there, and finds all of it as it was,
   await target.driver.resume(guest.name);
   assert.equal(await target.driver.isWhole(guest.name, 0), false);
 
-  await talkTo(source, guest, (client) => client.executeNow('migrate-pause'));
+  await breakConnection(rig);
   let listened = 0;
   const listen = () => {
     listened += 1;
@@ -108,10 +118,9 @@ test('a guest goes on before its memory is there, and finds all of it as it was,
 test('a broken connection is made anew while the main loop of the copy waits for a page', {
   skip,
 }, async (t) => {
-  const rig = await setUp(t, 'churn', false);
+  const rig = await setUp(t, 'churn', false, [], ballast_mib);
   const { source, target, guest } = rig;
-  // So slow that memory is still missing when the connection breaks, however busy this machine is.
-  await handOver(rig, 1 / 64);
+  await handOver(rig);
   await target.driver.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
   for (const side of [source, target]) {
@@ -121,9 +130,7 @@ test('a broken connection is made anew while the main loop of the copy waits for
       /-AES-256-GCM/,
     );
   }
-  await talkTo(source, guest, (client) => client.executeNow('migrate-pause'));
-  const unlimited = { 'max-postcopy-bandwidth': 0, 'max-bandwidth': 1 << 30 };
-  await talkTo(source, guest, (client) => client.execute('migrate-set-parameters', unlimited));
+  await breakConnection(rig);
   // The main loop reads all of the guest's memory, as a device might read some of it.
   const all = { val: 0, size: guest.memory_mib << 20, filename: '/dev/null' };
   await assert.rejects(

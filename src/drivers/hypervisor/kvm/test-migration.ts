@@ -27,12 +27,17 @@ export interface Rig {
   readonly copy: GuestSpec;
 }
 
-/** The guest runs on the first. @param live_emulated false: as on a real host, it stands still while its memory is sent */
+/**
+ * The guest runs on the first.
+ * @param live_emulated false: as on a real host, it stands still while its memory is sent
+ * @param ballast_mib memory that is not empty, and so takes time to send
+ */
 export async function setUp(
   t: TestContext,
   then: BootSectorThen = 'tick',
   live_emulated = true,
   nics: GuestSpec['nics'] = [],
+  ballast_mib = 0,
 ): Promise<Rig> {
   const dir = await mkdtemp(join(tmpdir(), 'migration-'));
   const side = (name: string): Side => {
@@ -57,7 +62,16 @@ export async function setUp(
   const path = join(dir, 'disk.img');
   await writeFile(path, Buffer.concat([bootSector('BOOTED\r\n', then), Buffer.alloc((1 << 20) - 512)]));
   const disks = [{ path, mode: 'rw', uuid: '11111111-2222-3333-4444-555555555555' }] as const;
-  const guest = guestSpec({ disks, nics, protected: true });
+  const ballast = join(dir, 'ballast');
+  await writeFile(ballast, Buffer.alloc(ballast_mib << 20, 1));
+  const filled = ballast_mib > 0 && {
+    memory_mib: ballast_mib + 8,
+    hvparams: {
+      ...guestSpec().hvparams,
+      kvm_extra: `-device loader,file=${ballast},addr=0x200000,force-raw=on`,
+    },
+  };
+  const guest = guestSpec({ disks, nics, protected: true, ...filled });
   await source.driver.start(guest, { paused: false });
   await waitFor('boot', 20_000, async () => (await consoleOf(source, guest)).includes('BOOTED'));
   return { source, target, guest, copy: { ...(await source.driver.describe(guest.name)), epoch: 2 } };
