@@ -71,7 +71,8 @@ export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
   if (about('nowayout') !== '0') return cannotBeStopped(path);
   const trouble = setTimeout_s(path, wanted_s);
   // One that a dead keeper left running was stopped by that.
-  if (isLeftRunning(path)) return none(`${path} is in use, by systemd's RuntimeWatchdogSec perhaps${trouble}`);
+  if (isLeftRunning(path))
+    return none(`${path} is in use, by systemd's RuntimeWatchdogSec perhaps${trouble}`);
   return usable(path, about('identity') ?? basename(sysfsDirectory(path)), about('timeout'), trouble);
 }
 
