@@ -50,6 +50,8 @@ export async function readBack(real: RealGaneti, lab: Lab): Promise<void> {
     new RegExp(`^Loaded 1 node, ${length} instances`, 'm'),
   );
 
+  // However few CPUs this machine has, one more instance fits.
+  await cliOk(lab, 'n1', ['cluster', 'modify', '--ipolicy-vcpu-ratio', '64']);
   const ask = 'gnt-debug allocator --dir in -t diskless -o noop --disks 16 -m allocate new';
   const request = await ganetiPrograms(lab, node)(ask.split(' '));
   writeFileSync(there('/tmp/request.json'), request.stdout);
