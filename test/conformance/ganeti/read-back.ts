@@ -55,6 +55,9 @@ export async function readBack(real: RealGaneti, lab: Lab): Promise<void> {
   const ask = 'gnt-debug allocator --dir in -t diskless -o noop --disks 16 -m allocate new';
   const request = await ganetiPrograms(lab, node)(ask.split(' '));
   writeFileSync(there('/tmp/request.json'), request.stdout);
-  const answer = JSON.parse(await run('/usr/lib/ganeti/iallocators/hail', '/tmp/request.json'));
+  // A cluster of one node is never N+1 redundant.
+  const answer = JSON.parse(
+    await run('/usr/lib/ganeti/iallocators/hail', '--no-capacity-checks', '/tmp/request.json'),
+  );
   assert.deepEqual([answer.success, answer.result], [true, ['n1']], answer.info);
 }
