@@ -51,6 +51,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/placement/'),
       all('src/ganeti/'),
       all('src/node/api-client.ts'),
+      all('src/node/version.ts'),
       all('src/drivers/host/host-check.ts'),
       typesOf('src/config/'),
       all('sim/history/'),
@@ -66,7 +67,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
 const io_allowed: readonly RegExp[] = [
   /^src\/drivers\//,
   /^src\/text\/read-file\.ts$/,
-  /^src\/node\/(real-env|real-disk|real-host|image|identity|sealing|release-check|agent|agent-options|main|ssconf-files)\.ts$/,
+  /^src\/node\/(real-env|real-disk|real-host|image|identity|sealing|release-check|agent|agent-options|main|skeind-check|ssconf-files)\.ts$/,
   /^src\/node\/(api-server|api-client|who-server|console|socket-stream|keeper-client|placement-worker|placement-thread)\.ts$/,
   /^src\/node\/job-archive\.ts$/,
   /^src\/node\/(mesh|keeper)\//,

@@ -16,7 +16,7 @@ const detached = (uuid: string, node: string | null): Disk => ({
   detached: { node, from: 'gone' },
 });
 const state = sceneState({
-  cluster: aCluster({ feature_level: 2, file_storage_dir: '/srv', shared_file_storage_dir: '' }),
+  cluster: aCluster({ file_storage_dir: '/srv', shared_file_storage_dir: '' }),
   nodes: [aNode('n1'), aNode('n2'), aNode('witness', { vm_capable: false })],
   disks: [detached('own', 'u-n1'), detached('shared', null)],
 });
