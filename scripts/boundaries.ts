@@ -69,7 +69,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/text\/read-file\.ts$/,
   /^src\/node\/(real-env|real-disk|real-host|image|identity|sealing|release-check|agent|agent-options|main|skeind-check|ssconf-files)\.ts$/,
   /^src\/node\/(api-server|api-client|who-server|console|socket-stream|keeper-client|placement-worker|placement-thread)\.ts$/,
-  /^src\/node\/job-archive\.ts$/,
+  /^src\/node\/(job-archive|skeind-check)\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
   /^src\/node\/rapi\/(answer|certificates|make-certificate|member-authority|server|users-file)\.ts$/,
   /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-link|replica-server|sockets|tls-identity)\.ts$/,
