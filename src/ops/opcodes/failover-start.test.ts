@@ -170,3 +170,10 @@ for (const lacking of [2, 3]) {
     assert.deepEqual(await runOp(world, { ...create, instance_name: 'db' }), [`n${5 - lacking}`]);
   });
 }
+
+test('while older agents may be members, a failed start is not tried elsewhere', async () => {
+  const world = setUp(['instance.start n2']);
+  world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 2 } });
+  assert.match(await run(world, { target_node: 'n2' }), /belongs to node n2 now, but was not started there/);
+  assert.deepEqual(acts(world), ['stop n1', 'start n2 2']);
+});

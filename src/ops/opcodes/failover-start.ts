@@ -25,6 +25,9 @@ import {
 /** A guest that three nodes cannot start is most likely at fault itself. Going back is not counted. */
 const most_starts = 3;
 
+/** Older agents may still launch a guest after its start step has failed, so their stop proves nothing. */
+const late_start_guard_level = 3;
+
 export interface Arrival {
   /** As they were before the failover. */
   readonly facts: InstanceFacts;
@@ -121,6 +124,7 @@ async function pickNext(
   may_go_on: boolean,
 ): Promise<Next | { readonly target?: undefined }> {
   const { state } = ctx;
+  if (clusterOf(state).feature_level < late_start_guard_level) return {};
   const source = facts.owner.node;
   const back = was_stopped && !passed.some(([node]) => node === source) ? wayBack(ctx, facts) : null;
   let target = back;
