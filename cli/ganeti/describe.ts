@@ -187,12 +187,10 @@ export function describeCluster(info: Dict): Dict {
 function describePolicy(filled: unknown, custom: unknown = filled): Dict {
   const { minmax, std, 'disk-templates': templates, ...ratios } = withDefaults(filled, custom);
   const bounds = Array.isArray(minmax) ? minmax : list(dict(filled).minmax);
-  // Ganeti has one order for the cluster and another for groups.
-  const ends = custom === filled ? ['max', 'min'] : ['min', 'max'];
   const specs = (values: unknown) => (Array.isArray(minmax) ? sorted(values) : withDefaults(values, {}));
   return {
     'bounds specs': bounds.map((pair, at) =>
-      Object.fromEntries(ends.map((end) => [`${end}/${at}`, specs(dict(pair)[end])])),
+      Object.fromEntries(['max', 'min'].map((end) => [`${end}/${at}`, specs(dict(pair)[end])])),
     ),
     ...(custom === filled ? { std: sorted(std) } : {}),
     'allowed disk templates': Array.isArray(templates) ? joined(templates) : templates,

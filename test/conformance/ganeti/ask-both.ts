@@ -76,7 +76,11 @@ const general = (line: string): string =>
 function partOf({ output = 'all' }: Command, stdout: string): unknown {
   if (output === 'none') return null;
   if (output === 'json') return JSON.parse(stdout || 'null');
-  const lines = stdout.split('\n').slice(0, -1);
+  // Ganeti takes the two bounds from a set, so either may begin the list item.
+  const lines = stdout
+    .replace(/- (?=(min|max)\/\d)/g, '  ')
+    .split('\n')
+    .slice(0, -1);
   if (output === 'all') return lines.filter((line) => !log_line.test(line)).map(general);
   if (output === 'words') return (lines[0] ?? '').trim().split(/\s+/);
   // By name, so that more of them are no difference.

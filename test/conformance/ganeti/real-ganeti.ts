@@ -98,7 +98,14 @@ export async function startGaneti(): Promise<RealGaneti> {
   }
   const [init] = childrenOf(child.pid!);
   const enter = ['nsenter', '-t', String(init), '-m', '-u', '-i', '-n', '-p', '-r', '-w', '--'];
-  const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root', LANG: 'C.UTF-8', TERM: 'dumb' };
+  // With a fixed hash seed, Python's sets keep their order from run to run.
+  const env = {
+    PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
+    HOME: '/root',
+    LANG: 'C.UTF-8',
+    TERM: 'dumb',
+    PYTHONHASHSEED: '0',
+  };
   return {
     pid: init!,
     rapi_socket: `/proc/${init}/root/run/rapi.sock`,
