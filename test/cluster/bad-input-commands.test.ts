@@ -34,7 +34,7 @@ const disk = (spec: string): readonly string[] => [
 
 const groups: Readonly<Record<string, readonly Case[]>> = {
   'names of instances': [
-    ...['a b', 'a/b', '../x', '..', '.', 'é', 'WEB', 'a;rm', 'a\nb', '*', '-x', 'a.', '$(id)', '"'].map(
+    ...['a b', 'a/b', '../x', '..', '.', 'é', 'É', 'a;rm', 'a\nb', '*', '-x', 'a..', '$(id)', '"'].map(
       (name) => refused(2, /is no host name: expected labels/, ...add(name)),
     ),
     refused(2, /"x{20,}.*expected a non-empty string of at most 255/, ...add(long)),

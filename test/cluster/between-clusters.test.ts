@@ -170,8 +170,8 @@ describe('between two clusters', { timeout: 900_000 }, () => {
     assert.deepEqual(readdirSync(fileDir(from.dir)), []);
     assert.deepEqual(
       readdirSync(join(from.nodes[0]!.data_dir, 'transfer')).length,
-      2,
-      'only keys of moves that failed',
+      3,
+      'only keys of moves that failed or never began',
     );
     for (const lab of [from, to]) {
       const verified = await cli(lab, 'n1', ['cluster', 'verify']);
