@@ -41,7 +41,8 @@ export function parseTextCluster(text: string): PlacementCluster {
     );
   }
   const [group_rows = [], node_rows = [], instance_rows = [], tag_rows = [], policy_rows = []] = sections;
-  const misplaced = tag_rows.find((row) => sectionByForm(row) !== 3 && sectionByForm(row) !== -1);
+  // Policies are let through: Ganeti's own samples have them here, and its tools read them as tags.
+  const misplaced = tag_rows.find((row) => [0, 1, 2].includes(sectionByForm(row)));
   const bare_groups = group_rows.map(parseGroup);
   const group_at = indexBy(bare_groups, (group) => group.uuid);
   const nodes = node_rows.map((row) => parseNode(row, group_at));
