@@ -108,9 +108,9 @@ test('utilisation: tabs separate too, and a file that names no instance gets a w
     assert.match((await run(utilisation, text)).err, /no line of .* names an instance/);
 });
 
-test('a dump without the blank line before its policies is refused', async () => {
-  const { err } = await run('htools hbal -t FILE', dump.replace('service\n\n', 'service\n'));
-  assert.match(err, /line 10: Invalid cluster tag/);
+test('a dump without the blank line before its policies is read, as by Ganeti', async () => {
+  const { status, err } = await run('htools hbal -t FILE', dump.replace('service\n\n', 'service\n'));
+  assert.deepEqual([status, err], [0, '']);
 });
 
 test('a request of more than 1 MiB is refused at once, with the limit', async () => {
