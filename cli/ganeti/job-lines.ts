@@ -8,7 +8,7 @@ export interface JobLines {
   readonly begun?: (ids: readonly number[], are_left: boolean) => readonly string[];
   /** Before each job is waited for. `at` counts the command's own jobs first. */
   readonly waiting?: (id: number, at: number) => readonly string[];
-  /** What a job that ended well brought, in place of what `skein` prints. */
+  /** Prints the result of a job that succeeded, in place of what `skein` prints. */
   readonly result?: (job: Job) => readonly string[];
   /** When all have ended. */
   readonly closing?: (ended: readonly Job[]) => readonly string[];
