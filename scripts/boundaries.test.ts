@@ -6,7 +6,7 @@ import { blanked, checkBoundaries } from './boundaries.ts';
 /** [what, file, source, the lines where a breach is reported] */
 const cases: readonly (readonly [string, string, string, readonly number[]])[] = [
   // clock, chance, I/O
-  ['Date.now in the core', 'src/consensus/core.ts', 'const a = 1;\nconst t = Date.now();\n', [2]],
+  ['Date.now in the core', 'src/consensus/core/core.ts', 'const a = 1;\nconst t = Date.now();\n', [2]],
   ['new Date() in config', 'src/config/a.ts', 'const t = new Date();\n', [1]],
   ['new Date(x) computes', 'src/config/a.ts', 'const t = new Date(5);\n', []],
   ['setTimeout in ops', 'src/ops/a.ts', '\n\nsetTimeout(() => 1, 5);\n', [3]],
@@ -58,7 +58,7 @@ const cases: readonly (readonly [string, string, string, readonly number[]])[] =
   // who may import whom
   [
     'consensus imports config types',
-    'src/consensus/core.ts',
+    'src/consensus/core/core.ts',
     "import type { Job } from '../config/model.ts';\n",
     [1],
   ],

@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { createCore } from '../src/consensus/core.ts';
+import { createCore } from '../src/consensus/core/core.ts';
 import { type Explored, explore, replay } from './explore/explore.ts';
 import { type Scope, scopes } from './explore/scenes.ts';
 

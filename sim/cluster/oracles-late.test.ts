@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accept, instanceAdd, node, stateWith, three_nodes } from '../../src/config/test-fixtures.ts';
-import { proposal_limits } from '../../src/consensus/waiting-proposals.ts';
+import { proposal_limits } from '../../src/consensus/replica/waiting-proposals.ts';
 import { whyLines } from '../../src/node/instance-why.ts';
 import type { Member } from '../../src/node/member.ts';
 import { mesh_limits } from '../../src/node/mesh/limits.ts';

@@ -5,7 +5,7 @@
  * agent says of itself alone.
  */
 import { limits } from '../../src/config/limits.ts';
-import { proposal_limits } from '../../src/consensus/waiting-proposals.ts';
+import { proposal_limits } from '../../src/consensus/replica/waiting-proposals.ts';
 import type { Member } from '../../src/node/member.ts';
 import { mesh_limits } from '../../src/node/mesh/limits.ts';
 import type { StepKey } from '../../src/ops/types.ts';

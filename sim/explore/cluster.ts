@@ -4,7 +4,7 @@
  * Every step is checked here, every state in safety.ts.
  */
 import { isVoter, membersOf } from '../../src/consensus/arithmetic.ts';
-import type { CoreInitial } from '../../src/consensus/core-api.ts';
+import type { CoreInitial } from '../../src/consensus/core/core-api.ts';
 import type { Bounds, Counted } from './bounds.ts';
 import { blank_chronicle, type Chronicle, chronicleText } from './chronicle.ts';
 import type { HostOptions } from './host.ts';

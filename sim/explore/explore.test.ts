@@ -1,7 +1,7 @@
 /** The real core, explored; and that merging, symmetry and the bounds do what they claim. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createCore } from '../../src/consensus/core.ts';
+import { createCore } from '../../src/consensus/core/core.ts';
 import { quiet } from './bounds.ts';
 import { type Explored, explore, replay } from './explore.ts';
 import { permutations, renamed } from './names.ts';

@@ -4,7 +4,7 @@
  * (`complete`), or when it has as many states as it may.
  */
 import { configurationOf } from '../../src/consensus/arithmetic.ts';
-import { seededRandom } from '../../src/consensus/virtual-env.ts';
+import { seededRandom } from '../../src/consensus/testing/virtual-env.ts';
 import { Audit } from './audit.ts';
 import { type Bounds, onFrom } from './bounds.ts';
 import { Clusters } from './cluster.ts';

@@ -4,7 +4,7 @@
  * It checks every promise in the moment in which it leaves (thesis, figure 3.1): against the disk, not against the core.
  * The first breach found stays in `breach`. A host is stepped and thrown away; member.ts keeps what it came to.
  */
-import type { Core, CoreInitial, CoreOptions } from '../../src/consensus/core-api.ts';
+import type { Core, CoreInitial, CoreOptions } from '../../src/consensus/core/core-api.ts';
 import type {
   CoreStatus,
   Entry,

@@ -3,7 +3,7 @@
  * distinguishing sequence; Chow, "Testing Software Design Modeled by Finite-State Machines", 1978). The core is spent
  * afterwards. All peers are treated alike, so that the answers of a renamed member are the renamed answers.
  */
-import type { Core } from '../../src/consensus/core-api.ts';
+import type { Core } from '../../src/consensus/core/core-api.ts';
 import type { CoreStatus, MemberId, MemberProgress } from '../../src/consensus/types.ts';
 import { coreOptions } from './host.ts';
 import { configurationText, entryText, messageText } from './names.ts';

@@ -1,7 +1,7 @@
 /** Cores with one fault each: each is found, by its nearest trace, and the trace replays. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createCore } from '../../src/consensus/core.ts';
+import { createCore } from '../../src/consensus/core/core.ts';
 import { type Bounds, quiet } from './bounds.ts';
 import type { Director } from './director.ts';
 import { explore, replay } from './explore.ts';

@@ -3,8 +3,8 @@
  * misbehaves at its surface. For tests only.
  */
 import { quorumReached } from '../../src/consensus/arithmetic.ts';
-import { createCore } from '../../src/consensus/core.ts';
-import type { Core, CoreInitial, CoreOptions } from '../../src/consensus/core-api.ts';
+import { createCore } from '../../src/consensus/core/core.ts';
+import type { Core, CoreInitial, CoreOptions } from '../../src/consensus/core/core-api.ts';
 import type { CoreStatus, Entry, MemberId, Message, Ready } from '../../src/consensus/types.ts';
 
 /** All calls go to `inner`, but for those of `changed`. */

@@ -4,7 +4,7 @@
  * A member is written `@1`, and only so, and sets of members `{@1@2}`: that is what makes a text renameable, on which
  * symmetry reduction rests. Nothing here may write a member's number in any other way.
  */
-import { decodeConfiguration } from '../../src/consensus/configuration.ts';
+import { decodeConfiguration } from '../../src/consensus/core/configuration.ts';
 import type { Configuration, Entry, HardState, MemberId, Message } from '../../src/consensus/types.ts';
 
 /** The members of every explored cluster. */

@@ -3,7 +3,7 @@
  * (Groce et al., "Swarm Testing", ISSTA 2012) every fault's knob is drawn anew for each run and may be off altogether,
  * so that faults do not hide one another. Nothing here reads a clock or any other chance.
  */
-import { seededRandom } from '../../src/consensus/virtual-env.ts';
+import { seededRandom } from '../../src/consensus/testing/virtual-env.ts';
 
 export class Knobs {
   /** Uniform in [0, 1). */

@@ -26,7 +26,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/consensus/role-view.ts',
+        file: 'src/consensus/replica/role-view.ts',
         find: "established: role === 'leader' && applied_term === term",
         replace: "established: role === 'leader' && applied_term >= 0",
       },

@@ -1,7 +1,7 @@
 /** What scenes have in common: a small group of cores in which member 1 leads, and how long to wait for anything. */
 import assert from 'node:assert/strict';
 import type { MemberId } from '../../src/consensus/index.ts';
-import { seededRandom, TestCluster } from '../../src/consensus/test-cluster.ts';
+import { seededRandom, TestCluster } from '../../src/consensus/testing/cluster.ts';
 
 /** @throws Error when what must happen does not */
 export type Scene = (seed: number) => void | Promise<void>;

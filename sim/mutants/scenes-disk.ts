@@ -1,6 +1,6 @@
 /** Replicas and their disks: writes that are overtaken, snapshots that come late, terms that never reached the log. */
 import assert from 'node:assert/strict';
-import { Cluster, type ListMachine, type Member } from '../../src/consensus/test-replicas.ts';
+import { Cluster, type ListMachine, type Member } from '../../src/consensus/testing/replicas.ts';
 import { decodeFrame } from '../../src/consensus/wire.ts';
 import { group, patience, type Scenes } from './scene.ts';
 

@@ -1,6 +1,6 @@
 /** Who must keep the lead, who must give it up, and what a leader may rely on. */
 import assert from 'node:assert/strict';
-import { Cluster, election_ms } from '../../src/consensus/test-replicas.ts';
+import { Cluster, election_ms } from '../../src/consensus/testing/replicas.ts';
 import { election_ticks, group, patience, type Scenes, stillLeads } from './scene.ts';
 
 export const lead_scenes: Scenes = {

@@ -1,11 +1,11 @@
 /** Logs, snapshots, and damage: who must get all entries, and what counts as a copy. */
 import assert from 'node:assert/strict';
-import { Compactor, compactor_limits } from '../../src/consensus/compactor.ts';
 import { bootstrapLog, configurationOf, type Message, openLogStore } from '../../src/consensus/index.ts';
-import { SnapshotReceiver } from '../../src/consensus/snapshot-receiver.ts';
-import { transfer_limits } from '../../src/consensus/snapshot-transfer.ts';
-import { ListMachine } from '../../src/consensus/test-replicas.ts';
-import { VirtualClock, VirtualNode } from '../../src/consensus/virtual-env.ts';
+import { Compactor, compactor_limits } from '../../src/consensus/snapshot/compactor.ts';
+import { SnapshotReceiver } from '../../src/consensus/snapshot/snapshot-receiver.ts';
+import { transfer_limits } from '../../src/consensus/snapshot/snapshot-transfer.ts';
+import { ListMachine } from '../../src/consensus/testing/replicas.ts';
+import { VirtualClock, VirtualNode } from '../../src/consensus/testing/virtual-env.ts';
 import { SimDisk } from '../raft/disk.ts';
 
 import { election_ticks, group, patience, type Scenes, stillLeads } from './scene.ts';

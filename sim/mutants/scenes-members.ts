@@ -1,10 +1,10 @@
 /** Changes of the members: who must not decide alone. */
 import assert from 'node:assert/strict';
-import { configurationOf, encodeConfiguration } from '../../src/consensus/configuration.ts';
-import { createCore } from '../../src/consensus/core.ts';
+import { configurationOf, encodeConfiguration } from '../../src/consensus/core/configuration.ts';
+import { createCore } from '../../src/consensus/core/core.ts';
 import type { MemberId, Message } from '../../src/consensus/index.ts';
-import { term_step } from '../../src/consensus/recover-log.ts';
-import { seededRandom, TestCluster } from '../../src/consensus/test-cluster.ts';
+import { term_step } from '../../src/consensus/log/recover-log.ts';
+import { seededRandom, TestCluster } from '../../src/consensus/testing/cluster.ts';
 import { election_ticks, group, patience, type Scenes } from './scene.ts';
 
 const isOld = (id: MemberId): boolean => id === 2 || id === 3;

@@ -29,7 +29,7 @@ async function cluster(turn: Turn): Promise<Simulator> {
 
 /** Each "seed" is one scope: the exploration draws nothing that matters. */
 async function explore(): Promise<Simulator> {
-  const { createCore } = await import('../../src/consensus/core.ts');
+  const { createCore } = await import('../../src/consensus/core/core.ts');
   const exploring = await import('../explore/explore.ts');
   const { scopes } = await import('../explore/scenes.ts');
   return async (seed, nth) => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bootstrapLog, configurationOf, openLogStore } from '../../src/consensus/index.ts';
-import { records_offset } from '../../src/consensus/segment.ts';
+import { records_offset } from '../../src/consensus/log/segment.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { SimDisk } from './disk.ts';
 

@@ -2,8 +2,9 @@
  * The knobs of one run, all drawn from its seed. Ranges follow those that TigerBeetle's simulator uses (src/vopr.zig);
  * any fault may be wholly off, so that in some runs the others have room to do their worst.
  */
+
+import type { RelayLimits } from '../../src/consensus/core/relay-plan.ts';
 import type { Timing } from '../../src/consensus/index.ts';
-import type { RelayLimits } from '../../src/consensus/relay-plan.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { NetworkKnobs } from './network.ts';
 

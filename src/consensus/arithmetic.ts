@@ -10,7 +10,7 @@ export {
   isJoint,
   isVoter,
   membersOf,
-} from './configuration.ts';
+} from './core/configuration.ts';
+export { type ChangeResult, enterJoint, leaveJoint, planChange, simpleChange } from './core/membership.ts';
+export { majorityReached, majorityVote, quorumReached, quorumVote, type VoteResult } from './core/quorum.ts';
 export { InvariantError } from './invariant.ts';
-export { type ChangeResult, enterJoint, leaveJoint, planChange, simpleChange } from './membership.ts';
-export { majorityReached, majorityVote, quorumReached, quorumVote, type VoteResult } from './quorum.ts';

@@ -2,7 +2,7 @@
  * The errors of a replica, made in one place so that the same thing always reads the same.
  */
 import { ConsensusError } from './api.ts';
-import type { ProposeResult } from './core-api.ts';
+import type { ProposeResult } from './core/core-api.ts';
 import type { MemberId } from './types.ts';
 
 /** The answer to who asked the wrong member. */

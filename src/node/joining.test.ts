@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryDisk } from '../consensus/memory-disk.ts';
+import { MemoryDisk } from '../consensus/testing/memory-disk.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { Host } from './host.ts';
 import type { JoinAnswer, JoinRequest } from './join-server.ts';

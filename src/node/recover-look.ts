@@ -3,8 +3,8 @@
  * what every other node answers when it is asked directly. Pure. It must never allow a recovery while a leader is known
  * anywhere or a majority answers, nor on a host whose log another survivor's is ahead of.
  */
-import { isJoint } from '../consensus/configuration.ts';
-import { quorumVote } from '../consensus/quorum.ts';
+import { isJoint } from '../consensus/core/configuration.ts';
+import { quorumVote } from '../consensus/core/quorum.ts';
 import type { Configuration } from '../consensus/types.ts';
 
 /** What a host says of its own replica. */

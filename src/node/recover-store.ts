@@ -5,7 +5,7 @@
  */
 import { encodeCommand } from '../config/codec.ts';
 import { bootstrapLog, openLogStore } from '../consensus/index.ts';
-import { planLogRecovery, recoverLogTo } from '../consensus/recover-log.ts';
+import { planLogRecovery, recoverLogTo } from '../consensus/log/recover-log.ts';
 import type { Host } from './host.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 import type { ClusterGeneration } from './mesh-types.ts';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { createState } from '../config/state.ts';
 import { init } from '../config/test-fixtures.ts';
 import { bootstrapLog, configurationOf, openLogStore, setLogAside } from '../consensus/index.ts';
-import { MemoryDisk } from '../consensus/memory-disk.ts';
+import { MemoryDisk } from '../consensus/testing/memory-disk.ts';
 import type { LogDisk } from '../consensus/types.ts';
 import type { Records } from './host.ts';
 import { type MemberFile, readMemberFile } from './member-file.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { bootstrapLog, configurationOf, openLogStore } from '../consensus/index.ts';
-import { MemoryDisk } from '../consensus/memory-disk.ts';
+import { MemoryDisk } from '../consensus/testing/memory-disk.ts';
 import type { Entry, LogStore } from '../consensus/types.ts';
 import { ImageError, openImage } from './image.ts';
 import { faultWarnings, openStores, type StoresDeps } from './storage-fault.ts';

@@ -13,7 +13,7 @@ import {
   membersOf,
   simpleChange,
 } from '../../src/consensus/arithmetic.ts';
-import { Progress } from '../../src/consensus/progress.ts';
+import { Progress } from '../../src/consensus/core/progress.ts';
 import type { Configuration, MemberChange, MemberId } from '../../src/consensus/types.ts';
 import { type Case, valuesOf } from './datadriven.ts';
 

@@ -3,7 +3,7 @@
  * the last `syncDirectory`, contents since the last `sync`, in part or torn. Contents are kept in pages, and pages of
  * zeros not at all, so that a cluster of hundreds of hosts with a reserve file each fits into memory.
  */
-import { diskError } from '../../../src/consensus/memory-disk.ts';
+import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
 import type { LogDisk, LogFile } from '../../../src/consensus/types.ts';
 
 const page_bytes = 4096;

@@ -5,7 +5,7 @@
  */
 import type { Change } from '../../../src/config/api.ts';
 import { deepFreeze } from '../../../src/config/plain-data.ts';
-import { diskError } from '../../../src/consensus/memory-disk.ts';
+import { diskError } from '../../../src/consensus/testing/memory-disk.ts';
 import type { Records } from '../../../src/node/host.ts';
 import { type Image, ImageError, type ImageMeta } from '../../../src/node/image.ts';
 

@@ -16,8 +16,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TestCluster } from '../test-cluster.ts';
-import { between, campaign, diskOf, noHeartbeat, recorded, seat } from './test-scene.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { between, campaign, diskOf, noHeartbeat, recorded, seat } from '../testing/scene.ts';
 
 test('the first election, word for word', () => {
   const cluster = new TestCluster([1, 2, 3]);

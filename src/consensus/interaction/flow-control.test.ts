@@ -15,9 +15,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TestCluster } from '../test-cluster.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { campaign, diskOf, flow, recorded, seat } from '../testing/scene.ts';
 import type { Message } from '../types.ts';
-import { campaign, diskOf, flow, recorded, seat } from './test-scene.ts';
 
 const isAppend = (m: Message): boolean => m.type === 'append';
 

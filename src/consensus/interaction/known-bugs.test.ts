@@ -23,11 +23,11 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configurationOf } from '../configuration.ts';
-import { no_quorum_round } from '../core.ts';
-import { TestCluster } from '../test-cluster.ts';
+import { configurationOf } from '../core/configuration.ts';
+import { no_quorum_round } from '../core/core.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { campaign, recorded } from '../testing/scene.ts';
 import type { MemberId, Message } from '../types.ts';
-import { campaign, recorded } from './test-scene.ts';
 
 function led(voters: readonly MemberId[], learners: readonly MemberId[] = []): TestCluster {
   const cluster = new TestCluster(voters, { learners });

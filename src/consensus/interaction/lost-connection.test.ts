@@ -13,11 +13,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_timing } from '../api.ts';
-import { campaignDelay } from '../campaign-delay.ts';
-import { configurationOf } from '../configuration.ts';
-import { TestCluster } from '../test-cluster.ts';
+import { campaignDelay } from '../core/campaign-delay.ts';
+import { configurationOf } from '../core/configuration.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { between, noHeartbeat, recorded, Site } from '../testing/scene.ts';
 import type { MemberId, Message } from '../types.ts';
-import { between, noHeartbeat, recorded, Site } from './test-scene.ts';
 
 const { election_ticks, heartbeat_ticks } = default_timing;
 

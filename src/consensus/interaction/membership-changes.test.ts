@@ -20,11 +20,11 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configurationOf, isJoint } from '../configuration.ts';
-import { planChange } from '../membership.ts';
-import { TestCluster } from '../test-cluster.ts';
+import { configurationOf, isJoint } from '../core/configuration.ts';
+import { planChange } from '../core/membership.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { flow, recorded } from '../testing/scene.ts';
 import type { MemberChange, MemberId, Message } from '../types.ts';
-import { flow, recorded } from './test-scene.ts';
 
 const add = (id: MemberId): MemberChange => ({ type: 'add-voter', id });
 const remove = (id: MemberId): MemberChange => ({ type: 'remove', id });

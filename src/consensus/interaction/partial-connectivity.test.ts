@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TestCluster } from '../test-cluster.ts';
+import { TestCluster } from '../testing/cluster.ts';
+import { between } from '../testing/scene.ts';
 import type { Message } from '../types.ts';
-import { between } from './test-scene.ts';
 
 test('A and B cannot hear each other, C hears both: the leader stays, whoever it is', () => {
   for (const leader of [1, 2, 3]) {

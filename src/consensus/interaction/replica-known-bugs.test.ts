@@ -16,7 +16,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ConsensusError } from '../api.ts';
-import { bytes, Cluster, election_ms, timing } from '../test-replicas.ts';
+import { bytes, Cluster, election_ms, timing } from '../testing/replicas.ts';
 import type { MemberId } from '../types.ts';
 import { decodeFrame } from '../wire.ts';
 

@@ -13,13 +13,13 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configurationOf } from '../configuration.ts';
-import { createCore } from '../core.ts';
-import type { Core } from '../core-api.ts';
+import { configurationOf } from '../core/configuration.ts';
+import { createCore } from '../core/core.ts';
+import type { Core } from '../core/core-api.ts';
 import { InvariantError } from '../invariant.ts';
-import { TestCluster, testOptions } from '../test-cluster.ts';
+import { TestCluster, testOptions } from '../testing/cluster.ts';
+import { diskOf, line } from '../testing/scene.ts';
 import type { Entry, Message, Ready } from '../types.ts';
-import { diskOf, line } from './test-scene.ts';
 
 function follower(): Core {
   return createCore(testOptions(1), {

@@ -1,9 +1,9 @@
 // What holds for any cluster: repeated steps end, and no step on the way costs more than it must.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { planChange } from '../../consensus/membership.ts';
+import { planChange } from '../../consensus/core/membership.ts';
+import { seededRandom } from '../../consensus/testing/virtual-env.ts';
 import type { MemberId } from '../../consensus/types.ts';
-import { seededRandom } from '../../consensus/virtual-env.ts';
 import { adjustVoters, leaveStep } from './adjust.ts';
 import { largestDomain } from './choose.ts';
 import type { VoterStep } from './step.ts';

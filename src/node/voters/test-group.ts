@@ -3,14 +3,14 @@
  */
 import assert from 'node:assert/strict';
 import type { ReplicaApi, Timing } from '../../consensus/api.ts';
-import { configurationOf } from '../../consensus/configuration.ts';
-import { bootstrapLog, openLogStore } from '../../consensus/log-store.ts';
-import { MemoryDisk } from '../../consensus/memory-disk.ts';
-import { MemoryNetwork } from '../../consensus/memory-transport.ts';
-import { openReplica } from '../../consensus/replica.ts';
-import { setLogAside } from '../../consensus/set-aside.ts';
+import { configurationOf } from '../../consensus/core/configuration.ts';
+import { bootstrapLog, openLogStore } from '../../consensus/log/log-store.ts';
+import { setLogAside } from '../../consensus/log/set-aside.ts';
+import { openReplica } from '../../consensus/replica/replica.ts';
+import { MemoryDisk } from '../../consensus/testing/memory-disk.ts';
+import { MemoryNetwork } from '../../consensus/testing/memory-transport.ts';
+import { VirtualClock, VirtualNode } from '../../consensus/testing/virtual-env.ts';
 import type { Configuration, Entry, MemberId, SnapshotMeta, StateMachine } from '../../consensus/types.ts';
-import { VirtualClock, VirtualNode } from '../../consensus/virtual-env.ts';
 import { createVoterTender, type VoterTender } from './tender.ts';
 import type { VoterNode } from './view.ts';
 
