@@ -12,7 +12,7 @@ import type { Lab } from '../cli/lab/lab.ts';
 import { oobProgram } from '../cli/lab/layout.ts';
 import { signalProcess } from '../cli/lab/proc.ts';
 import { default_ha } from '../src/config/defaults.ts';
-import { horizonMs } from '../src/config/horizon.ts';
+import { horizonMs } from '../src/config/ha/failover-timeout.ts';
 import { cliOk, findAgent, killHard, leaderOf, othersThan, rows } from '../test/cluster/support.ts';
 import { guestProcesses, runsOnce } from '../test/cluster/support-guest.ts';
 import { addRecordGuest, recorderOf } from '../test/long/add-record-guest.ts';

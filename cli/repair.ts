@@ -10,7 +10,7 @@ import { formatTable } from './table.ts';
 import { type Target, tagsOfTarget, targetOf } from './tag.ts';
 
 const suspend_tag = 'ganeti:watcher:autorepair:suspend';
-/** As src/config/watcher-pause.ts reads it. */
+/** As src/config/ha/watcher-pause.ts reads it. */
 const pause_prefix = 'ganeti:watcher:pause:until:';
 
 function wanted(words: readonly string[], verb: string): Target {

@@ -2,7 +2,7 @@
  * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
  * the only one left (docs/mirror.md, "The guest's own copy fails"), and O2 is to hold without an excuse.
  */
-import { openChoice, soundNodeIn } from '../../src/config/sound-copy.ts';
+import { openChoice, soundNodeIn } from '../../src/config/ha/good-replica.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 import { total_memory_mib } from './world.ts';

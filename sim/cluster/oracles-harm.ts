@@ -4,7 +4,7 @@
  * what was.
  */
 
-import { horizonMs } from '../../src/config/horizon.ts';
+import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
 import type { HaParams } from '../../src/config/model.ts';
 import { default_timing } from '../../src/consensus/api.ts';
 import { pause_at } from '../../src/node/lease/node-lease.ts';

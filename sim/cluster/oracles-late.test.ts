@@ -1,7 +1,7 @@
 /** The oracles of placement, explanations, bounds of the wire, and of promises after a recovery. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { accept, instanceAdd, node, stateWith, three_nodes } from '../../src/config/test-fixtures.ts';
+import { accept, instanceAdd, node, stateWith, three_nodes } from '../../src/config/testing/fixtures.ts';
 import { proposal_limits } from '../../src/consensus/replica/waiting-proposals.ts';
 import { whyLines } from '../../src/node/instance-why.ts';
 import type { Member } from '../../src/node/member.ts';

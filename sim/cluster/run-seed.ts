@@ -3,7 +3,7 @@
  * the same seed gives the same run, to the last line of its trace.
  */
 import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
-import { horizonMs } from '../../src/config/horizon.ts';
+import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
 import type { HistoryRecord } from '../history/jsonl.ts';
 import { Knobs } from '../kit/knobs.ts';
 import type { Marks } from '../kit/marks.ts';

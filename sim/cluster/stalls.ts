@@ -2,7 +2,7 @@
  * Hosts that stand still for longer than any lease allows for, as a whole or but for their guests. Only those that the cluster
  * calls fenced by their watchdog: for them property P is promised all the same (docs/ha.md).
  */
-import { timeOnlyReason } from '../../src/config/fencing.ts';
+import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { FaultScene } from './fault-scene.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { horizonMs } from '../../src/config/horizon.ts';
+import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
 import type { Disk, Instance, Node } from '../../src/config/model.ts';
 import {
   calmMs,

@@ -139,7 +139,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/horizon.ts',
+        file: 'src/config/ha/failover-timeout.ts',
         find: 'return Math.ceil(own_ms * (1 + 2 * ha.drift) + ha.margin_ms);',
         replace: 'return Math.ceil((own_ms * (1 + 2 * ha.drift)) / 4);',
       },
@@ -151,7 +151,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/config/apply-instance.ts',
+        file: 'src/config/apply/apply-instance.ts',
         find: 'return Math.max(owner.epoch, last_epoch ?? 0) + 1;',
         replace: 'return Math.max(owner.epoch, last_epoch ?? 0);',
       },
@@ -181,7 +181,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/config/apply-instance.ts',
+        file: 'src/config/apply/apply-instance.ts',
         find: 'return Math.max(owner.epoch, last_epoch ?? 0) + 1;',
         replace: 'return owner.epoch + 1;',
       },
@@ -338,7 +338,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/config/apply-job.ts',
+        file: 'src/config/apply/apply-job.ts',
         find: 'if (known !== undefined) return known.jobs;',
         replace: '',
       },

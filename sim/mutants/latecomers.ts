@@ -49,7 +49,7 @@ export const latecomer_mutants: readonly Mutant[] = [
         replace: 'if (word === true) {',
       },
       {
-        file: 'src/config/apply-recover.ts',
+        file: 'src/config/apply/apply-recover.ts',
         find: "if (evidence.kind === 'power' || evidence.kind === 'word') return;",
         replace: 'return;',
       },

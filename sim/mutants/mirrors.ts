@@ -34,12 +34,12 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/apply-mirror.ts',
+        file: 'src/config/apply/apply-mirror.ts',
         find: 'if (mirror.in_sync.includes(node.uuid)) continue;',
         replace: 'if (mirror.nodes.includes(node.uuid)) continue;',
       },
       {
-        file: 'src/config/protected.ts',
+        file: 'src/config/ha/protected.ts',
         find: '[] : [mirror.in_sync]));',
         replace: '[] : [mirror.nodes]));',
       },
@@ -80,7 +80,7 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/apply-mirror.ts',
+        file: 'src/config/apply/apply-mirror.ts',
         find: '{ ...known, epoch: known.epoch + 1, in_sync: [node] }',
         replace: '{ ...known, in_sync: [node] }',
       },
@@ -148,7 +148,7 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/apply-mirror.ts',
+        file: 'src/config/apply/apply-mirror.ts',
         find: '{ nodes, epoch, in_sync: [owner.node], since: epoch }',
         replace: '{ nodes, epoch, in_sync: nodes, since: epoch }',
       },
@@ -160,7 +160,7 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/apply-mirror.ts',
+        file: 'src/config/apply/apply-mirror.ts',
         find: 'const { even: _over, doubted: _decided, ...known } = disk.mirror;',
         replace: 'const known = disk.mirror;',
       },
@@ -222,7 +222,7 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/apply-mirror.ts',
+        file: 'src/config/apply/apply-mirror.ts',
         find: 'if (sound === null) return;',
         replace: 'if (sound === null || !sound.offline) return;',
       },
@@ -264,7 +264,9 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-counts-after-a-recovery',
     danger: 'A guest is started from a copy that the lost voters had let it go on without.',
     simulator: 'scenarios',
-    edits: [{ file: 'src/config/apply-recover.ts', find: 'recoverMirrors(draft, node, time);', replace: '' }],
+    edits: [
+      { file: 'src/config/apply/apply-recover.ts', find: 'recoverMirrors(draft, node, time);', replace: '' },
+    ],
   },
   {
     name: 'mirror-followed-under-a-guest',

@@ -57,7 +57,7 @@ export const repair_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/protected.ts',
+        file: 'src/config/ha/protected.ts',
         find: "if (tag === suspend_tag) return 'off';",
         replace: 'if (tag === suspend_tag) continue;',
       },
@@ -95,7 +95,7 @@ export const repair_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/ailing.ts',
+        file: 'src/config/ha/degraded.ts',
         find: 'if (reported.length > Math.max(1, most_believed * counted)) return new Set();',
         replace: 'if (reported.length > nodes.length + counted) return new Set();',
       },
@@ -107,7 +107,7 @@ export const repair_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/config/waits-for-host.ts',
+        file: 'src/config/ha/waits-for-host.ts',
         find: 'return node.returns !== undefined && home !== undefined;',
         replace: "return node.returns !== undefined && home === '';",
       },

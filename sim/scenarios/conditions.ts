@@ -20,7 +20,7 @@
  * hold, turned round or not. They only look.
  */
 import type { StateView } from '../../src/config/api.ts';
-import { timeOnlyReason } from '../../src/config/fencing.ts';
+import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import type { Job } from '../../src/config/model.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import { notConverged } from '../cluster/convergence.ts';

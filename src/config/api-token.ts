@@ -1,8 +1,9 @@
 /** Tokens of the remote API and their rights (docs/rapi.md). The state holds the hash of a token, never the token. */
+
+import type { Draft } from './apply/draft.ts';
+import { refuse, shown } from './apply/refused.ts';
 import type { Command } from './commands.ts';
-import type { Draft } from './draft.ts';
 import { limits } from './limits.ts';
-import { refuse, shown } from './refused.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 

@@ -3,11 +3,11 @@
  * every replica of the same version gives alike.
  */
 import { Packr } from 'msgpackr';
+import { Refused, refuse, shown } from './apply/refused.ts';
 import { checkCommand } from './command-schemas.ts';
 import { type Command, command_version, type Refusal } from './commands.ts';
 import { limits } from './limits.ts';
 import { deepFreeze, plainData } from './plain-data.ts';
-import { Refused, refuse, shown } from './refused.ts';
 
 const packr = new Packr({ useRecords: false });
 /** Frozen: nothing can have changed them since they were checked. */

@@ -3,10 +3,10 @@
  * has the type that it claims.
  */
 import * as z from 'zod';
+import { refuse, shown } from './apply/refused.ts';
 import type { Command } from './commands.ts';
 import { limits } from './limits.ts';
 import * as is from './object-schemas.ts';
-import { refuse, shown } from './refused.ts';
 
 const at = { time: is.time };
 const maybe = z.exactOptional;

@@ -12,7 +12,7 @@ import {
 } from './ipolicy.ts';
 import type { GroupIPolicy, InstanceSpec, IPolicy, SpecRange } from './model.ts';
 import { createState } from './state.ts';
-import { accept, cluster, group, init, now, refuses, stateWith } from './test-fixtures.ts';
+import { accept, cluster, group, init, now, refuses, stateWith } from './testing/fixtures.ts';
 
 const least = default_ipolicy.std;
 const range = default_ipolicy.minmax[0]!;

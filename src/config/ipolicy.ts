@@ -5,9 +5,10 @@
  * Stored is only what was set, so that states of before there were policies are read as they are: what is missing is
  * the cluster's, and what the cluster does not say is the built-in value. Each key is inherited or replaced as a whole.
  */
+
+import { shown } from './apply/refused.ts';
 import { limits } from './limits.ts';
 import type { Cluster, InstanceSpec, IPolicy, NodeGroup, SpecRange } from './model.ts';
-import { shown } from './refused.ts';
 import type { Verdict } from './validate.ts';
 
 /** In the order in which Ganeti names them. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Refused } from './apply/refused.ts';
 import { compileJobFilter } from './job-filter.ts';
 import type { JobOp } from './model.ts';
-import { Refused } from './refused.ts';
 
 const op = (input: JobOp['input']): JobOp => ({ input, status: 'queued' }) as unknown as JobOp;
 const job = {

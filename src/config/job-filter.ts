@@ -5,9 +5,9 @@
  * no more time than the text is long.
  */
 import { RE2JS } from 're2js';
+import { refuse, shown } from './apply/refused.ts';
 import type { Job, JobFilter } from './model.ts';
 import { opcodeReasons } from './reason-trail.ts';
-import { refuse, shown } from './refused.ts';
 
 type Fields = { readonly [name: string]: unknown };
 type Test = (fields: Fields) => boolean;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from './commands.ts';
 import { known_levels, needKnownLevel, UnknownLevel } from './levels.ts';
-import { accept, init, refuses, stateWith, now as time } from './test-fixtures.ts';
+import { accept, init, refuses, stateWith, now as time } from './testing/fixtures.ts';
 
 const toLevel = (feature_level: number): Command => ({
   type: 'cluster-set',

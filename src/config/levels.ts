@@ -6,11 +6,12 @@
  *
  * Whoever adds a command, or a field that replicas act on, after a release: a new level, and its row in each table here.
  */
+
+import type { Draft } from './apply/draft.ts';
+import { refuse } from './apply/refused.ts';
 import type { Command } from './commands.ts';
-import type { Draft } from './draft.ts';
 import type { TableName } from './model.ts';
 import { hasLinkLocalGateway } from './pool.ts';
-import { refuse } from './refused.ts';
 
 export interface KnownLevels {
   readonly oldest: number;

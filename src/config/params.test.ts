@@ -4,11 +4,11 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { canonical, sameData } from './canonical.ts';
 import { default_ha, default_hvparams, scaled_ha } from './defaults.ts';
-import { horizonMs } from './horizon.ts';
+import { horizonMs } from './ha/failover-timeout.ts';
+import { autorepairPolicy, isProtected } from './ha/protected.ts';
 import { jobKey, stepKey } from './keys.ts';
 import { fillBeParams, fillHvParams, fillNdParams, fillNicParams, fillOsParams } from './params.ts';
-import { autorepairPolicy, isProtected } from './protected.ts';
-import { cluster as empty, group, node } from './test-fixtures.ts';
+import { cluster as empty, group, node } from './testing/fixtures.ts';
 import { checkDirectory, checkHostName, checkIp, checkMac, checkTag } from './validate.ts';
 
 describe('inheritance', () => {

@@ -2,8 +2,9 @@
  * Plain data: null, booleans, finite numbers, well-formed strings, arrays and objects of these. Only this may enter
  * the replicated state: it survives encoding unchanged, so that memory, image and snapshot hash alike on every replica.
  */
+
+import { refuse, shown } from './apply/refused.ts';
 import { limits } from './limits.ts';
-import { refuse, shown } from './refused.ts';
 
 /** A copy under way: what it may still take in, and where it is; the path becomes text only for an error. */
 interface Walk {

@@ -14,8 +14,8 @@ import {
   united,
   without,
 } from './addresses.ts';
+import { shown } from './apply/refused.ts';
 import type { Instance, Network, Nic } from './model.ts';
-import { shown } from './refused.ts';
 
 /** Stand for the next free address: of IPv4 where the network has it, of IPv4, of IPv6. */
 export const address_wishes = ['pool', 'pool4', 'pool6'] as const;

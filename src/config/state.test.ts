@@ -19,7 +19,7 @@ import {
   submit,
   three_nodes,
   tokenAdd,
-} from './test-fixtures.ts';
+} from './testing/fixtures.ts';
 
 const small = fc.integer({ min: 1, max: 4 });
 const when = fc.integer({ min: now, max: now + 1_000 });

@@ -7,18 +7,18 @@
 
 import { hash } from 'node:crypto';
 import type { Change, State } from './api.ts';
-import { applyCommand } from './apply.ts';
+import { applyCommand } from './apply/apply.ts';
+import { Draft, later_tables, type TableSet, table_names } from './apply/draft.ts';
+import { Refused } from './apply/refused.ts';
 import { sameData } from './canonical.ts';
 import { isDecoded } from './codec.ts';
 import { checkCommand } from './command-schemas.ts';
 import type { ApplyResult, Command } from './commands.ts';
-import { Draft, later_tables, type TableSet, table_names } from './draft.ts';
+import { type Indexed, type Term, terms_of } from './index-keys.ts';
 import { isFinal } from './job-status.ts';
 import type { Disk, TableName, Tables } from './model.ts';
 import { plainData } from './plain-data.ts';
-import { Refused } from './refused.ts';
 import { Table } from './table.ts';
-import { type Indexed, type Term, terms_of } from './terms.ts';
 
 /** An empty state at index 0. */
 export function createState(): State {

@@ -4,9 +4,9 @@
  */
 
 import { isIP } from 'node:net';
+import { shown } from './apply/refused.ts';
 import type { TagKind } from './commands.ts';
 import { limits } from './limits.ts';
-import { shown } from './refused.ts';
 
 export type Verdict = string | null;
 

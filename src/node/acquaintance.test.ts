@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StateView } from '../config/api.ts';
-import { accept, stateWith, three_nodes } from '../config/test-fixtures.ts';
+import { accept, stateWith, three_nodes } from '../config/testing/fixtures.ts';
 import { type AcquaintanceDeps, createAcquaintance } from './acquaintance.ts';
 import type { MeshPeer, RpcHandler } from './mesh-types.ts';
 import { createTestEnv } from './test-env.ts';

@@ -5,9 +5,9 @@
  */
 import { mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { disarmedLeft_s, timeOnlyReason } from '../config/fencing.ts';
+import { disarmedLeft_s, timeOnlyReason } from '../config/ha/fencing.ts';
+import { tooFewHosts } from '../config/ha/protected.ts';
 import { meta_key } from '../config/keys.ts';
-import { tooFewHosts } from '../config/protected.ts';
 import { copyDurable, syncDirectory } from '../drivers/process/durable-file.ts';
 import type { AgentOptions } from './agent-options.ts';
 import { memberMethods } from './api-methods.ts';

@@ -6,11 +6,11 @@
 
 import { z } from 'zod';
 import type { Command } from '../config/commands.ts';
-import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../config/fencing.ts';
-import { horizonMs } from '../config/horizon.ts';
+import { horizonMs } from '../config/ha/failover-timeout.ts';
+import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../config/ha/fencing.ts';
+import { tooFewHosts, tooSmallPool } from '../config/ha/protected.ts';
 import { jobKey, meta_key } from '../config/keys.ts';
 import type { Instance, Job, Node } from '../config/model.ts';
-import { tooFewHosts, tooSmallPool } from '../config/protected.ts';
 import { shownJob } from '../config/secrets.ts';
 import { checkId } from '../config/validate.ts';
 import { diskTroubles } from '../ops/disk-troubles.ts';

@@ -4,7 +4,16 @@ import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Command } from '../config/commands.ts';
 import { redacted, withoutSecrets } from '../config/secrets.ts';
-import { accept, init, node, nodeJoin, now, refuses, stateWith, tokenAdd } from '../config/test-fixtures.ts';
+import {
+  accept,
+  init,
+  node,
+  nodeJoin,
+  now,
+  refuses,
+  stateWith,
+  tokenAdd,
+} from '../config/testing/fixtures.ts';
 import { createClusterKey } from './cluster-key.ts';
 import { createSealer } from './sealing.ts';
 

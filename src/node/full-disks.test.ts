@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { instanceAdd, stateWith, three_nodes } from '../config/test-fixtures.ts';
+import { instanceAdd, stateWith, three_nodes } from '../config/testing/fixtures.ts';
 import { createFullDisks, type FullDisksDeps } from './full-disks.ts';
 import { createTestEnv } from './test-env.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, test } from 'node:test';
 import type { StateView } from '../config/api.ts';
 import type { Instance, Migration, OpStatus } from '../config/model.ts';
-import { cluster, group, node } from '../config/test-fixtures.ts';
+import { cluster, group, node } from '../config/testing/fixtures.ts';
 import type { GuestInfo, HypervisorDriver } from '../drivers/types.ts';
 import { createGuard, type Guard } from './guard.ts';
 import type { LeaseStage } from './ha-types.ts';

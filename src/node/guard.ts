@@ -14,7 +14,7 @@
  * ends in a step, which tells.
  */
 import type { StateView } from '../config/api.ts';
-import { mirror_template } from '../config/apply-mirror.ts';
+import { mirror_template } from '../config/apply/apply-mirror.ts';
 import { isFinal } from '../config/job-status.ts';
 import { jobKey } from '../config/keys.ts';
 import type { Instance } from '../config/model.ts';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Command } from '../config/commands.ts';
 import { jobKey } from '../config/keys.ts';
 import { createState } from '../config/state.ts';
-import { init, instanceAdd, nodeJoin, tokenAdd } from '../config/test-fixtures.ts';
+import { init, instanceAdd, nodeJoin, tokenAdd } from '../config/testing/fixtures.ts';
 import type { LiveNode } from '../ops/types.ts';
 import { stable_ms } from './ha/attempts.ts';
 import { createHaLoop } from './ha-loop.ts';

@@ -4,7 +4,7 @@
  * instance, its epoch and the attempt, and the state refuses a second one.
  */
 
-import { unseenNodes } from '../config/apply-recover.ts';
+import { unseenNodes } from '../config/apply/apply-recover.ts';
 import type { Command } from '../config/commands.ts';
 import { jobKey, meta_key } from '../config/keys.ts';
 import type { Cluster, Evidence, Node } from '../config/model.ts';

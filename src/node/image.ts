@@ -12,8 +12,8 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { Packr } from 'msgpackr';
 import type { Change } from '../config/api.ts';
+import { table_names } from '../config/apply/draft.ts';
 import { canonical } from '../config/canonical.ts';
-import { table_names } from '../config/draft.ts';
 import type { TableName, Tables } from '../config/model.ts';
 import type { Configuration } from '../consensus/types.ts';
 

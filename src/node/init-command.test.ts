@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Command } from '../config/commands.ts';
 import { default_ha, default_hvparams, scaled_ha } from '../config/defaults.ts';
 import { createState } from '../config/state.ts';
-import { accept, nodeJoin, stateWith, tokenAdd } from '../config/test-fixtures.ts';
+import { accept, nodeJoin, stateWith, tokenAdd } from '../config/testing/fixtures.ts';
 import { ApiFailure } from './api-server.ts';
 import { joinSettings } from './first-settings.ts';
 import { haParams, type InitParams, initCommand } from './init-command.ts';

@@ -4,10 +4,9 @@
  * node that is gone (docs/ha.md, "Repair"); an unexplained standstill is a bug.
  */
 import type { StateView } from '../config/api.ts';
-import { doubtedCopy } from '../config/apply-mirror.ts';
-import { unseenNodes } from '../config/apply-recover.ts';
-import { cluster_key, meta_key } from '../config/keys.ts';
-import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../config/model.ts';
+import { doubtedCopy } from '../config/apply/apply-mirror.ts';
+import { unseenNodes } from '../config/apply/apply-recover.ts';
+import { openChoice } from '../config/ha/good-replica.ts';
 import {
   type AutorepairPolicy,
   autorepairPolicy,
@@ -17,11 +16,12 @@ import {
   permitsFailover,
   permitsFixStorage,
   permitsReinstall,
-} from '../config/protected.ts';
-import { remakeProblem, remakeView } from '../config/remake.ts';
-import { openChoice } from '../config/sound-copy.ts';
-import { waitsForHost } from '../config/waits-for-host.ts';
-import { isWatcherPaused } from '../config/watcher-pause.ts';
+} from '../config/ha/protected.ts';
+import { remakeProblem, remakeView } from '../config/ha/recreate.ts';
+import { waitsForHost } from '../config/ha/waits-for-host.ts';
+import { isWatcherPaused } from '../config/ha/watcher-pause.ts';
+import { cluster_key, meta_key } from '../config/keys.ts';
+import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../config/model.ts';
 import { powerOffText, wordText } from './events.ts';
 import { copyPatienceMs } from './ha/second-copies.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { Command } from '../config/commands.ts';
 import type { Job } from '../config/model.ts';
-import { stateWith, three_nodes } from '../config/test-fixtures.ts';
+import { stateWith, three_nodes } from '../config/testing/fixtures.ts';
 import { feedArchive, withArchived } from './archived-jobs.ts';
 import { openJobArchive } from './job-archive.ts';
 import { type Mesh, RpcError, type RpcHandler } from './mesh-types.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { accept, running, stateWith, step, three_nodes } from '../config/test-fixtures.ts';
+import { accept, running, stateWith, step, three_nodes } from '../config/testing/fixtures.ts';
 import { stepsUnderWay } from './job-why.ts';
 
 test('a job that runs says what it is at, and where', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../config/commands.ts';
-import { accept, init, nodeJoin, now, stateWith, tokenAdd } from '../config/test-fixtures.ts';
+import { accept, init, nodeJoin, now, stateWith, tokenAdd } from '../config/testing/fixtures.ts';
 import { askJoinHooks, type JoinHooksDeps } from './join-hooks.ts';
 
 test('no stranger has scripts run; a joiner waits for one job, however often it asks', async () => {

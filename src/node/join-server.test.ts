@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Command } from '../config/commands.ts';
 import { known_levels } from '../config/levels.ts';
 import { createState } from '../config/state.ts';
-import { init, now, tokenAdd } from '../config/test-fixtures.ts';
+import { init, now, tokenAdd } from '../config/testing/fixtures.ts';
 import { admitJoiner, joinIsOpen } from './join-server.ts';
 import { hashJoinSecret } from './join-token.ts';
 import type { LeaderClient } from './leader-client.ts';

@@ -3,14 +3,15 @@
  * Made when its term's own entry is applied, ended at once when the lead is lost; a new one knows nothing of an old
  * one but what is in the log.
  */
+
+import { Refused } from '../config/apply/refused.ts';
 import { checkCommand } from '../config/command-schemas.ts';
 import type { Command } from '../config/commands.ts';
 import { default_ha } from '../config/defaults.ts';
-import { loggedLease } from '../config/fencing.ts';
+import { loggedLease } from '../config/ha/fencing.ts';
 import { meta_key } from '../config/keys.ts';
 import type { Evidence } from '../config/model.ts';
 import { plainData } from '../config/plain-data.ts';
-import { Refused } from '../config/refused.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import { startArchiver } from '../ops/archiver.ts';
 import { createBalancer } from '../ops/balancer.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Job } from '../config/model.ts';
 import { createState } from '../config/state.ts';
-import { init } from '../config/test-fixtures.ts';
+import { init } from '../config/testing/fixtures.ts';
 import { checkLocalConsole } from './console.ts';
 import { endWithCluster, isDestroyed } from './destroyed.ts';
 import { RpcError } from './mesh-types.ts';

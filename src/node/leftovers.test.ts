@@ -9,7 +9,7 @@ import {
   stateWith,
   submit,
   three_nodes,
-} from '../config/test-fixtures.ts';
+} from '../config/testing/fixtures.ts';
 import type { DiskSpec, HypervisorDriver, MirrorDriver, StorageDriver } from '../drivers/types.ts';
 import { openJournal, type Undo } from './journal.ts';
 import { createLeftovers } from './leftovers.ts';

@@ -11,7 +11,7 @@ import type { Change } from '../config/api.ts';
 import { canonical } from '../config/canonical.ts';
 import { encodeCommand } from '../config/codec.ts';
 import type { Command } from '../config/commands.ts';
-import { init, instanceAdd, now, three_nodes } from '../config/test-fixtures.ts';
+import { init, instanceAdd, now, three_nodes } from '../config/testing/fixtures.ts';
 import type { Configuration, Entry } from '../consensus/types.ts';
 import { type Image, type ImageMeta, openImage } from './image.ts';
 import { createMachine, type Machine, type MachineEnv, openMachine } from './machine.ts';

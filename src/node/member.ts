@@ -5,11 +5,11 @@
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import { default_ha } from '../config/defaults.ts';
+import { isPauseOp } from '../config/ha/watcher-pause.ts';
 import { meta_key } from '../config/keys.ts';
 import { known_levels } from '../config/levels.ts';
 import type { HaParams, OpInput } from '../config/model.ts';
 import { storageDirsOf } from '../config/storage-dirs.ts';
-import { isPauseOp } from '../config/watcher-pause.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import { openReplica } from '../consensus/index.ts';
 import type { MasterIpParams } from '../drivers/types.ts';

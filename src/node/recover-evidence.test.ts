@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../config/defaults.ts';
-import { horizonMs } from '../config/horizon.ts';
-import { accept, node, stateWith, three_nodes } from '../config/test-fixtures.ts';
+import { horizonMs } from '../config/ha/failover-timeout.ts';
+import { accept, node, stateWith, three_nodes } from '../config/testing/fixtures.ts';
 import { evidenceFor } from './ha/evidence.ts';
 import { createHaLoop } from './ha-loop.ts';
 import type { HeardNode } from './ha-types.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../config/defaults.ts';
-import { horizonMs } from '../config/horizon.ts';
+import { horizonMs } from '../config/ha/failover-timeout.ts';
 import { createLeaseGranter, LeaseRefused } from './lease/lease-granter.ts';
 import { holdsLeases } from './recover-hold.ts';
 import { createTestEnv, settled } from './test-env.ts';

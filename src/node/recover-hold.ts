@@ -4,7 +4,7 @@
  * guarded has ended within T of it (docs/ha.md). Hence a leader whose agent has just started grants no lease for T, as
  * long as there is such a node that nobody said is off. Pure.
  */
-import { horizonMs } from '../config/horizon.ts';
+import { horizonMs } from '../config/ha/failover-timeout.ts';
 import type { HaParams, Meta } from '../config/model.ts';
 
 /** @param up_ms since the leader's mesh listens */

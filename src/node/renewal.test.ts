@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createState } from '../config/state.ts';
-import { init } from '../config/test-fixtures.ts';
+import { init } from '../config/testing/fixtures.ts';
 import { bootstrapLog, configurationOf, openLogStore, setLogAside } from '../consensus/index.ts';
 import { MemoryDisk } from '../consensus/testing/memory-disk.ts';
 import type { LogDisk } from '../consensus/types.ts';

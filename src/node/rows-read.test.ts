@@ -7,7 +7,7 @@ import { jobKey } from '../config/keys.ts';
 import { limits } from '../config/limits.ts';
 import type { OpInput } from '../config/model.ts';
 import { Table } from '../config/table.ts';
-import { accept, init, stateWith, submit } from '../config/test-fixtures.ts';
+import { accept, init, stateWith, submit } from '../config/testing/fixtures.ts';
 import { createFakeWorld, node_uuid } from '../ops/fake-world.ts';
 import { ended, lead, runOp, settle } from '../ops/test-harness.ts';
 import { createHaLoop } from './ha-loop.ts';

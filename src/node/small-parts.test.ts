@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Node } from '../config/model.ts';
-import { init, node } from '../config/test-fixtures.ts';
+import { init, node } from '../config/testing/fixtures.ts';
 import { readJson, writeDurableJson } from '../drivers/process/durable-file.ts';
 import type { HypervisorDriver } from '../drivers/types.ts';
 import { parseAgentOptions, UsageError } from './agent-options.ts';

@@ -4,7 +4,7 @@
  */
 import { Packr } from 'msgpackr';
 import type { Change } from '../config/api.ts';
-import { table_names } from '../config/draft.ts';
+import { table_names } from '../config/apply/draft.ts';
 import type { TableName, Tables } from '../config/model.ts';
 
 const snapshot_version = 1;

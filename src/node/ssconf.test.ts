@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createState } from '../config/state.ts';
-import { init, instanceAdd, nodeJoin, stateWith, tokenAdd } from '../config/test-fixtures.ts';
+import { init, instanceAdd, nodeJoin, stateWith, tokenAdd } from '../config/testing/fixtures.ts';
 import { ssconfOf } from './ssconf.ts';
 
 test('ssconf: one value a line, as scripts read it; nothing in no cluster', () => {

@@ -3,9 +3,9 @@
  * What it counts for is evidence.ts's to say.
  */
 import type { StateView } from '../config/api.ts';
+import { isProtected } from '../config/ha/protected.ts';
+import { givenUpWith } from '../config/ha/recreate.ts';
 import type { Instance, Node } from '../config/model.ts';
-import { isProtected } from '../config/protected.ts';
-import { givenUpWith } from '../config/remake.ts';
 import type { VouchLook } from './api-types.ts';
 import { type EvidenceView, silentMs } from './ha/evidence.ts';
 

@@ -5,7 +5,7 @@
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import { default_ha } from '../config/defaults.ts';
-import { loggedLease } from '../config/fencing.ts';
+import { loggedLease } from '../config/ha/fencing.ts';
 import type { KeeperClient } from './keeper-client.ts';
 import type { Env } from './real-env.ts';
 

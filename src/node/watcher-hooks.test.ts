@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { stateWith, three_nodes } from '../config/test-fixtures.ts';
+import { stateWith, three_nodes } from '../config/testing/fixtures.ts';
 import { createTestEnv } from './test-env.ts';
 import { createWatcherHooks } from './watcher-hooks.ts';
 

@@ -1,7 +1,7 @@
 /** The scripts that Ganeti's watcher runs on every node at each of its passes, unless it is paused. Nothing waits for them. */
 import type { StateView } from '../config/api.ts';
+import { isWatcherPaused } from '../config/ha/watcher-pause.ts';
 import { cluster_key } from '../config/keys.ts';
-import { isWatcherPaused } from '../config/watcher-pause.ts';
 import type { HookDriver } from '../drivers/types.ts';
 import type { Env } from './real-env.ts';
 

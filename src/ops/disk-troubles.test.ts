@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { instanceAdd, now, stateWith, three_nodes } from '../config/test-fixtures.ts';
+import { instanceAdd, now, stateWith, three_nodes } from '../config/testing/fixtures.ts';
 import { diskTroubles } from './disk-troubles.ts';
 
 test('a full disk and a copy that could not be written are named, with the node and the reason', () => {

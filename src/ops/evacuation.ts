@@ -3,8 +3,8 @@
  * what keeps it from beginning. Placement alone chooses the nodes.
  */
 import type { StateView } from '../config/api.ts';
+import { nodesInSync, outlivesItsHost } from '../config/ha/protected.ts';
 import type { Node } from '../config/model.ts';
-import { nodesInSync, outlivesItsHost } from '../config/protected.ts';
 import type { EvacuationMove, EvacuationPlan } from '../placement/evacuation-plan.ts';
 import { needNode } from './opcodes/lookup.ts';
 import { needUsableNode } from './opcodes/pick-node.ts';

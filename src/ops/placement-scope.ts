@@ -4,7 +4,7 @@
  * labels. Where one of them may, the whole cluster counts.
  */
 import type { StateView } from '../config/api.ts';
-import { type Kept, keep } from '../config/kept.ts';
+import { type Kept, keep } from '../config/memoize.ts';
 import type { Node } from '../config/model.ts';
 import type { PlacementAsk } from '../placement/placement-ask.ts';
 import { hasLabel } from '../placement/rule-tags.ts';

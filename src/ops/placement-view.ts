@@ -9,10 +9,11 @@
  * A viewer keeps what it made, the instances node by node: as long as what that is made of has not changed it is not read
  * again, and the next view has the same object, so that whoever holds a copy need only be sent the others.
  */
-import { ailingNodes } from '../config/ailing.ts';
+
 import type { StateView } from '../config/api.ts';
-import { type Kept, keep } from '../config/kept.ts';
+import { ailingNodes } from '../config/ha/degraded.ts';
 import { cluster_key } from '../config/keys.ts';
+import { type Kept, keep } from '../config/memoize.ts';
 import type { Cluster, Disk, Instance, Node, NodeGroup } from '../config/model.ts';
 import { fillBeParams, fillNdParams } from '../config/params.ts';
 import type {

@@ -12,9 +12,10 @@
  * Resumable by any leader: each try is a recorded step of its own, found again by its name; a file that is not there is
  * fine.
  */
+
+import { isReachableEverywhere } from '../config/ha/protected.ts';
 import { cluster_key } from '../config/keys.ts';
 import type { Node, Step } from '../config/model.ts';
-import { isReachableEverywhere } from '../config/protected.ts';
 import { argsHash, toPlain } from './args-hash.ts';
 import { nodeName } from './op-context.ts';
 import { CommandRefused } from './op-result.ts';

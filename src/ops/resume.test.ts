@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../config/model.ts';
-import { instanceAdd } from '../config/test-fixtures.ts';
+import { instanceAdd } from '../config/testing/fixtures.ts';
 import {
   createFakeWorld,
   type FakeWorld,

@@ -1,7 +1,7 @@
 /** Second copies of mirrored disks that are being made: when they count. */
-import { mirror_template } from '../config/apply-mirror.ts';
+import { mirror_template } from '../config/apply/apply-mirror.ts';
+import { nodesInSync } from '../config/ha/protected.ts';
 import type { Disk } from '../config/model.ts';
-import { nodesInSync } from '../config/protected.ts';
 import { cancelWanted } from './maintenance/hold.ts';
 import type { RunContext } from './op-context.ts';
 import { untilOrStuck } from './patience.ts';

@@ -1,6 +1,7 @@
 /** States for tests of placement: nodes, instances and what the nodes reported, each said in a line. */
 
 import type { StateView } from '../config/api.ts';
+import { terms_of } from '../config/index-keys.ts';
 import { jobKey, stepKey } from '../config/keys.ts';
 import type {
   Cluster,
@@ -13,12 +14,11 @@ import type {
   TableName,
   Tables,
 } from '../config/model.ts';
-import { terms_of } from '../config/terms.ts';
 import {
   cluster as cluster_template,
   group as group_template,
   node as node_template,
-} from '../config/test-fixtures.ts';
+} from '../config/testing/fixtures.ts';
 import type { LiveNode } from './types.ts';
 
 type TestTables = { readonly [T in TableName]?: ReadonlyMap<string, Tables[T]> };

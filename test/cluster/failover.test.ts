@@ -7,7 +7,7 @@ import { before, describe, test } from 'node:test';
 import { labCut, labHeal, labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { oobProgram } from '../../cli/lab/layout.ts';
 import { scaled_ha } from '../../src/config/defaults.ts';
-import { horizonMs } from '../../src/config/horizon.ts';
+import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
 import {
   cliOk,
   type Lab,

@@ -12,7 +12,7 @@ import {
   labRoom,
   labThaw,
 } from '../../cli/lab/faults.ts';
-import { horizonMs } from '../../src/config/horizon.ts';
+import { horizonMs } from '../../src/config/ha/failover-timeout.ts';
 import {
   cli,
   findAgent,

@@ -1,8 +1,8 @@
 /** Verbs of backups: one is written where it is to be, from the disks of the instance's host, and read from where it is. */
 import type { StateView } from '../../config/api.ts';
+import { unfitSource } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
 import { addressesOf } from '../../config/pool.ts';
-import { unfitSource } from '../../config/sound-copy.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
 import type { InstanceBackup } from '../../ops/types.ts';
 import { backup_read_method, readBackup } from '../backup-read.ts';

@@ -2,7 +2,7 @@
  * Disk verbs. Both are idempotent in their drivers.
  */
 
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
 import { type CopyOptions, copyDiskHere, read_method } from '../disk-copy.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';

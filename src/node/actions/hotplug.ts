@@ -3,7 +3,7 @@
  * state says that it has. One that does not run here under the epoch of the call has nothing to get or to lose: whoever starts it
  * looks at the log.
  */
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { hypervisorOf } from '../drivers.ts';
 import { guestSpec } from '../guest-spec.ts';
 import { prepareMirrors } from '../mirror/prepare.ts';

@@ -1,7 +1,7 @@
 /** Stopping: what a guest that its keeper has ended has left goes, too; another instance of that name is let be. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { instanceAdd, now, stateWith, three_nodes } from '../../config/test-fixtures.ts';
+import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { createOs, startInstance, stopInstance } from './instance.ts';
 import type { ActionContext, ActionWorld } from './types.ts';
 

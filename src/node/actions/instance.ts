@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import type { DiskSpec, GuestDisk, Helper, HypervisorDriver, OsRun } from '../../drivers/types.ts';

@@ -4,7 +4,7 @@
  * the copy it goes on there; once the migration is over without that, it goes on here.
  */
 
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Instance, Migration } from '../../config/model.ts';
 import type { HypervisorDriver, MigrationDoor, NicSpec } from '../../drivers/types.ts';
 import { clusterOf } from '../../ops/opcodes/lookup.ts';

@@ -3,7 +3,7 @@
  */
 
 import { join } from 'node:path';
-import { diskLabel } from '../../config/apply-detached.ts';
+import { diskLabel } from '../../config/apply/apply-detached.ts';
 import { known_levels } from '../../config/levels.ts';
 import { type DiskSpec, DriverError } from '../../drivers/types.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { StateView } from '../../config/api.ts';
 import { stepKey } from '../../config/keys.ts';
-import { cluster } from '../../config/test-fixtures.ts';
+import { cluster } from '../../config/testing/fixtures.ts';
 import type { OsDriver } from '../../drivers/types.ts';
 import { openJournal } from '../journal.ts';
 import { recordsIn } from '../real-host.ts';

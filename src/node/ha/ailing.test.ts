@@ -1,11 +1,11 @@
 /** What is recorded of nodes that say that they are not well, and who leaves them when. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ailingNodes } from '../../config/ailing.ts';
 import { default_ha } from '../../config/defaults.ts';
-import { horizonMs } from '../../config/horizon.ts';
+import { ailingNodes } from '../../config/ha/degraded.ts';
+import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import type { Instance, Job, Node } from '../../config/model.ts';
-import { now } from '../../config/test-fixtures.ts';
+import { now } from '../../config/testing/fixtures.ts';
 import { aCluster, aGroup, aNode, anInstance } from '../../ops/test-placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { ailingChanges, toLeave, wellSince } from './ailing.ts';

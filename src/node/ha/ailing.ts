@@ -6,10 +6,10 @@
  * back-off allows, whoever led then.
  */
 
-import { ailingNodes } from '../../config/ailing.ts';
 import { byUuid } from '../../config/by-uuid.ts';
+import { ailingNodes } from '../../config/ha/degraded.ts';
+import { autorepairPolicy, permitsMigration } from '../../config/ha/protected.ts';
 import type { Ailing, Instance, Job, Node } from '../../config/model.ts';
-import { autorepairPolicy, permitsMigration } from '../../config/protected.ts';
 import { canMigrate } from '../../ops/can-migrate.ts';
 import { runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';

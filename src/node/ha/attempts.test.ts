@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
 import type { Disk, Instance, Job, Node } from '../../config/model.ts';
 import { createState } from '../../config/state.ts';
-import { init, instanceAdd, node } from '../../config/test-fixtures.ts';
+import { init, instanceAdd, node } from '../../config/testing/fixtures.ts';
 import { type Attempt, type AttemptsView, failuresOf, stable_ms, tendAttempts } from './attempts.ts';
 
 const web = 'instance-web';

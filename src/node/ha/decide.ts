@@ -5,13 +5,13 @@
  * twice at a time on one.
  */
 import { byUuid } from '../../config/by-uuid.ts';
+import { soundNode } from '../../config/ha/good-replica.ts';
+import { isProtected, nodesInSync } from '../../config/ha/protected.ts';
+import { remakeProblem } from '../../config/ha/recreate.ts';
+import { waitsForHost } from '../../config/ha/waits-for-host.ts';
+import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import type { Evidence, Instance, Node } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';
-import { isProtected, nodesInSync } from '../../config/protected.ts';
-import { remakeProblem } from '../../config/remake.ts';
-import { soundNode } from '../../config/sound-copy.ts';
-import { waitsForHost } from '../../config/waits-for-host.ts';
-import { isWatcherPaused } from '../../config/watcher-pause.ts';
 import type { HaAction, HaView } from '../ha-types.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { evidenceFor, evidenceOn, isSuspect, isWell } from './evidence.ts';

@@ -3,8 +3,8 @@
  * flag, a closed connection or a failed call are no evidence, whatever they look like.
  */
 import { byUuid } from '../../config/by-uuid.ts';
-import { loggedLease } from '../../config/fencing.ts';
-import { type HeldLease, horizonMs } from '../../config/horizon.ts';
+import { type HeldLease, horizonMs } from '../../config/ha/failover-timeout.ts';
+import { loggedLease } from '../../config/ha/fencing.ts';
 import type { Evidence, HaParams, Instance, Node } from '../../config/model.ts';
 import type { HaView, HeardNode } from '../ha-types.ts';
 import { suspect_at } from '../lease/node-lease.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
-import { accept, stateWith, three_nodes } from '../../config/test-fixtures.ts';
+import { accept, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { createEventLog } from '../events.ts';
 import { createHaLoop } from '../ha-loop.ts';
 import { createTestEnv } from '../test-env.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
 import type { Disk, DiskMirror, Instance, Job, Node } from '../../config/model.ts';
-import { cluster, group, instanceAdd, node, stateWith, three_nodes } from '../../config/test-fixtures.ts';
+import { cluster, group, instanceAdd, node, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { no_memory } from './observe.ts';
 import { type CopyAttempts, copiesToReplace, tendCopyAttempts } from './second-copies.ts';
 import type { HaWorld } from './world.ts';

@@ -7,9 +7,9 @@
  */
 import { byUuid } from '../../config/by-uuid.ts';
 import { default_ha } from '../../config/defaults.ts';
+import { contestedCopy, soundNode } from '../../config/ha/good-replica.ts';
+import { autorepairPolicy, permitsFixStorage } from '../../config/ha/protected.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../config/model.ts';
-import { autorepairPolicy, permitsFixStorage } from '../../config/protected.ts';
-import { contestedCopy, soundNode } from '../../config/sound-copy.ts';
 import { lastingProblem } from '../../ops/disk-troubles.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';

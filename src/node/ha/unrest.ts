@@ -6,7 +6,7 @@
  * Whoever makes a decider act on, or count, an instance that is at rest by {@link isAtRest} has to change that too.
  */
 import type { StateView } from '../../config/api.ts';
-import { type Kept, keep } from '../../config/kept.ts';
+import { type Kept, keep } from '../../config/memoize.ts';
 import type { Disk, Instance, Node } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { HaView } from '../ha-types.ts';

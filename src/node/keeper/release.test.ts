@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { accept, stateWith, three_nodes } from '../../config/test-fixtures.ts';
+import { accept, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { loadOrCreateIdentity } from '../identity.ts';
 import { checkRelease } from '../release-check.ts';
 import { bootTimeMs } from './boot-clock.ts';

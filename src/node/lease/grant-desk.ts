@@ -6,7 +6,7 @@
  */
 
 import { sameData } from '../../config/canonical.ts';
-import { horizonMs } from '../../config/horizon.ts';
+import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import type { HaParams } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha-types.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
-import { horizonMs } from '../../config/horizon.ts';
+import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import type { HaParams } from '../../config/model.ts';
 import type { LeaseRenewal } from '../ha-types.ts';
 import { createLeaseGranter, LeaseRefused } from './lease-granter.ts';

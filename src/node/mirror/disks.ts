@@ -2,7 +2,7 @@
  * Which mirrored disks this host has to do with, and how its driver is told of them. Pure reads of the applied state.
  */
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
 import { fillDiskParams } from '../../config/params.ts';

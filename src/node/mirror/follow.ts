@@ -4,7 +4,7 @@
  * on this host and be there still: one of an earlier owner has the copy open.
  */
 import type { StateView } from '../../config/api.ts';
-import { contestedCopy } from '../../config/sound-copy.ts';
+import { contestedCopy } from '../../config/ha/good-replica.ts';
 import type { MirrorPeer } from '../../drivers/types.ts';
 import { type Drivers, storageOf } from '../drivers.ts';
 import type { Mesh } from '../mesh-types.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../config/commands.ts';
-import { accept, instanceAdd, now, stateWith, three_nodes } from '../../config/test-fixtures.ts';
+import { accept, instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { createMirrorLoop, type MirrorLoopDeps } from './loop.ts';
 
 const disk = 'disk-web1';

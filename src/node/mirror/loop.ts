@@ -8,9 +8,9 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
+import { soundNodeIn } from '../../config/ha/good-replica.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, Instance } from '../../config/model.ts';
-import { soundNodeIn } from '../../config/sound-copy.ts';
 import type { HypervisorDriver, MirrorJob, MirrorPeer, MirrorStatus } from '../../drivers/types.ts';
 import { copiesNoDisks } from '../../ops/second-copy.ts';
 import { type Drivers, storageOf } from '../drivers.ts';

@@ -4,8 +4,8 @@
  * copies lack is brought up to date while the guest runs (loop.ts).
  */
 import type { Command } from '../../config/commands.ts';
+import { openChoice } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
-import { openChoice } from '../../config/sound-copy.ts';
 import type { GuestMirror } from '../../drivers/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { storageOf } from '../drivers.ts';

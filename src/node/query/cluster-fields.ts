@@ -1,8 +1,9 @@
 /** Fields of the cluster as a whole: one row. */
+
+import { pausedUntil } from '../../config/ha/watcher-pause.ts';
 import { fillIPolicy } from '../../config/ipolicy.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Cluster, Node } from '../../config/model.ts';
-import { pausedUntil } from '../../config/watcher-pause.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
 import { version } from '../version.ts';
 import type { QueryContext } from './context.ts';

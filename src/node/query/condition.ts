@@ -2,8 +2,9 @@
  * What is shown of a node beyond its logged health, from what the leader has heard (docs/ha.md, "States of a node").
  * Nothing is decided by it. Pure.
  */
+
+import { isLostTooOften } from '../../config/ha/losses.ts';
 import { cluster_key } from '../../config/keys.ts';
-import { isLostTooOften } from '../../config/losses.ts';
 import type { Instance, Node } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/lookup.ts';
 import { isDownAfter } from '../ha/node-notes.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { init, stateWith } from '../../config/test-fixtures.ts';
+import { init, stateWith } from '../../config/testing/fixtures.ts';
 import { cluster_params, cluster_shared } from '../../ops/opcodes/lookup.ts';
 import { locksWithWaiters } from './lock-waiters.ts';
 

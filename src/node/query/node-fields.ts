@@ -1,6 +1,6 @@
 /** Fields of nodes. */
 
-import { timeOnlyReason } from '../../config/fencing.ts';
+import { timeOnlyReason } from '../../config/ha/fencing.ts';
 import type { Node, Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
 import { inheritedState } from '../../ops/opcodes/static-state.ts';

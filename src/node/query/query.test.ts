@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import type { Instance, Node } from '../../config/model.ts';
 import { createState } from '../../config/state.ts';
-import { init, instanceAdd, node, nodeJoin, submit, tokenAdd } from '../../config/test-fixtures.ts';
+import { init, instanceAdd, node, nodeJoin, submit, tokenAdd } from '../../config/testing/fixtures.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { instanceStatus } from './instance-row.ts';
 import { nodeRole } from './node-fields.ts';

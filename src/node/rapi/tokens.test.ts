@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
-import { accept, init, instanceAdd, refuses, stateWith } from '../../config/test-fixtures.ts';
+import { accept, init, instanceAdd, refuses, stateWith } from '../../config/testing/fixtures.ts';
 import { ApiFailure, type ApiHandler } from '../api-server.ts';
 import type { ApiMethods } from '../api-types.ts';
 import type { Member } from '../member.ts';

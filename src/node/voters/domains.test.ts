@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createState } from '../../config/state.ts';
-import { init } from '../../config/test-fixtures.ts';
+import { init } from '../../config/testing/fixtures.ts';
 import { failureDomains } from './domains.ts';
 import { voterNodes } from './voter-nodes.ts';
 

@@ -1,6 +1,6 @@
 /** Records the sizes of disks whose files were made larger by hand. No disk shrinks: of a smaller file there is a warning. */
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { RunContext } from '../op-context.ts';
 import { listOf, name, optional, parser } from '../params.ts';

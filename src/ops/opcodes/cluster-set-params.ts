@@ -1,9 +1,9 @@
 /** Changes parameters of the cluster. Parameter sets are merged; the value `default` takes one setting back. */
 
 import type { StateView } from '../../config/api.ts';
-import { detachedInTheWay } from '../../config/apply-detached.ts';
+import { detachedInTheWay } from '../../config/apply/apply-detached.ts';
 import type { Command } from '../../config/commands.ts';
-import { shrinking } from '../../config/horizon.ts';
+import { shrinking } from '../../config/ha/failover-timeout.ts';
 import { least_domain_secret_chars } from '../../config/limits.ts';
 import type { Cluster, HaParams, Params } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';

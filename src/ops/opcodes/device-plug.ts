@@ -1,9 +1,9 @@
 /**
  * When the guest of an instance gets and loses what `instance modify` changes of its disks and NICs: while it runs, if its
  * hypervisor can do that, or at its next start. What it is to lose then stays reserved until it has ended
- * (src/config/apply-retired.ts).
+ * (src/config/apply/apply-retired.ts).
  */
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { levelHas } from '../../config/levels.ts';
 import type { RunContext } from '../op-context.ts';
 import { type NodeVerbs, OpError } from '../types.ts';

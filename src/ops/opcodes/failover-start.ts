@@ -5,9 +5,10 @@
  * changes under a new epoch, and the Raft log refuses a node whose copy of a mirrored disk is not in sync. If that stop
  * fails or the node is lost, the instance stays where it is and is left to repair.
  */
+
+import { isProtected, nodesInSync } from '../../config/ha/protected.ts';
+import { waitsForHost } from '../../config/ha/waits-for-host.ts';
 import type { Owner } from '../../config/model.ts';
-import { isProtected, nodesInSync } from '../../config/protected.ts';
-import { waitsForHost } from '../../config/waits-for-host.ts';
 import { replanStep } from '../choices.ts';
 import type { RunContext } from '../op-context.ts';
 import { OpError } from '../types.ts';

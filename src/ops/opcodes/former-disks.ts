@@ -2,7 +2,7 @@
  * Disks that an instance has no more. Each host that has a copy is told of them while they are still the instance's, so that
  * it removes them by itself if it is lost when it comes to that.
  */
-import { isReachableEverywhere } from '../../config/protected.ts';
+import { isReachableEverywhere } from '../../config/ha/protected.ts';
 import type { RunContext } from '../op-context.ts';
 import { OpError, type PlacedDisk } from '../types.ts';
 

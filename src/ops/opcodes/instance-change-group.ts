@@ -2,7 +2,7 @@
  * Takes an instance to another node group: chooses a node there, and leaves the way to the job that it makes. Mirrored disks go
  * one copy after the other, while the guest runs.
  */
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../config/model.ts';
 import type { HowItMoves } from '../../placement/cluster.ts';
 import { explainRefusals } from '../../placement/placement-ask.ts';

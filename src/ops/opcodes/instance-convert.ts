@@ -5,9 +5,9 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { openChoice, soundNodeIn } from '../../config/ha/good-replica.ts';
 import type { Instance, LockRequest, Node } from '../../config/model.ts';
-import { openChoice, soundNodeIn } from '../../config/sound-copy.ts';
 import { explainRefusals } from '../../placement/placement-ask.ts';
 import type { RunContext } from '../op-context.ts';
 import { wrongInput } from '../params.ts';

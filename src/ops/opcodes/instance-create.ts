@@ -4,7 +4,7 @@
  * only entered; instance-commit.ts plans the rest.
  */
 
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Disk, Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { checkInstanceName, checkTag } from '../../config/validate.ts';

@@ -5,8 +5,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Attached, Detached } from '../../config/apply-detached.ts';
-import { mirror_template } from '../../config/apply-mirror.ts';
+import type { Attached, Detached } from '../../config/apply/apply-detached.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Disk, Instance, Nic, Params } from '../../config/model.ts';
 import { fillNicParams } from '../../config/params.ts';

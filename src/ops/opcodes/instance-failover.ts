@@ -8,15 +8,15 @@
  * Evidence of an earlier leader does not count: the node may have come back to life under the new one.
  */
 
-import { doubtedCopy } from '../../config/apply-mirror.ts';
-import { unseenNodes } from '../../config/apply-recover.ts';
+import { doubtedCopy } from '../../config/apply/apply-mirror.ts';
+import { unseenNodes } from '../../config/apply/apply-recover.ts';
 import type { Command } from '../../config/commands.ts';
-import { loggedLease } from '../../config/fencing.ts';
-import { horizonMs } from '../../config/horizon.ts';
+import { horizonMs } from '../../config/ha/failover-timeout.ts';
+import { loggedLease } from '../../config/ha/fencing.ts';
+import { openChoice } from '../../config/ha/good-replica.ts';
+import { outlivesItsHost } from '../../config/ha/protected.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Evidence, Node, Owner } from '../../config/model.ts';
-import { outlivesItsHost } from '../../config/protected.ts';
-import { openChoice } from '../../config/sound-copy.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../params.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../policy-check.ts';

@@ -11,11 +11,11 @@
  * With post-copy part of the memory follows (fetch-memory.ts): from that same entry on there is no way back.
  */
 
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { isReachableEverywhere } from '../../config/ha/protected.ts';
 import type { Migration, Owner, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import { heldNics } from '../../config/pool.ts';
-import { isReachableEverywhere } from '../../config/protected.ts';
 import type { GuestSpec, NicLink } from '../../drivers/types.ts';
 import { type MigrationLimits, postcopy_capability } from '../../drivers/types.ts';
 import { canMigrate } from '../can-migrate.ts';

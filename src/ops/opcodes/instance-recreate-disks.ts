@@ -2,7 +2,7 @@
  * Makes disks anew that are gone from the instance's node, empty: what was on them is lost. One that is there is never
  * touched. Where the node is gone with them, and its data given up, they are made on another, and the instance is that one's.
  */
-import { isDataLost } from '../../config/protected.ts';
+import { isDataLost } from '../../config/ha/protected.ts';
 import type { RunContext } from '../op-context.ts';
 import { listOf, name, nullable, optional, type Param, parser, wrongInput } from '../params.ts';
 import { summary } from '../summary.ts';

@@ -5,9 +5,9 @@
  */
 
 import type { Command } from '../../config/commands.ts';
+import { remakeProblem, remakeView } from '../../config/ha/recreate.ts';
 import type { Evidence, Instance, Owner, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
-import { remakeProblem, remakeView } from '../../config/remake.ts';
 import type { NicLink } from '../../drivers/types.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, optional, parser } from '../params.ts';

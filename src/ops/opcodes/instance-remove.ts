@@ -3,7 +3,7 @@
  * it is still listed and can be removed again.
  */
 
-import { isReachableEverywhere } from '../../config/protected.ts';
+import { isReachableEverywhere } from '../../config/ha/protected.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, optional, parser } from '../params.ts';
 import { summary } from '../summary.ts';

@@ -3,7 +3,7 @@
  * they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its host brings them up to date.
  */
 
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { lastingProblem } from '../disk-troubles.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../params.ts';

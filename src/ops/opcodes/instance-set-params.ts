@@ -1,7 +1,7 @@
 /** Changes an instance's parameters, disks and NICs, or converts its disks. What the guest runs with changes at its next start. */
 
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../config/params.ts';

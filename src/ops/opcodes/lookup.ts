@@ -2,9 +2,9 @@
  * Finding what an opcode's parameters name. Everywhere a name is taken, the UUID is taken too.
  */
 import type { StateView } from '../../config/api.ts';
+import { isToBeGuarded } from '../../config/ha/protected.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Cluster, Instance, LockRequest, Network, Node, NodeGroup, Owner } from '../../config/model.ts';
-import { isToBeGuarded } from '../../config/protected.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
 import { shellWord } from '../../text/escape.ts';
 import { name, nullable, optional, shorten, wrongInput } from '../params.ts';

@@ -3,7 +3,7 @@
  * to it. Each host that makes or has any is told of the former and the new ones, so that it removes by itself whichever no
  * instance has when the job is over.
  */
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Disk, Instance } from '../../config/model.ts';
 import type { RunContext } from '../op-context.ts';

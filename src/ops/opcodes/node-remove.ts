@@ -3,9 +3,9 @@
  * that the mesh lets it in no more. Never while it owns an instance, and never a silent node before it is proven lost.
  */
 
-import { detachedInTheWay } from '../../config/apply-detached.ts';
-import { loggedLease } from '../../config/fencing.ts';
-import { horizonMs } from '../../config/horizon.ts';
+import { detachedInTheWay } from '../../config/apply/apply-detached.ts';
+import { horizonMs } from '../../config/ha/failover-timeout.ts';
+import { loggedLease } from '../../config/ha/fencing.ts';
 import type { RunContext } from '../op-context.ts';
 import { parser } from '../params.ts';
 import { consensusOutcome, messageOf } from '../session.ts';

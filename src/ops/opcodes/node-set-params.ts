@@ -4,9 +4,9 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
+import { givenUpWith } from '../../config/ha/recreate.ts';
 import type { Node, Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
-import { givenUpWith } from '../../config/remake.ts';
 import { checkIp } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../params.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { instanceAdd, stateWith, three_nodes } from '../../config/test-fixtures.ts';
+import { instanceAdd, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { randomFrom } from '../../placement/random.ts';
 import { fullNames } from '../full-names.ts';
 import { gatherJob } from '../submission.ts';

@@ -2,9 +2,9 @@
  * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an instance may be
  * where somebody wants it.
  */
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { nodesInSync } from '../../config/ha/protected.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
-import { nodesInSync } from '../../config/protected.ts';
 import { describeLoss, readLoss } from '../../placement/loss.ts';
 import {
   type AdmitAsk,

@@ -1,8 +1,8 @@
 /** Tags of the cluster, a node group, a node, an instance or a network: set, remove, read. */
 import type { StateView } from '../../config/api.ts';
 import type { Command, TagKind } from '../../config/commands.ts';
+import { ignoredRepairTags } from '../../config/ha/protected.ts';
 import type { LockRequest, OpInput } from '../../config/model.ts';
-import { ignoredRepairTags } from '../../config/protected.ts';
 import { checkTag } from '../../config/validate.ts';
 import type { RunContext } from '../op-context.ts';
 import { flag, listOf, nullable, oneOf, optional, parser, text, wrongInput } from '../params.ts';

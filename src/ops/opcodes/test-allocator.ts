@@ -1,6 +1,6 @@
 /** What an allocator would be asked about this cluster, or what hail answers. Nothing is changed, and no room is kept. */
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply-mirror.ts';
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { limits } from '../../config/limits.ts';
 import { fillBeParams } from '../../config/params.ts';
 import { evacuation_modes, request_types } from '../../placement/iallocator-format.ts';

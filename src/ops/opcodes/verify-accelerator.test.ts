@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { instanceAdd, now, stateWith, three_nodes } from '../../config/test-fixtures.ts';
+import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 
 const node = { uuid: 'node-1', name: 'node1' };

@@ -9,7 +9,7 @@ import {
   stateWith,
   three_nodes,
   tokenAdd,
-} from '../../config/test-fixtures.ts';
+} from '../../config/testing/fixtures.ts';
 import type { NodeVerifyReport } from '../types.ts';
 import { type Finding, verifyConfiguration, verifyNodes } from './verify-checks.ts';
 

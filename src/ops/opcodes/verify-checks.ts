@@ -2,11 +2,12 @@
  * What `cluster verify` calls wrong. Pure: a state and the nodes' reports in, findings out. Codes are Ganeti's where
  * it has one.
  */
-import { ailingNodes, reportedAiling } from '../../config/ailing.ts';
+
 import type { StateView } from '../../config/api.ts';
+import { ailingNodes, reportedAiling } from '../../config/ha/degraded.ts';
+import { ignoredRepairTags, tooFewHosts } from '../../config/ha/protected.ts';
 import { first_level } from '../../config/levels.ts';
 import type { Instance } from '../../config/model.ts';
-import { ignoredRepairTags, tooFewHosts } from '../../config/protected.ts';
 import type { Stranded } from '../../placement/stranded.ts';
 import { diskTroubles } from '../disk-troubles.ts';
 import { violators } from '../policy-check.ts';

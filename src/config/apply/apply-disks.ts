@@ -1,0 +1,60 @@
+/** Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it is made. */
+
+import type { Command } from '../commands.ts';
+import type { Disk } from '../model.ts';
+import { attachDisk, detachDisk } from './apply-detached.ts';
+import { checkEpoch, checkNewDisks } from './apply-instance.ts';
+import { keepSoundCopy, mirror_template } from './apply-mirror.ts';
+import { type Draft, touched } from './draft.ts';
+import { refuse } from './refused.ts';
+
+/** Value: null. */
+export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'disks-set' }>): null {
+  const { uuid, if_epoch, disks, attach = [], detach = [], time } = command;
+  const instance = draft.instance(uuid);
+  const { name, disk_template } = instance;
+  checkEpoch(instance, if_epoch);
+  if (instance.migration !== undefined) refuse('in-use', `instance ${name} is being moved`);
+  if (disks.length === 0 && disk_template !== 'diskless')
+    refuse('invalid', `instance ${name} is to have no disks: expected at least one with ${disk_template}`);
+  const uuids = disks.map((disk) => disk.uuid);
+  if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same uuid`);
+  const handed = [...attach, ...detach];
+  if (
+    attach.some((disk) => !uuids.includes(disk.copy ?? disk.uuid)) ||
+    detach.some((disk) => uuids.includes(disk.uuid))
+  )
+    refuse('invalid', `the disks of ${name} lack one that is attached, or have one that is detached`);
+  if (new Set(handed.map((disk) => disk.uuid)).size !== handed.length)
+    refuse('invalid', `a disk of ${name} is attached or detached twice: expected once`);
+  const kept = handed.filter(({ copy }) => copy === undefined).map((disk) => disk.uuid);
+  for (const seen of attach) attachDisk(draft, instance, seen);
+  for (const disk of detach) detachDisk(draft, instance, disk, time);
+  const added = disks.filter((disk) => !instance.disks.includes(disk.uuid) && !kept.includes(disk.uuid));
+  // The other node would lack the new disk, and its better copies be of no use.
+  if (added.length > 0) keepSoundCopy(draft, instance);
+  checkNewDisks(draft, { instance: { ...instance, disks: added.map((disk) => disk.uuid) }, disks: added });
+  for (const [index, given] of disks.entries()) {
+    const disk = { ...given, iv_name: `disk/${index}` };
+    const had = draft.get('disks', disk.uuid);
+    if (had !== undefined) changeDisk(draft, had, disk, time);
+    else draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
+  }
+  for (const gone of [...instance.disks, ...attach.map((disk) => disk.uuid)])
+    if (!uuids.includes(gone) && !kept.includes(gone)) draft.delete('disks', gone);
+  draft.put('instances', uuid, touched({ ...instance, disks: uuids }, time));
+  return null;
+}
+
+function changeDisk(
+  draft: Draft,
+  had: Disk,
+  { name, mode, size, iv_name }: Pick<Disk, 'name' | 'mode' | 'size' | 'iv_name'>,
+  time: number,
+): void {
+  if (had.name === name && had.mode === mode && had.size === size && had.iv_name === iv_name) return;
+  // Both hosts would have to agree on it, which growing sees to.
+  if (had.dev_type === mirror_template && had.size !== size)
+    refuse('invalid', `disk ${had.uuid} is mirrored: expected its size to stay ${had.size} MiB`);
+  draft.put('disks', had.uuid, touched({ ...had, name, mode, size, iv_name }, time));
+}

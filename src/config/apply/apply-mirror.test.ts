@@ -1,0 +1,438 @@
+/** Mirrored disks: which copies count, and under which epoch. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Command } from '../commands.ts';
+import type { DiskMirror } from '../model.ts';
+import { accept, instanceAdd, now, refuses, stateWith, three_nodes } from '../testing/fixtures.ts';
+
+const time = now + 100;
+const uuid = 'instance-web1';
+const disk = 'disk-web1';
+const evidence = { kind: 'horizon', text: 'silent' } as const;
+
+function add(changes: Partial<DiskMirror> = {}): Command {
+  const command = instanceAdd('web1', 'mirror');
+  const mirror = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1, ...changes };
+  return { ...command, disks: command.disks.map((each) => ({ ...each, mirror })) };
+}
+
+function made(...more: readonly Command[]): ReturnType<typeof stateWith> {
+  const enable: Command = { type: 'cluster-set', time, changes: { enabled_disk_templates: ['mirror'] } };
+  return stateWith(...three_nodes, enable, add(), ...more);
+}
+
+const mirrorOf = (state: ReturnType<typeof stateWith>): DiskMirror => state.get('disks', disk)!.mirror!;
+const inSync = (if_disk_epoch = 1, if_epoch = 1): Command => ({
+  type: 'mirror-in-sync',
+  time,
+  uuid,
+  if_epoch,
+  disk,
+  if_disk_epoch,
+});
+const alone = (if_disk_epoch = 1, if_epoch = 1): Command => ({
+  type: 'mirror-alone',
+  time,
+  uuid,
+  if_epoch,
+  disks: [{ uuid: disk, if_epoch: if_disk_epoch }],
+});
+const owner = (node: string, if_epoch = 1): Command => ({
+  type: 'instance-owner',
+  time,
+  uuid,
+  if_epoch,
+  node,
+  boot: 1,
+  evidence,
+});
+
+describe('mirrored disks', () => {
+  it('a copy comes into the set under its epoch, and whatever takes one out raises that', () => {
+    const state = made();
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 1,
+      in_sync: ['node-1'],
+      since: 1,
+    });
+    accept(state, inSync());
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 1,
+      in_sync: ['node-1', 'node-2'],
+      since: 1,
+    });
+    accept(state, alone());
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 2,
+      in_sync: ['node-1'],
+      since: 1,
+    });
+    refuses(state, inSync(1), 'stale', /epoch 2: expected 1/);
+    refuses(state, alone(1), 'stale', /epoch 2: expected 1/);
+    accept(state, inSync(2));
+    refuses(state, inSync(2, 2), 'stale', /instance web1 is in epoch 1: expected 2/);
+  });
+
+  it('an owner is one whose copy counts, and its copy alone counts then', () => {
+    const state = made();
+    refuses(state, owner('node-2'), 'invalid', /disk\/0 is up to date on node1 only/);
+    accept(state, inSync());
+    refuses(state, owner('node-3'), 'invalid', /up to date on node1 and node2 only/);
+    accept(state, owner('node-2'));
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 2,
+      in_sync: ['node-2'],
+      since: 1,
+    });
+    refuses(state, inSync(1, 1), 'stale', /epoch 2: expected 1/);
+    refuses(state, alone(1, 1), 'stale', /epoch 2: expected 1/);
+    refuses(state, owner('node-1', 2), 'invalid', /up to date on node2 only/);
+    accept(state, inSync(2, 2));
+    accept(state, owner('node-1', 2));
+    assert.deepEqual(mirrorOf(state).in_sync, ['node-1']);
+  });
+
+  it('its own node again, after a restart: the other copy counts no more', () => {
+    const state = made(inSync());
+    accept(state, { type: 'node-boot', time, uuid: 'node-1', boot: 2 });
+    accept(state, { ...owner('node-1'), boot: 2, evidence: { kind: 'boot', text: '' } } as Command);
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 2,
+      in_sync: ['node-1'],
+      since: 1,
+    });
+  });
+
+  it('two copies that are the same: until somebody may write, over changes of the owner, never for one that is behind', () => {
+    const even = (if_disk_epoch: number, if_epoch = 1): Command => ({
+      ...{ type: 'mirror-even', time, uuid, if_epoch },
+      disks: [{ uuid: disk, if_epoch: if_disk_epoch }],
+    });
+    const state = made();
+    refuses(state, even(1), 'invalid', /one copy that counts: expected two/);
+    accept(state, inSync());
+    refuses(state, even(2), 'stale', /epoch 1: expected 2/);
+    refuses(state, even(1, 2), 'stale', /epoch 1: expected 2/);
+    accept(state, even(1));
+    assert.equal(mirrorOf(state).even, true);
+    accept(state, owner('node-2'));
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 2,
+      in_sync: ['node-1', 'node-2'],
+      since: 1,
+      even: true,
+    });
+    accept(state, alone(2, 2));
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 3,
+      in_sync: ['node-2'],
+      since: 1,
+    });
+    refuses(state, even(2, 2), 'stale', /epoch 3: expected 2/);
+    accept(state, inSync(3, 2));
+    accept(state, even(3, 2));
+    accept(state, { type: 'mirror-secondary', time, uuid, if_epoch: 2, node: 'node-3' });
+    assert.equal(mirrorOf(state).even, undefined);
+    accept(state, inSync(4, 2));
+    accept(state, even(4, 2));
+    accept(state, { type: 'cluster-recover', time, generation: 1, node: 'node-2', words: [] });
+    assert.equal(mirrorOf(state).even, undefined);
+  });
+
+  it('grows: all of it is copied anew, unless both copies are the same; never shrinks', () => {
+    const grow = (size: number, if_epoch = 1): Command => ({
+      ...{ type: 'disk-grow', time, uuid, if_epoch, disk, size },
+    });
+    const state = made(inSync());
+    refuses(state, grow(1024), 'invalid', /has 1024 MiB: expected more/);
+    refuses(state, grow(1000), 'invalid', /has 1024 MiB: expected more/);
+    refuses(state, grow(2048, 2), 'stale', /epoch 1: expected 2/);
+    refuses(state, { ...grow(2048), disk: 'disk-other' } as Command, 'not-found', /no disk disk-other/);
+    accept(state, grow(2048));
+    assert.equal(state.get('disks', disk)!.size, 2048);
+    const { epoch, in_sync, since } = mirrorOf(state);
+    assert.deepEqual({ epoch, in_sync, since }, { epoch: 2, in_sync: ['node-1'], since: 2 });
+    accept(state, inSync(2));
+    accept(state, {
+      ...{ type: 'mirror-even', time, uuid, if_epoch: 1 },
+      disks: [{ uuid: disk, if_epoch: 2 }],
+    });
+    accept(state, grow(4096));
+    assert.deepEqual(mirrorOf(state), {
+      ...{ nodes: ['node-1', 'node-2'], in_sync: ['node-1', 'node-2'] },
+      ...{ epoch: 3, since: 2, even: true },
+    });
+  });
+
+  it('another second copy', () => {
+    const state = made(inSync());
+    const other = (node: string | null): Command => ({
+      type: 'mirror-secondary',
+      time,
+      uuid,
+      if_epoch: 1,
+      node,
+    });
+    refuses(state, other('node-1'), 'invalid', /another one for its second copy/);
+    refuses(state, other('node-9'), 'not-found', /node-9/);
+    accept(state, other('node-3'));
+    assert.deepEqual(mirrorOf(state).stale, ['node-2'], 'it has a copy still');
+    const gone = (node: string): Command => ({ type: 'mirror-copy-gone', time, disk, node });
+    refuses(state, other('node-2'), 'in-use', /has not removed yet/);
+    accept(state, gone('node-1'));
+    assert.deepEqual(mirrorOf(state).stale, ['node-2']);
+    accept(state, gone('node-2'));
+    accept(state, gone('node-2'));
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-3'],
+      epoch: 2,
+      in_sync: ['node-1'],
+      since: 2,
+    });
+    refuses(state, owner('node-2'), 'invalid', /up to date on node1 only/);
+  });
+
+  it('none at all, and one again', () => {
+    const state = made(inSync());
+    const second = (node: string | null): Command => ({
+      type: 'mirror-secondary',
+      time,
+      uuid,
+      if_epoch: 1,
+      node,
+    });
+    accept(state, second(null));
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1'],
+      epoch: 2,
+      in_sync: ['node-1'],
+      since: 2,
+      stale: ['node-2'],
+    });
+    refuses(state, owner('node-2'), 'invalid', /up to date on node1 only/);
+    accept(state, second('node-3'));
+    assert.deepEqual(mirrorOf(state).nodes, ['node-1', 'node-3']);
+  });
+
+  it('is migrated to where a copy counts, and both count on under a new epoch', () => {
+    const begin = { type: 'migration-begin', time, uuid, if_epoch: 1, boot: 1, job: 7 } as const;
+    const arrives: Command = {
+      ...{ type: 'instance-owner', time, uuid, if_epoch: 1, node: 'node-2', boot: 1 },
+      evidence: { kind: 'migrated', text: 'sent' },
+    };
+    refuses(made(), { ...begin, node: 'node-2' }, 'invalid', /up to date on \S+ only/);
+    const state = made(inSync());
+    refuses(state, { ...begin, node: 'node-3' }, 'invalid', /cannot go to node/);
+    accept(state, { ...begin, node: 'node-2' });
+    accept(state, arrives);
+    const { epoch, in_sync } = mirrorOf(state);
+    assert.deepEqual([epoch, in_sync], [2, ['node-1', 'node-2']]);
+
+    // Its own copy had answered an error.
+    const differs = made(inSync(), { ...begin, node: 'node-2' });
+    accept(differs, { ...arrives, alone: true });
+    assert.deepEqual(mirrorOf(differs).in_sync, ['node-2']);
+
+    // The other copy was lost while the guest was on its way: it stays.
+    const degraded = made(inSync());
+    accept(degraded, { ...begin, node: 'node-2' });
+    accept(degraded, alone());
+    refuses(degraded, arrives, 'invalid', /cannot go to node/);
+  });
+
+  it('keeps its nodes in the cluster', () => {
+    const state = made(inSync());
+    refuses(
+      state,
+      { type: 'node-remove', time, uuid: 'node-2' },
+      'in-use',
+      /second copy of disk\/0 of instance web1/,
+    );
+    accept(state, { type: 'node-remove', time, uuid: 'node-3' });
+  });
+
+  it('a recovered cluster believes owners only, under epochs that nobody had', () => {
+    const state = made(inSync());
+    accept(state, { type: 'cluster-recover', time, generation: 1, node: 'node-3', words: [] });
+    assert.deepEqual(mirrorOf(state).in_sync, ['node-1']);
+    assert.ok(mirrorOf(state).epoch > 1_000_000);
+    // The lost voters may have given it another second copy, which alone has what was written then.
+    assert.equal(mirrorOf(state).since, mirrorOf(state).epoch);
+  });
+
+  it('a word is good for a copy that counted until the recovery, while its owner is off and not seen', () => {
+    const recover: Command = { type: 'cluster-recover', time, generation: 1, node: 'node-2', words: [] };
+    const onWord = (node: string, kind = 'word') =>
+      ({ ...owner(node), evidence: { kind, text: 'said' }, doubted: true }) as Command;
+    const seen: Command = { type: 'node-seen', time, uuid: 'node-1' };
+    for (const before of [
+      [inSync()],
+      [recover],
+      [inSync(), recover, seen],
+      [inSync(), { ...recover, node: 'node-1' }],
+    ])
+      refuses(made(...before), onWord('node-2'), 'invalid', /counted until a recovery/);
+    const state = made(inSync(), recover, { ...recover, generation: 2 }, { ...seen, uuid: 'node-2' });
+    refuses(state, onWord('node-3'), 'invalid', /counted until a recovery/);
+    refuses(state, onWord('node-2', 'horizon'), 'invalid', /expected evidence power or word/);
+    accept(state, onWord('node-2'));
+    assert.deepEqual([mirrorOf(state).in_sync, mirrorOf(state).doubted], [['node-2'], undefined]);
+  });
+
+  it('refuses a disk that begins otherwise', () => {
+    const enable: Command = {
+      type: 'cluster-set',
+      time,
+      changes: { enabled_disk_templates: ['mirror', 'file'] },
+    };
+    const state = stateWith(...three_nodes, enable);
+    refuses(state, add({ nodes: ['node-2', 'node-1'] }), 'invalid', /its instance's node, then another/);
+    refuses(state, add({ nodes: ['node-1', 'node-1'] }), 'invalid', /its instance's node, then another/);
+    refuses(state, add({ in_sync: ['node-1', 'node-2'] }), 'invalid', /only its first copy in sync/);
+    refuses(state, add({ epoch: 2 }), 'invalid', /expected epoch 1/);
+    refuses(state, add({ nodes: ['node-1', 'node-9'] }), 'not-found', /node-9/);
+    refuses(state, instanceAdd('web1', 'mirror'), 'invalid', /expected nodes with type mirror/);
+    const file = add() as Extract<Command, { type: 'instance-add' }>;
+    const of_file = file.disks.map((each) => ({ ...each, dev_type: 'file' }));
+    const instance = { ...file.instance, disk_template: 'file' };
+    refuses(state, { ...file, instance, disks: of_file }, 'invalid', /and with no other/);
+  });
+});
+
+describe("an owner's copy that has failed", () => {
+  const of_web = { time, uuid, if_epoch: 1 };
+  const failed: Command = { type: 'mirror-failed', ...of_web, disk };
+  const giving_up: readonly Command[] = [
+    alone(),
+    owner('node-1'),
+    { type: 'mirror-secondary', ...of_web, node: 'node-3' },
+    { type: 'disk-grow', ...of_web, disk, size: 100_000 },
+  ];
+
+  it('never counts alone in place of a sound one, unless the node of that is marked offline', () => {
+    for (const command of giving_up) {
+      const state = made(inSync(), failed);
+      refuses(state, command, 'denied', /has failed on its node, and is whole on node/);
+      accept(state, { type: 'node-set', time, uuid: 'node-2', changes: { offline: true } });
+      accept(state, command);
+    }
+  });
+
+  it('is not taken by a recovery, whoever survives: a person chooses', () => {
+    const seen: Command = { type: 'node-seen', time, uuid: 'node-1' };
+    const evidence = { kind: 'stopped', text: 'by a job' };
+    const answers = [giving_up[2]!, { ...owner('node-2'), evidence, doubted: true } as Command];
+    for (const node of ['node-1', 'node-3'])
+      for (const answer of answers) {
+        const state = made(
+          inSync(),
+          failed,
+          { type: 'cluster-recover', time, generation: 1, node, words: [] },
+          seen,
+        );
+        for (const command of giving_up.toSpliced(2, 1))
+          refuses(state, command, 'denied', /expected your choice/);
+        accept(state, answer);
+        assert.equal(mirrorOf(state).doubted, undefined);
+      }
+  });
+
+  it('is the best there is until the other has caught up', () => {
+    refuses(made(failed, alone(), inSync(2)), alone(2), 'denied', /expected a failover/);
+  });
+
+  it('counts no more once the other node owns the instance, whatever was said of both', () => {
+    const even: Command = { type: 'mirror-even', ...of_web, disks: [{ uuid: disk, if_epoch: 1 }] };
+    const state = made(inSync(), failed, even, owner('node-2'));
+    assert.deepEqual(mirrorOf(state), {
+      nodes: ['node-1', 'node-2'],
+      epoch: 2,
+      in_sync: ['node-2'],
+      since: 1,
+    });
+    refuses(state, failed, 'stale', /epoch 2: expected 1/);
+  });
+});
+
+describe('detaching from a mirrored instance, and attaching to one', () => {
+  const fresh = { nodes: ['node-1', 'node-2'], epoch: 1, in_sync: ['node-1'], since: 1 };
+  const place = (id: string) => ({ uuid: id, logical_id: ['loop', `/srv/${id}`] });
+  const only = (id: string, mirror = fresh) =>
+    ({
+      type: 'disks-set',
+      time,
+      uuid,
+      if_epoch: 1,
+      disks: [{ ...instanceAdd('web1', 'mirror').disks[0]!, ...place(id), mirror }],
+    }) as const;
+  const data = { uuid: disk, name: 'data', mode: 'rw' } as const;
+  const detach = (as = 'loose'): Command => ({ ...only('other'), detach: [{ ...data, copy: place(as) }] });
+  const attach = (copy = 'anew', if_serial = 1, mirror = fresh): Command => ({
+    ...only(copy, mirror),
+    attach: [{ uuid: 'loose', if_serial, copy }],
+  });
+  const admin = (admin_state: 'up' | 'down'): Command => ({
+    type: 'instance-set',
+    time,
+    uuid,
+    if_epoch: 1,
+    changes: { admin_state },
+  });
+  const failed = (id: string): Command => ({ type: 'mirror-failed', time, uuid, if_epoch: 1, disk: id });
+
+  it('nothing of the former disk is left to count', () => {
+    const state = made(admin('down'), inSync());
+    refuses(state, { ...only('other'), detach: [data] }, 'invalid', /to be copied/);
+    refuses(state, detach(disk), 'exists', /is taken/);
+    accept(state, detach());
+    const { dev_type, mirror, detached, logical_id } = state.get('disks', 'loose')!;
+    assert.deepEqual(
+      [dev_type, mirror, detached?.node, logical_id[1]],
+      ['file', undefined, 'node-1', '/srv/loose'],
+    );
+    refuses(state, attach('other'), 'exists', /is taken/);
+    refuses(state, attach('anew', 2), 'in-use', /meanwhile/);
+    refuses(state, attach('anew', 1, { ...fresh, in_sync: fresh.nodes }), 'invalid', /only its first copy/);
+    accept(state, attach());
+    assert.deepEqual(
+      state.list('disks').map((each) => [each.uuid, each.mirror]),
+      [['anew', fresh]],
+    );
+    refuses(state, inSync(), 'not-found', /no mirrored disk/);
+    refuses(state, owner('node-2'), 'invalid', /node1 only/);
+  });
+
+  it('a new disk does not end the choice between a failed copy and the one that was sound before a recovery', () => {
+    const state = made(inSync(), failed(disk), {
+      type: 'cluster-recover',
+      time,
+      generation: 9,
+      node: 'node-3',
+      words: [],
+    });
+    refuses(
+      state,
+      { ...only('more'), disks: [...only(disk).disks, ...only('more').disks] },
+      'denied',
+      /your choice/,
+    );
+  });
+
+  it('is refused where there may be something newer or better than what was copied', () => {
+    const after = (...more: Command[]) => made(admin('down'), inSync(), ...more);
+    const recover: Command = { type: 'cluster-recover', time, generation: 9, node: 'node-3', words: [] };
+    refuses(after(admin('up')), detach(), 'invalid', /is up/);
+    refuses(after(owner('node-2')), detach(), 'stale', /epoch/);
+    refuses(after(failed(disk)), detach(), 'denied', /has failed/);
+    refuses(after(recover), detach(), 'denied', /in doubt/);
+    refuses(after(detach(), admin('up')), attach(), 'invalid', /is up/);
+    refuses(after(detach(), failed('other')), attach(), 'denied', /has failed/);
+  });
+});

@@ -1,0 +1,56 @@
+/**
+ * An instance gets other disks in the place of those that it has: after a conversion, or because its data is lost for good.
+ * One entry, so that at any index it has the former ones or the new ones, all of them.
+ */
+
+import type { Command } from '../commands.ts';
+import { isDataLost } from '../ha/protected.ts';
+import type { Evidence, Instance, Owner } from '../model.ts';
+import { checkEpoch, checkNewDisks, giveTo, ownerNode } from './apply-instance.ts';
+import { refuseUnseen } from './apply-recover.ts';
+import { type Draft, touched } from './draft.ts';
+import { refuse } from './refused.ts';
+
+/** Value: the {@link Owner}. */
+export function applyInstanceDisks(
+  draft: Draft,
+  command: Extract<Command, { type: 'instance-disks' }>,
+): Owner {
+  const { disks, disk_template, owner, time } = command;
+  const before = draft.instance(command.uuid);
+  checkEpoch(before, command.if_epoch);
+  if (owner === undefined && before.admin_state === 'up')
+    refuse('invalid', `instance ${before.name} is up: expected it to be down before its disks are replaced`);
+  const primary_node = owner?.node ?? before.owner.node;
+  const after: Instance = { ...before, disk_template, disks: disks.map(({ uuid }) => uuid) };
+  checkNewDisks(draft, { instance: { ...after, primary_node }, disks });
+  if (owner !== undefined) {
+    refuseUnseen(draft, before.owner.node, owner.evidence);
+    checkLost(draft, before, owner.evidence);
+  }
+  for (const uuid of before.disks) draft.delete('disks', uuid);
+  for (const disk of disks)
+    draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
+  if (owner === undefined) {
+    draft.put('instances', before.uuid, touched(after, time));
+    return before.owner;
+  }
+  return giveTo(
+    draft,
+    after,
+    ownerNode(draft, owner.node, owner.boot, before),
+    { time, evidence: owner.evidence },
+    null,
+  );
+}
+
+/** @throws a refusal if a host that has any of the data may come back with it */
+function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
+  const disks = instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? []);
+  // Evidence by a higher boot: it is back already, though that is not recorded yet.
+  if (kind !== 'boot' && isDataLost(instance, disks, (uuid) => draft.get('nodes', uuid))) return;
+  refuse(
+    'invalid',
+    `the data of instance ${instance.name} is not given up: expected every node that has any of it marked offline, and vouched off`,
+  );
+}
