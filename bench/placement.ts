@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot } from '../cli/lab/host.ts';
-import { formatTextCluster } from '../src/placement/text-format-write.ts';
+import { formatTextCluster } from '../src/placement/formats/text-format-write.ts';
 import type { BenchContext, Figure, Goal } from './figure.ts';
 import { emitRatio, measureSeries } from './measure.ts';
 import { allocationTimes, questionTimes } from './placement/allocation.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ClusterReport } from '../src/placement/cluster-report.ts';
+import type { ClusterReport } from '../src/placement/capacity/cluster-report.ts';
 import { capacityLines } from './cluster-capacity.ts';
 
 const size = { memory_mib: 2_048, disk_mib: 10_240, vcpus: 1, spindles: 1 };

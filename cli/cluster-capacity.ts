@@ -1,5 +1,5 @@
 /** `skein cluster capacity`: what still fits, and what the loss of a node would do. */
-import type { ClusterReport, SizeCount } from '../src/placement/cluster-report.ts';
+import type { ClusterReport, SizeCount } from '../src/placement/capacity/cluster-report.ts';
 import type { Session } from './session.ts';
 import { formatSize } from './sizes.ts';
 

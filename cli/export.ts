@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { exportDocument, type Release, releases } from '../src/ganeti/export-document.ts';
-import { formatTextCluster } from '../src/placement/text-format-write.ts';
+import { formatTextCluster } from '../src/placement/formats/text-format-write.ts';
 import { CliError, usageError } from './exit-status.ts';
 import type { Register } from './register.ts';
 import type { Session } from './session.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
-import { smallCluster } from '../src/placement/test-small-cluster.ts';
+import { smallCluster } from '../src/placement/testing/small-cluster.ts';
 import {
   type FakeAgent,
   FakeError,

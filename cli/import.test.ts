@@ -9,7 +9,7 @@ import { ganetiDocument, presentIn, uuidOf } from '../src/ganeti/test-document.t
 import { createFakeWorld, type FakeWorld } from '../src/ops/fake-world.ts';
 import { ended, lead, settle } from '../src/ops/test-harness.ts';
 import type { JobEngine, OpInput } from '../src/ops/types.ts';
-import { parseTextCluster } from '../src/placement/text-format.ts';
+import { parseTextCluster } from '../src/placement/formats/text-format.ts';
 import { type FakeAgent, runCli, startFakeAgent } from './fake-agent.ts';
 
 let agent: FakeAgent;

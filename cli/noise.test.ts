@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { randomFrom } from '../src/placement/random.ts';
+import { randomFrom } from '../src/placement/model/random.ts';
 import { commandTree } from './command-tree.ts';
 import { exit_status } from './exit-status.ts';
 import { runCli, startFakeAgent } from './fake-agent.ts';

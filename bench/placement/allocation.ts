@@ -1,10 +1,10 @@
 /** What placing one new instance costs inside a process that has the cluster at hand, in CPU milliseconds. */
 
-import { openPlacing, type Wanted } from '../../src/placement/allocate.ts';
-import { byScore } from '../../src/placement/allocate-group.ts';
+import { openPlacing, type Wanted } from '../../src/placement/allocate/allocate.ts';
+import { byScore } from '../../src/placement/allocate/allocate-group.ts';
 import { answerAsk } from '../../src/placement/answer-ask.ts';
-import type { PlacementCluster, PlacementInstance } from '../../src/placement/cluster.ts';
-import { buildTable } from '../../src/placement/table.ts';
+import type { PlacementCluster, PlacementInstance } from '../../src/placement/model/cluster.ts';
+import { buildTable } from '../../src/placement/model/table.ts';
 
 /**
  * One with a copy on a second node, like the cluster's first instance: every pair of nodes is a candidate.

@@ -1,5 +1,5 @@
 /** A cluster and a request as one IAllocator message: what Ganeti's masterd hands to hail. */
-import type { PlacementCluster, Spec } from '../../src/placement/cluster.ts';
+import type { PlacementCluster, Spec } from '../../src/placement/model/cluster.ts';
 
 /** Instances that are to run; node names as in the cluster. */
 export function allocatorMessage(cluster: PlacementCluster, request: object): string {

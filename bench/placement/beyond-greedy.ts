@@ -5,10 +5,15 @@
  *     node bench/placement/beyond-greedy.ts [SECONDS [NODESxINSTANCES …]]     # 8 s; 20x200 40x400
  */
 import process from 'node:process';
-import { balance, nodesOfGroup, default_balance as options, type Step } from '../../src/placement/balance.ts';
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
-import { searchBalance } from '../../src/placement/search-balance.ts';
-import { buildTable } from '../../src/placement/table.ts';
+import {
+  balance,
+  nodesOfGroup,
+  default_balance as options,
+  type Step,
+} from '../../src/placement/balance/balance.ts';
+import { searchBalance } from '../../src/placement/balance/search-balance.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
+import { buildTable } from '../../src/placement/model/table.ts';
 import { generateCluster } from './generate.ts';
 import { unbalancedRequests } from './unbalanced.ts';
 

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { hbal } from '../../cli/htools/hbal.ts';
 import { runHtool } from '../../cli/htools/test-world.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import { generateCluster } from './generate.ts';
 import { measuredRun } from './measured-run.ts';
 import { type PlanCost, planCost } from './plan-cost.ts';

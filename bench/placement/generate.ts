@@ -8,6 +8,7 @@
  *     node bench/placement/generate.ts '{"nodes":80,"instances":800}' > FILE     # in Ganeti's text format
  */
 import { pathToFileURL } from 'node:url';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import type {
   DiskTemplate,
   PlacementCluster,
@@ -15,10 +16,9 @@ import type {
   PlacementInstance,
   PlacementNode,
   RunStatus,
-} from '../../src/placement/cluster.ts';
-import { default_policy } from '../../src/placement/default-policy.ts';
-import { randomFrom } from '../../src/placement/random.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+} from '../../src/placement/model/cluster.ts';
+import { default_policy } from '../../src/placement/model/default-policy.ts';
+import { randomFrom } from '../../src/placement/model/random.ts';
 
 export interface ClusterRequest {
   readonly nodes: number;

@@ -1,5 +1,5 @@
 /** What a plan that hbal printed comes to, ours or Ganeti's: the score that it ends at, and what is sent for it. Pure. */
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 
 export interface PlanCost {
   /** As printed: eight digits. */

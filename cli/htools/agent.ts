@@ -3,7 +3,7 @@
  * starts the htool hands it in ({@link World.openAgent}); nothing here knows sockets.
  */
 import type { OpInput } from '../../src/config/model.ts';
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 
 export interface AgentJob {
   readonly ops: readonly OpInput[];

@@ -1,8 +1,8 @@
 /** `hbal -X`: which jobs, in which sets, and how it ends. What is printed was compared with Ganeti 3.0.2's, over LUXI. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
-import { smallCluster } from '../../src/placement/test-small-cluster.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
+import { smallCluster } from '../../src/placement/testing/small-cluster.ts';
 import { type Agent, AgentError, type AgentJob, type EndedJob } from './agent.ts';
 import { hbal } from './hbal.ts';
 import { runProgram } from './program.ts';

@@ -7,9 +7,9 @@
  * what is down, or cannot be migrated, fails over.
  */
 import type { OpInput } from '../../src/config/model.ts';
-import type { Step } from '../../src/placement/balance.ts';
-import { isRunning, type PlacementCluster } from '../../src/placement/cluster.ts';
-import { splitJobsets } from '../../src/placement/jobsets.ts';
+import type { Step } from '../../src/placement/balance/balance.ts';
+import { splitJobsets } from '../../src/placement/balance/jobsets.ts';
+import { isRunning, type PlacementCluster } from '../../src/placement/model/cluster.ts';
 import {
   FAILOVER,
   FAILOVER_AND_REPLACE,
@@ -17,8 +17,8 @@ import {
   REPLACE_AND_FAILOVER,
   REPLACE_PRIMARY,
   REPLACE_SECONDARY,
-} from '../../src/placement/moves.ts';
-import type { Table } from '../../src/placement/table.ts';
+} from '../../src/placement/model/moves.ts';
+import type { Table } from '../../src/placement/model/table.ts';
 import { type Agent, AgentError, type EndedJob } from './agent.ts';
 import type { CommonOptions } from './options.ts';
 import { Failure, skein_version, type World } from './program.ts';

@@ -2,18 +2,18 @@
  * hail: reads an IAllocator request and prints the answer. The exit status is 0 also where nothing was found: the answer
  * says so; 1 where the request or the cluster makes no sense.
  */
-import { goesByLostAllocations, runAllocator } from '../../src/placement/allocator.ts';
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
-import { currentCluster } from '../../src/placement/current-cluster.ts';
-import { formatAnswer } from '../../src/placement/iallocator-answer.ts';
+import { goesByLostAllocations, runAllocator } from '../../src/placement/allocate/allocator.ts';
+import { formatAnswer } from '../../src/placement/formats/iallocator-answer.ts';
 import {
   type AllocatorInput,
   type AllocatorInputOptions,
   parseAllocatorInput,
-} from '../../src/placement/iallocator-format.ts';
-import { inconsistencies } from '../../src/placement/inconsistencies.ts';
-import { InputError } from '../../src/placement/input-error.ts';
-import { buildTable, type Table } from '../../src/placement/table.ts';
+} from '../../src/placement/formats/iallocator-format.ts';
+import { InputError } from '../../src/placement/formats/input-error.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
+import { currentCluster } from '../../src/placement/model/current-cluster.ts';
+import { inconsistencies } from '../../src/placement/model/inconsistencies.ts';
+import { buildTable, type Table } from '../../src/placement/model/table.ts';
 import { aliasesOf, loadCluster, warn } from './load.ts';
 import * as option from './options.ts';
 import { type CommonOptions, common_defaults, listOf, optionsOf } from './options.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { generateCluster } from '../../bench/placement/generate.ts';
 import { planCost } from '../../bench/placement/plan-cost.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import { hbal } from './hbal.ts';
 import { runHtool } from './test-world.ts';
 

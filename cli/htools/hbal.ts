@@ -5,16 +5,20 @@ import {
   instancesOn,
   nodesOfGroup,
   type Step,
-} from '../../src/placement/balance.ts';
-import { failureName, type PlacementCluster } from '../../src/placement/cluster.ts';
-import { currentCluster } from '../../src/placement/current-cluster.ts';
-import { fixed } from '../../src/placement/decimal.ts';
-import { moveCommands, moveText, splitJobsets } from '../../src/placement/jobsets.ts';
-import { instancesTouching, nodesFailingN1, policyBreach } from '../../src/placement/node-health.ts';
-import { clusterScore, leastScore } from '../../src/placement/score.ts';
-import { searchBalance } from '../../src/placement/search-balance.ts';
-import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../../src/placement/table.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+} from '../../src/placement/balance/balance.ts';
+import { moveCommands, moveText, splitJobsets } from '../../src/placement/balance/jobsets.ts';
+import { searchBalance } from '../../src/placement/balance/search-balance.ts';
+import { fixed } from '../../src/placement/formats/decimal.ts';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import { failureName, type PlacementCluster } from '../../src/placement/model/cluster.ts';
+import { currentCluster } from '../../src/placement/model/current-cluster.ts';
+import { clusterScore, leastScore } from '../../src/placement/model/score.ts';
+import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../../src/placement/model/table.ts';
+import {
+  instancesTouching,
+  nodesFailingN1,
+  policyBreach,
+} from '../../src/placement/redundancy/node-health.ts';
 import { shellWord } from '../../src/text/escape.ts';
 import { type Aliases, aliasesOf, type Loaded, loadCluster, openTable, rulesOf } from './load.ts';
 import * as option from './options.ts';

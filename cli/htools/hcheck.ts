@@ -1,11 +1,11 @@
 /** hcheck: is a cluster well, and what would be left after balancing? */
-import { balance, instancesOn, nodesOfGroup } from '../../src/placement/balance.ts';
-import { fixed } from '../../src/placement/decimal.ts';
-import { nodesFailingN1 } from '../../src/placement/node-health.ts';
-import { openRedundancy, survives } from '../../src/placement/redundancy.ts';
-import { readResidents } from '../../src/placement/residents.ts';
-import { clusterScore } from '../../src/placement/score.ts';
-import { PRIMARIES, STRIDE, TAG_CONFLICTS, type Table } from '../../src/placement/table.ts';
+import { balance, instancesOn, nodesOfGroup } from '../../src/placement/balance/balance.ts';
+import { fixed } from '../../src/placement/formats/decimal.ts';
+import { clusterScore } from '../../src/placement/model/score.ts';
+import { PRIMARIES, STRIDE, TAG_CONFLICTS, type Table } from '../../src/placement/model/table.ts';
+import { nodesFailingN1 } from '../../src/placement/redundancy/node-health.ts';
+import { openRedundancy, survives } from '../../src/placement/redundancy/redundancy.ts';
+import { readResidents } from '../../src/placement/redundancy/residents.ts';
 import { balanceOptions } from './hbal.ts';
 import { type Loaded, loadCluster, openTable, rulesOf } from './load.ts';
 import * as option from './options.ts';

@@ -1,10 +1,10 @@
 /** hinfo: what a cluster is like. */
-import { instancesOn, nodesOfGroup } from '../../src/placement/balance.ts';
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
-import { fixed } from '../../src/placement/decimal.ts';
-import { instancesTouching, nodesFailingN1 } from '../../src/placement/node-health.ts';
-import { clusterScore } from '../../src/placement/score.ts';
-import type { Table } from '../../src/placement/table.ts';
+import { instancesOn, nodesOfGroup } from '../../src/placement/balance/balance.ts';
+import { fixed } from '../../src/placement/formats/decimal.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
+import { clusterScore } from '../../src/placement/model/score.ts';
+import type { Table } from '../../src/placement/model/table.ts';
+import { instancesTouching, nodesFailingN1 } from '../../src/placement/redundancy/node-health.ts';
 import { aliasesOf, loadCluster, openTable, rulesOf } from './load.ts';
 import * as option from './options.ts';
 import { type CommonOptions, common_defaults, optionsOf } from './options.ts';

@@ -1,8 +1,8 @@
 /** hroller without Ganeti's beside it: what it prints, and how it ends. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type SmallCluster, smallCluster } from '../../src/placement/test-small-cluster.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import { type SmallCluster, smallCluster } from '../../src/placement/testing/small-cluster.ts';
 import { hroller } from './hroller.ts';
 import { runHtool, type Said } from './test-world.ts';
 

@@ -1,14 +1,15 @@
 /** hroller: which nodes can be rebooted together, and where their instances go meanwhile. */
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
-import { colourClasses, colourCount } from '../../src/placement/graph-colour.ts';
-import type { RebootGraph } from '../../src/placement/reboot-graph.ts';
+
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import { colourClasses, colourCount } from '../../src/placement/maintenance/graph-colour.ts';
+import type { RebootGraph } from '../../src/placement/maintenance/reboot-graph.ts';
 import {
   type NamedColouring,
   type RebootFailure,
   type RebootGroup,
   rebootGroups,
-} from '../../src/placement/reboot-groups.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+} from '../../src/placement/maintenance/reboot-groups.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 import type { OptionSpec } from './getopt.ts';
 import { loadCluster, openTable, rulesOf } from './load.ts';
 import * as option from './options.ts';

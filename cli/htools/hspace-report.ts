@@ -1,11 +1,15 @@
 /** What hspace says of a cluster and of what it placed there: for people, and as HTS_ keys for programs. */
-import { failure_order } from '../../src/placement/allocate.ts';
-import type { InstanceSize, PlacedSize } from '../../src/placement/capacity.ts';
-import type { DiskTemplate, PlacementFailure } from '../../src/placement/cluster.ts';
-import { failureName } from '../../src/placement/cluster.ts';
-import type { CapacityResult } from '../../src/placement/cluster-capacity.ts';
-import { type Amounts, allocationDelta, type ClusterStats } from '../../src/placement/cluster-stats.ts';
-import { fixed, shortestDecimal } from '../../src/placement/decimal.ts';
+import { failure_order } from '../../src/placement/allocate/allocate.ts';
+import type { InstanceSize, PlacedSize } from '../../src/placement/capacity/capacity.ts';
+import type { CapacityResult } from '../../src/placement/capacity/cluster-capacity.ts';
+import {
+  type Amounts,
+  allocationDelta,
+  type ClusterStats,
+} from '../../src/placement/capacity/cluster-stats.ts';
+import { fixed, shortestDecimal } from '../../src/placement/formats/decimal.ts';
+import type { DiskTemplate, PlacementFailure } from '../../src/placement/model/cluster.ts';
+import { failureName } from '../../src/placement/model/cluster.ts';
 import { type KeyValue, keyLines } from './print.ts';
 
 /** Which of the two ways of placing. */

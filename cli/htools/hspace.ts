@@ -2,20 +2,20 @@
  * hspace: how many more instances a cluster holds, for people or (`--machine-readable`) as a shell fragment of HTS_ keys
  * whose last one is HTS_OK; without it the figures are not to be relied on.
  */
-import type { InstanceSize } from '../../src/placement/capacity.ts';
-import type { DiskTemplate, PlacementInstance } from '../../src/placement/cluster.ts';
+import type { InstanceSize } from '../../src/placement/capacity/capacity.ts';
 import {
   type CapacityResult,
   type ClusterCapacity,
   measureCapacity,
-} from '../../src/placement/cluster-capacity.ts';
-import { clusterStats } from '../../src/placement/cluster-stats.ts';
-import { currentCluster } from '../../src/placement/current-cluster.ts';
-import { fixed } from '../../src/placement/decimal.ts';
-import { InputError } from '../../src/placement/input-error.ts';
-import { disk_templates, known } from '../../src/placement/names.ts';
-import { parseSize } from '../../src/placement/size-units.ts';
-import type { Table } from '../../src/placement/table.ts';
+} from '../../src/placement/capacity/cluster-capacity.ts';
+import { clusterStats } from '../../src/placement/capacity/cluster-stats.ts';
+import { fixed } from '../../src/placement/formats/decimal.ts';
+import { InputError } from '../../src/placement/formats/input-error.ts';
+import { disk_templates, known } from '../../src/placement/formats/names.ts';
+import { parseSize } from '../../src/placement/formats/size-units.ts';
+import type { DiskTemplate, PlacementInstance } from '../../src/placement/model/cluster.ts';
+import { currentCluster } from '../../src/placement/model/current-cluster.ts';
+import type { Table } from '../../src/placement/model/table.ts';
 import { BadValue } from './getopt.ts';
 import {
   type ReportStyle,

@@ -1,7 +1,7 @@
 /** Where a cluster comes from, and what is said when it does not. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { rapi_answers } from '../../src/placement/test-rapi.ts';
+import { rapi_answers } from '../../src/placement/testing/rapi.ts';
 import { loadCluster, openTable } from './load.ts';
 import { type CommonOptions, common_defaults } from './options.ts';
 import { Failure } from './program.ts';

@@ -3,17 +3,22 @@
  * allocator's request (`-I`) or a description (`--simulate`); with what was measured of instances (`-U`, `--mond`); as a table with the nodes that are
  * to count as offline (`-O`) and the limits asked for.
  */
-import type { PlacementCluster, Utilisation } from '../../src/placement/cluster.ts';
-import { inconsistencies } from '../../src/placement/inconsistencies.ts';
-import { InputError } from '../../src/placement/input-error.ts';
-import { parseRapiCluster } from '../../src/placement/rapi-format.ts';
-import { ruleLines } from '../../src/placement/rule-lines.ts';
-import type { PlacementRules } from '../../src/placement/rules.ts';
-import { clusterDomain, shortName } from '../../src/placement/short-names.ts';
-import { buildTable, type Table } from '../../src/placement/table.ts';
-import { readRules } from '../../src/placement/table-rules.ts';
-import { parseTextCluster } from '../../src/placement/text-format.ts';
-import { parseUtilisation, withoutUtilisation, withUtilisation } from '../../src/placement/utilisation.ts';
+
+import { InputError } from '../../src/placement/formats/input-error.ts';
+import { parseRapiCluster } from '../../src/placement/formats/rapi-format.ts';
+import { ruleLines } from '../../src/placement/formats/rule-lines.ts';
+import { clusterDomain, shortName } from '../../src/placement/formats/short-names.ts';
+import { parseTextCluster } from '../../src/placement/formats/text-format.ts';
+import {
+  parseUtilisation,
+  withoutUtilisation,
+  withUtilisation,
+} from '../../src/placement/formats/utilisation.ts';
+import type { PlacementCluster, Utilisation } from '../../src/placement/model/cluster.ts';
+import { inconsistencies } from '../../src/placement/model/inconsistencies.ts';
+import { buildTable, type Table } from '../../src/placement/model/table.ts';
+import type { PlacementRules } from '../../src/placement/rules/rules.ts';
+import { readRules } from '../../src/placement/rules/table-rules.ts';
 import { parseJson } from '../../src/text/decode.ts';
 import { AgentError } from './agent.ts';
 import { addMeasuredLoad } from './mond.ts';
@@ -60,7 +65,7 @@ async function readCluster(options: CommonOptions, world: World): Promise<Placem
   if (options.rapi !== null) return readRapi(options.rapi, options, world);
   if (options.luxi !== null) return readAgent(options.luxi, world);
   if (options.simulate.length > 0) {
-    return (await import('../../src/placement/simulated-cluster.ts')).simulateCluster(
+    return (await import('../../src/placement/formats/simulated-cluster.ts')).simulateCluster(
       options.simulate.toReversed(),
     );
   }
@@ -82,7 +87,7 @@ function readText(text: string): PlacementCluster {
 
 /** Only hail and `-I` need that format: it is not loaded otherwise. */
 async function readRequest(options: CommonOptions, world: World, path: string): Promise<PlacementCluster> {
-  const { parseAllocatorInput } = await import('../../src/placement/iallocator-format.ts');
+  const { parseAllocatorInput } = await import('../../src/placement/formats/iallocator-format.ts');
   return parseAllocatorInput(read(world, path), {
     kvm_node_memory_mib: options.static_kvm_node_memory_mib,
   }).cluster;

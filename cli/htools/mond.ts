@@ -2,15 +2,16 @@
  * The CPU load that Ganeti's monitoring daemons measured (`--mond`): from each node's daemon, or from a file
  * (`--mond-data`). What is missing is told, and nothing is then used of what was there.
  */
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
-import { InputError } from '../../src/placement/input-error.ts';
+
+import { InputError } from '../../src/placement/formats/input-error.ts';
 import {
   type Collector,
   parseReport,
   parseReports,
   type Reports,
   withMeasuredLoad,
-} from '../../src/placement/measured-load.ts';
+} from '../../src/placement/formats/measured-load.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 import type { CommonOptions } from './options.ts';
 import { Failure, fileReason, type World } from './program.ts';
 

@@ -1,11 +1,16 @@
 /**
  * The tables that several htools print: nodes, instances, metrics; and warnings. All byte for byte as Ganeti's.
  */
-import type { Step } from '../../src/placement/balance.ts';
-import { isRunning, type PlacementCluster, type PlacementInstance } from '../../src/placement/cluster.ts';
-import { fixed, shortestDecimal } from '../../src/placement/decimal.ts';
-import { FAILOVER_TO_ANY } from '../../src/placement/moves.ts';
-import { metrics, metricValues, nodeValue } from '../../src/placement/score.ts';
+import type { Step } from '../../src/placement/balance/balance.ts';
+import { fixed, shortestDecimal } from '../../src/placement/formats/decimal.ts';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import {
+  isRunning,
+  type PlacementCluster,
+  type PlacementInstance,
+} from '../../src/placement/model/cluster.ts';
+import { FAILOVER_TO_ANY } from '../../src/placement/model/moves.ts';
+import { metrics, metricValues, nodeValue } from '../../src/placement/model/score.ts';
 import {
   CPU_LOAD,
   DISK_LOAD,
@@ -22,8 +27,7 @@ import {
   type Table,
   USED_CPUS,
   unallocatedMemory,
-} from '../../src/placement/table.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+} from '../../src/placement/model/table.ts';
 import type { World } from './program.ts';
 
 /** Aligned columns, numbers to the right; each line begins with `prefix` and a blank, and ends with a newline. */

@@ -1,6 +1,7 @@
 /** An instance policy in the words of the program that the htools are written in: what `-v -v` prints of it. */
-import type { DiskTemplate, InstancePolicy, Spec } from '../../src/placement/cluster.ts';
-import { shortestDecimal } from '../../src/placement/decimal.ts';
+
+import { shortestDecimal } from '../../src/placement/formats/decimal.ts';
+import type { DiskTemplate, InstancePolicy, Spec } from '../../src/placement/model/cluster.ts';
 
 const template_names: { readonly [template in DiskTemplate]: string } = {
   diskless: 'DTDiskless',

@@ -10,10 +10,10 @@ import type { Finding, HostCheckSettings } from '../drivers/host/host-check.ts';
 import type { LogCursor, LogPage } from '../drivers/host/log-file.ts';
 import type { Present } from '../ganeti/trial.ts';
 import type { EvacuationMode, NodeEvacuation } from '../ops/evacuation.ts';
-import type { BalancePlan } from '../placement/balance-plan.ts';
-import type { PlacementCluster } from '../placement/cluster.ts';
-import type { ClusterReport } from '../placement/cluster-report.ts';
-import type { MaintenancePlan } from '../placement/maintenance-plan.ts';
+import type { BalancePlan } from '../placement/balance/balance-plan.ts';
+import type { ClusterReport } from '../placement/capacity/cluster-report.ts';
+import type { MaintenancePlan } from '../placement/maintenance/maintenance-plan.ts';
+import type { PlacementCluster } from '../placement/model/cluster.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from './query/types.ts';
 import type { MemberStanding } from './voters/standing.ts';
 

@@ -5,7 +5,7 @@ import type { StateView } from '../config/api.ts';
 import type { Instance, Network } from '../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../config/params.ts';
 import type { DiskSpec, GuestMirror, GuestSpec, NicNetwork, NicSpec } from '../drivers/types.ts';
-import { exclusiveCpus } from '../placement/rule-tags.ts';
+import { exclusiveCpus } from '../placement/rules/rule-tags.ts';
 
 export type FilledParams = Record<string, string | number | boolean | null>;
 

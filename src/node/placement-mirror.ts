@@ -6,7 +6,7 @@
  * Whoever lost the copy begins anew with {@link createMirrorSender}.
  */
 
-import type { PlacementCluster, PlacementInstance } from '../placement/cluster.ts';
+import type { PlacementCluster, PlacementInstance } from '../placement/model/cluster.ts';
 import type { PlacementAnswer, PlacementAsk, PlacementView, Refusal } from '../placement/placement-ask.ts';
 import type { Report, ReportResults } from '../placement/reports.ts';
 import type { ViewInParts } from '../placement/view-parts.ts';

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { answerAsk } from '../placement/answer-ask.ts';
-import type { PlacementCluster, PlacementInstance } from '../placement/cluster.ts';
-import { one_node } from '../placement/loss.ts';
+import type { PlacementCluster, PlacementInstance } from '../placement/model/cluster.ts';
 import type { AllocateAsk, PlacementAnswer } from '../placement/placement-ask.ts';
-import { cluster, instance, node } from '../placement/test-allocation.ts';
+import { one_node } from '../placement/redundancy/loss.ts';
+import { cluster, instance, node } from '../placement/testing/allocation.ts';
 import { joinView, type ViewInParts } from '../placement/view-parts.ts';
 import type { PlacementService } from './placement-service.ts';
 import { createPlacementWorker } from './placement-worker.ts';

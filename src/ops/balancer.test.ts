@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { default_balancing } from '../config/defaults.ts';
 import type { Balancing } from '../config/model.ts';
-import type { BalancePlan } from '../placement/balance-plan.ts';
+import type { BalancePlan } from '../placement/balance/balance-plan.ts';
 import { createBalancer, request_prefix } from './balancer.ts';
 import { createFakeWorld, type FakeWorld, type Hooks, node_uuid } from './fake-world.ts';
 import { lead } from './test-harness.ts';

@@ -10,7 +10,7 @@
  */
 import type { StateView } from '../config/api.ts';
 import type { Balancing, Job } from '../config/model.ts';
-import type { BalancePlan } from '../placement/balance-plan.ts';
+import type { BalancePlan } from '../placement/balance/balance-plan.ts';
 import { isFinal } from './job-runner.ts';
 import { troubleOf } from './maintenance/trouble.ts';
 import { balance_id } from './opcodes/balance-run.ts';

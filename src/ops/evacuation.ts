@@ -5,7 +5,7 @@
 import type { StateView } from '../config/api.ts';
 import { nodesInSync, outlivesItsHost } from '../config/ha/protected.ts';
 import type { Node } from '../config/model.ts';
-import type { EvacuationMove, EvacuationPlan } from '../placement/evacuation-plan.ts';
+import type { EvacuationMove, EvacuationPlan } from '../placement/allocate/evacuation-plan.ts';
 import { needNode } from './opcodes/lookup.ts';
 import { needUsableNode } from './opcodes/pick-node.ts';
 import { wrongInput } from './params.ts';

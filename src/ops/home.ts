@@ -4,7 +4,7 @@
  */
 import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
-import type { Named } from '../placement/maintenance-plan.ts';
+import type { Named } from '../placement/maintenance/maintenance-plan.ts';
 import { runChild } from './child-jobs.ts';
 import type { RunContext } from './op-context.ts';
 import { OpError } from './types.ts';

@@ -1,8 +1,8 @@
 /** What loss somebody asks about, by the names that people use. */
 import type { StateView } from '../config/api.ts';
 import { cluster_key } from '../config/keys.ts';
-import { failureDomains } from '../placement/failure-domains.ts';
-import { type Loss, most_lost_nodes, readLoss } from '../placement/loss.ts';
+import { type Loss, most_lost_nodes, readLoss } from '../placement/redundancy/loss.ts';
+import { failureDomains } from '../placement/rules/failure-domains.ts';
 import { wrongInput } from './params.ts';
 
 function domainsOf(state: StateView) {

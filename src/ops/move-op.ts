@@ -3,8 +3,8 @@
  * what is down fails over.
  */
 import type { Cluster, Instance, OpInput } from '../config/model.ts';
-import type { HowItMoves } from '../placement/cluster.ts';
-import type { Named } from '../placement/maintenance-plan.ts';
+import type { Named } from '../placement/maintenance/maintenance-plan.ts';
+import type { HowItMoves } from '../placement/model/cluster.ts';
 import { canMigrate } from './can-migrate.ts';
 import { type ChildEnd, runChild } from './child-jobs.ts';
 import type { RunContext } from './op-context.ts';

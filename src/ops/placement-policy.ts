@@ -1,7 +1,7 @@
 /** The instance policy of a group as the engine has it. */
 import { fillIPolicy } from '../config/ipolicy.ts';
 import type { Cluster, InstanceSpec, NodeGroup } from '../config/model.ts';
-import type { DiskTemplate, InstancePolicy, Spec } from '../placement/cluster.ts';
+import type { DiskTemplate, InstancePolicy, Spec } from '../placement/model/cluster.ts';
 
 function specOf(spec: InstanceSpec): Spec {
   return {

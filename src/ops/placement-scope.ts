@@ -7,7 +7,7 @@ import type { StateView } from '../config/api.ts';
 import { type Kept, keep } from '../config/memoize.ts';
 import type { Node } from '../config/model.ts';
 import type { PlacementAsk } from '../placement/placement-ask.ts';
-import { hasLabel } from '../placement/rule-tags.ts';
+import { hasLabel } from '../placement/rules/rule-tags.ts';
 import type { Choice } from './choices.ts';
 
 /** uuids of nodes; undefined: all. */

@@ -1,15 +1,15 @@
 /** In drawn clusters, placement's short ways answer what the long ones do. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { openPlacing } from '../placement/allocate.ts';
+import { openPlacing } from '../placement/allocate/allocate.ts';
 import { answerAsk, withoutPolicies } from '../placement/answer-ask.ts';
-import { lossesOf, readLoss } from '../placement/loss.ts';
-import { firstUnbearable, lossOf } from '../placement/node-loss.ts';
+import { randomFrom } from '../placement/model/random.ts';
+import { buildTable } from '../placement/model/table.ts';
 import type { AdmitAsk, PlacementAsk } from '../placement/placement-ask.ts';
-import { randomFrom } from '../placement/random.ts';
-import { openRedundancy } from '../placement/redundancy.ts';
-import { buildTable } from '../placement/table.ts';
-import { soundRules } from '../placement/table-rules.ts';
+import { lossesOf, readLoss } from '../placement/redundancy/loss.ts';
+import { firstUnbearable, lossOf } from '../placement/redundancy/node-loss.ts';
+import { openRedundancy } from '../placement/redundancy/redundancy.ts';
+import { soundRules } from '../placement/rules/table-rules.ts';
 import { recordedChoices } from './choices.ts';
 import { createPlacementDesk, direct_placement } from './placement-desk.ts';
 import { createScope } from './placement-scope.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { StateView } from '../config/api.ts';
 import type { Instance, Node } from '../config/model.ts';
-import { ruleModel } from '../placement/rule-model.ts';
+import { ruleModel } from '../placement/rules/rule-model.ts';
 import { recordedChoices } from './choices.ts';
 import { createPlacementViewer } from './placement-view.ts';
 import {

@@ -22,7 +22,7 @@ import type {
   PlacementInstance,
   PlacementNode,
   RunStatus,
-} from '../placement/cluster.ts';
+} from '../placement/model/cluster.ts';
 import type { PlacementView, Refusal, WantedInstance } from '../placement/placement-ask.ts';
 import { joinView, type ViewInParts } from '../placement/view-parts.ts';
 import { canMigrate } from './can-migrate.ts';

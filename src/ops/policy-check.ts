@@ -11,7 +11,7 @@ import type { BeParams } from '../config/defaults.ts';
 import { fillIPolicy, ownerText } from '../config/ipolicy.ts';
 import type { Cluster, Instance, InstanceSpec, IPolicy, NodeGroup, SpecRange } from '../config/model.ts';
 import { fillBeParams } from '../config/params.ts';
-import { limitBroken } from '../placement/policy.ts';
+import { limitBroken } from '../placement/model/policy.ts';
 import { OpError } from './types.ts';
 
 /** What a policy limits of an instance. */

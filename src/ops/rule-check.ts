@@ -1,8 +1,8 @@
 /** Whether placement rules in tags can still be read and kept together after a change of tags (docs/design/placement-rules.md). */
 import type { StateView } from '../config/api.ts';
 import type { TagKind } from '../config/commands.ts';
-import type { PlacementCluster } from '../placement/cluster.ts';
-import { readRules } from '../placement/table-rules.ts';
+import type { PlacementCluster } from '../placement/model/cluster.ts';
+import { readRules } from '../placement/rules/table-rules.ts';
 import { createPlacementViewer } from './placement-view.ts';
 
 export interface TagsChange {

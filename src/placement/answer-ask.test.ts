@@ -1,14 +1,14 @@
 /** A node for an instance, and why no other; what may no longer be lost. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { allocate, openPlacing } from './allocate.ts';
+import { allocate, openPlacing } from './allocate/allocate.ts';
 import { answerAsk } from './answer-ask.ts';
-import type { PlacementCluster, PlacementInstance, PlacementNode } from './cluster.ts';
-import type { Loss } from './loss.ts';
+import type { PlacementCluster, PlacementInstance, PlacementNode } from './model/cluster.ts';
+import { buildTable } from './model/table.ts';
 import { type AllocateAsk, explainRefusals, type PlacementView, type Refusal } from './placement-ask.ts';
-import { buildTable } from './table.ts';
-import { cluster, group, instance, node } from './test-allocation.ts';
-import { frozen } from './test-requests.ts';
+import type { Loss } from './redundancy/loss.ts';
+import { cluster, group, instance, node } from './testing/allocation.ts';
+import { frozen } from './testing/requests.ts';
 
 function viewOf(of: PlacementCluster, refusals: Readonly<Record<string, Refusal>> = {}): PlacementView {
   return frozen({ cluster: of, refusals: of.nodes.map(({ name }) => refusals[name] ?? null) });

@@ -6,12 +6,29 @@
  * cluster with the least score, and one after which any node may still die before one after which it may not. An
  * instance that has to be somewhere else is better off on a node beyond its soft limits than nowhere.
  */
-import { type AllocationOptions, openPlacing, type Placing, settle, type Wanted } from './allocate.ts';
-import { byScore, chooseGroup } from './allocate-group.ts';
-import type { InstancePolicy, PlacementCluster, PlacementInstance } from './cluster.ts';
-import { type Loss, one_node } from './loss.ts';
-import { disk_templates } from './names.ts';
-import { firstUnbearable } from './node-loss.ts';
+import {
+  type AllocationOptions,
+  openPlacing,
+  type Placing,
+  settle,
+  type Wanted,
+} from './allocate/allocate.ts';
+import { byScore, chooseGroup } from './allocate/allocate-group.ts';
+import { disk_templates } from './formats/names.ts';
+import type { InstancePolicy, PlacementCluster, PlacementInstance } from './model/cluster.ts';
+import {
+  buildTable,
+  commonLocations,
+  FITS,
+  lift,
+  mark,
+  mayMigrate,
+  primaryFailure,
+  removePrimary,
+  removeSecondary,
+  type Table,
+  undoTo,
+} from './model/table.ts';
 import type {
   AdmitAsk,
   AllocateAsk,
@@ -30,24 +47,18 @@ import {
   type Search,
   secondRefusal,
 } from './placement-refusals.ts';
-import { isRedundant, openRedundancy, type Redundancy, type RedundancyOptions } from './redundancy.ts';
-import { moveOut } from './residents.ts';
-import { ruleFailures } from './rule-failures.ts';
-import type { PlacementRules } from './rules.ts';
+import { type Loss, one_node } from './redundancy/loss.ts';
+import { firstUnbearable } from './redundancy/node-loss.ts';
 import {
-  buildTable,
-  commonLocations,
-  FITS,
-  lift,
-  mark,
-  mayMigrate,
-  primaryFailure,
-  removePrimary,
-  removeSecondary,
-  type Table,
-  undoTo,
-} from './table.ts';
-import { soundRules } from './table-rules.ts';
+  isRedundant,
+  openRedundancy,
+  type Redundancy,
+  type RedundancyOptions,
+} from './redundancy/redundancy.ts';
+import { moveOut } from './redundancy/residents.ts';
+import { ruleFailures } from './rules/rule-failures.ts';
+import type { PlacementRules } from './rules/rules.ts';
+import { soundRules } from './rules/table-rules.ts';
 
 /** How a cluster that lives is judged; a question about one group may then be asked without the instances of others. */
 const living = { only_online: true, by_group: true };

@@ -4,8 +4,8 @@
  * A {@link PlacementView} is a cluster with, of each node, why nobody may be put on it whatever its figures are; such
  * nodes are offline in the cluster.
  */
-import type { PlacementCluster, PlacementInstance } from './cluster.ts';
-import type { Loss } from './loss.ts';
+import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
+import type { Loss } from './redundancy/loss.ts';
 
 export type RefusedFor =
   | 'excluded'

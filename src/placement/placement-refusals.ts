@@ -1,11 +1,8 @@
 /** Of each node that was looked at for an instance: why it will not do, in words that say by how much. */
-import type { Placing, Wanted } from './allocate.ts';
-import { missingNetwork } from './allocate-group.ts';
-import { failureName } from './cluster.ts';
-import type { Loss } from './loss.ts';
-import type { Admission, NodeRefusal, PlacementView, Refusal } from './placement-ask.ts';
-import { instanceBreach, policyAt } from './policy.ts';
-import { ruleFailures } from './rule-failures.ts';
+import type { Placing, Wanted } from './allocate/allocate.ts';
+import { missingNetwork } from './allocate/allocate-group.ts';
+import { failureName } from './model/cluster.ts';
+import { instanceBreach, policyAt } from './model/policy.ts';
 import {
   type Demand,
   FITS,
@@ -25,7 +22,10 @@ import {
   type Table,
   USED_CPUS,
   unallocatedMemory,
-} from './table.ts';
+} from './model/table.ts';
+import type { Admission, NodeRefusal, PlacementView, Refusal } from './placement-ask.ts';
+import type { Loss } from './redundancy/loss.ts';
+import { ruleFailures } from './rules/rule-failures.ts';
 
 /** What is looked for, and where. */
 export interface Search {

@@ -4,13 +4,13 @@
  * Pure; plain data in and out, so that a thread can do it.
  */
 
-import { type AllocatorTrial, tryAllocator } from './allocator-trial.ts';
-import { type BalancePlan, type BalancePlanRequest, balancePlan } from './balance-plan.ts';
-import { type ClusterReport, type ReportAsk, reportCluster } from './cluster-report.ts';
-import { type EvacuationPlan, type EvacuationRequest, evacuationPlan } from './evacuation-plan.ts';
+import { type AllocatorTrial, tryAllocator } from './allocate/allocator-trial.ts';
+import { type EvacuationPlan, type EvacuationRequest, evacuationPlan } from './allocate/evacuation-plan.ts';
+import { type BalancePlan, type BalancePlanRequest, balancePlan } from './balance/balance-plan.ts';
+import { type ClusterReport, type ReportAsk, reportCluster } from './capacity/cluster-report.ts';
+import { type RebootPlanAnswer, type RebootPlanRequest, rebootPlan } from './maintenance/reboot-plan.ts';
 import type { PlacementView } from './placement-ask.ts';
-import { type RebootPlanAnswer, type RebootPlanRequest, rebootPlan } from './reboot-plan.ts';
-import { type Stranded, strandedBy } from './stranded.ts';
+import { type Stranded, strandedBy } from './redundancy/stranded.ts';
 
 export type Report =
   | ({ readonly type: 'allocator' } & AllocatorTrial)

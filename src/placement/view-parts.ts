@@ -2,9 +2,9 @@
  * A view with its instances node by node, so that whoever makes or sends it need not touch those of a node where nothing has
  * changed. Whoever searches puts it together.
  */
-import type { PlacementCluster, PlacementInstance } from './cluster.ts';
+import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
 import type { PlacementView } from './placement-ask.ts';
-import { hasLabel } from './rule-tags.ts';
+import { hasLabel } from './rules/rule-tags.ts';
 
 export interface ViewInParts extends Pick<PlacementView, 'refusals'> {
   readonly cluster: Omit<PlacementCluster, 'instances'>;

@@ -9,10 +9,10 @@ import { after, describe, it } from 'node:test';
 import { type ClusterRequest, generateCluster } from '../../bench/placement/generate.ts';
 import { hail } from '../../cli/htools/hail.ts';
 import { runHtool, type Said } from '../../cli/htools/test-world.ts';
-import type { DiskTemplate, PlacementCluster } from '../../src/placement/cluster.ts';
-import type { AllocatorRequest } from '../../src/placement/iallocator-format.ts';
-import { formatAllocatorInput } from '../../src/placement/iallocator-format-write.ts';
-import { instance } from '../../src/placement/test-allocation.ts';
+import type { AllocatorRequest } from '../../src/placement/formats/iallocator-format.ts';
+import { formatAllocatorInput } from '../../src/placement/formats/iallocator-format-write.ts';
+import type { DiskTemplate, PlacementCluster } from '../../src/placement/model/cluster.ts';
+import { instance } from '../../src/placement/testing/allocation.ts';
 import { peerMissing, runPeer, sampleFolder, samples_missing, scratchFolder } from './htools-peer.ts';
 
 const installed = '/usr/lib/ganeti/iallocators/hail';

@@ -13,7 +13,7 @@ import { hbal } from '../../cli/htools/hbal.ts';
 import { hcheck } from '../../cli/htools/hcheck.ts';
 import { hinfo } from '../../cli/htools/hinfo.ts';
 import { runHtool } from '../../cli/htools/test-world.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import {
   firstGroup,
   peerMissing,

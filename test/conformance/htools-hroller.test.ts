@@ -11,11 +11,11 @@ import { after, describe, it } from 'node:test';
 import { type ClusterRequest, generateCluster } from '../../bench/placement/generate.ts';
 import { hroller } from '../../cli/htools/hroller.ts';
 import { runHtool, type Said } from '../../cli/htools/test-world.ts';
-import type { PlacementCluster } from '../../src/placement/cluster.ts';
-import { type RebootOptions, rebootGroups } from '../../src/placement/reboot-groups.ts';
-import { buildTable } from '../../src/placement/table.ts';
-import { assertSound, everything } from '../../src/placement/test-reboot-check.ts';
-import { formatTextCluster } from '../../src/placement/text-format-write.ts';
+import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import { type RebootOptions, rebootGroups } from '../../src/placement/maintenance/reboot-groups.ts';
+import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
+import { buildTable } from '../../src/placement/model/table.ts';
+import { assertSound, everything } from '../../src/placement/testing/reboot-check.ts';
 import { commonHelp, peerMissing, runPeer, sampleFolder, samples, samples_missing } from './htools-peer.ts';
 
 const peer_missing = peerMissing('hroller');

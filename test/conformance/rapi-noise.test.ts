@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect } from 'node:tls';
 import { logFile } from '../../cli/lab/host.ts';
-import { randomFrom } from '../../src/placement/random.ts';
+import { randomFrom } from '../../src/placement/model/random.ts';
 import { agentPid, type Lab, patience_ms, rows, waitUntil, withLab } from '../cluster/support.ts';
 import { type Noise, noiseFrom } from './rapi-noise.ts';
 

@@ -1,7 +1,7 @@
 /** Rounds of {@link strikes} on a record world. All chance of a round comes from the seed and its number. */
 
 import { formatSeed, nthSeed } from '../../sim/kit/seed.ts';
-import { randomFrom } from '../../src/placement/random.ts';
+import { randomFrom } from '../../src/placement/model/random.ts';
 import {
   allWell,
   breachesOf,

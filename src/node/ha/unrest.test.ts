@@ -9,7 +9,7 @@ import type { Disk, Instance, Node } from '../../config/model.ts';
 import { Table } from '../../config/table.ts';
 import { aCluster, aDisk, aGroup, aNode, anInstance, aReport } from '../../ops/test-placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import { randomFrom } from '../../placement/random.ts';
+import { randomFrom } from '../../placement/model/random.ts';
 import type { HeardNode } from '../ha-types.ts';
 import { toLeave } from './ailing.ts';
 import { type Attempt, failuresOf, tendAttempts } from './attempts.ts';

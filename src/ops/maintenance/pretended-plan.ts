@@ -3,13 +3,13 @@
  * first other node, live if its hypervisor can do that, the rest is stopped.
  */
 import type { StateView } from '../../config/api.ts';
-import type { BalancePlan } from '../../placement/balance-plan.ts';
+import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
 import type {
   MaintenanceAction,
   MaintenancePlan,
   MaintenanceStep,
-} from '../../placement/maintenance-plan.ts';
-import type { RebootPlanRequest } from '../../placement/reboot-plan.ts';
+} from '../../placement/maintenance/maintenance-plan.ts';
+import type { RebootPlanRequest } from '../../placement/maintenance/reboot-plan.ts';
 import type { Report } from '../../placement/reports.ts';
 import { canMigrate } from '../can-migrate.ts';
 

@@ -6,7 +6,7 @@
  * brakes; let go again, it is tried once more. Canceled before the reboot, it puts back what it had changed.
  */
 import type { OpInput } from '../../config/model.ts';
-import type { MaintenanceAction, MaintenanceStep } from '../../placement/maintenance-plan.ts';
+import type { MaintenanceAction, MaintenanceStep } from '../../placement/maintenance/maintenance-plan.ts';
 import { runChild } from '../child-jobs.ts';
 import { moveOp } from '../move-op.ts';
 import type { RunContext } from '../op-context.ts';

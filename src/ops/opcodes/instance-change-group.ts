@@ -4,7 +4,7 @@
  */
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../config/model.ts';
-import type { HowItMoves } from '../../placement/cluster.ts';
+import type { HowItMoves } from '../../placement/model/cluster.ts';
 import { explainRefusals } from '../../placement/placement-ask.ts';
 import { submitChildren } from '../child-jobs.ts';
 import { howItMoves, moveOp } from '../move-op.ts';

@@ -6,7 +6,7 @@
  * and drained in the group at hand.
  */
 import { isActive } from '../../config/job-status.ts';
-import type { MaintenanceStep, Named } from '../../placement/maintenance-plan.ts';
+import type { MaintenanceStep, Named } from '../../placement/maintenance/maintenance-plan.ts';
 import { brake } from '../maintenance/hold.ts';
 import { needRebootPrograms } from '../maintenance/reboots.ts';
 import { type GroupRules, gate, runGroup } from '../maintenance/run-group.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { simulateCluster } from '../../placement/simulated-cluster.ts';
-import { parseTextCluster } from '../../placement/text-format.ts';
-import { formatTextCluster } from '../../placement/text-format-write.ts';
+import { simulateCluster } from '../../placement/formats/simulated-cluster.ts';
+import { parseTextCluster } from '../../placement/formats/text-format.ts';
+import { formatTextCluster } from '../../placement/formats/text-format-write.ts';
 import { groupAdd } from './group-add.ts';
 import { groupRename } from './group-rename.ts';
 import { readDisk, readNic } from './instance-spec.ts';

@@ -5,8 +5,9 @@
  * What was moved stays moved: it ends at the first job that fails, and when canceled between two moves. Nothing begins
  * unless everything can go. The node is not drained by it.
  */
-import type { HowItMoves } from '../../placement/cluster.ts';
-import type { CopyMove, EvacuationMove } from '../../placement/evacuation-plan.ts';
+
+import type { CopyMove, EvacuationMove } from '../../placement/allocate/evacuation-plan.ts';
+import type { HowItMoves } from '../../placement/model/cluster.ts';
 import { runChild } from '../child-jobs.ts';
 import { plan_step } from '../choices.ts';
 import {

@@ -3,7 +3,7 @@
  * migrated. One that cannot come stays where it is, and is named; the next undraining tries it again.
  */
 import type { Instance } from '../../config/model.ts';
-import type { Named } from '../../placement/maintenance-plan.ts';
+import type { Named } from '../../placement/maintenance/maintenance-plan.ts';
 import { runChild } from '../child-jobs.ts';
 import { gaveWay, goesDown } from '../going-down.ts';
 import { forgetHome, setDrained } from '../home.ts';

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { instanceAdd, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import { randomFrom } from '../../placement/random.ts';
+import { randomFrom } from '../../placement/model/random.ts';
 import { fullNames } from '../full-names.ts';
 import { gatherJob } from '../submission.ts';
 import { OpError } from '../types.ts';

@@ -5,13 +5,13 @@
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { nodesInSync } from '../../config/ha/protected.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
-import { describeLoss, readLoss } from '../../placement/loss.ts';
 import {
   type AdmitAsk,
   type AllocateAsk,
   explainRefusals,
   type PlacementAnswer,
 } from '../../placement/placement-ask.ts';
+import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
 import type { Choice, ChosenInstance, NewChoice } from '../choices.ts';
 import type { RunContext } from '../op-context.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseAllocatorInput } from '../../placement/iallocator-format.ts';
+import { parseAllocatorInput } from '../../placement/formats/iallocator-format.ts';
 import { createFakeWorld } from '../fake-world.ts';
 import { lead, runOp } from '../test-harness.ts';
 

@@ -3,7 +3,7 @@ import type { StateView } from '../../config/api.ts';
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { limits } from '../../config/limits.ts';
 import { fillBeParams } from '../../config/params.ts';
-import { evacuation_modes, request_types } from '../../placement/iallocator-format.ts';
+import { evacuation_modes, request_types } from '../../placement/formats/iallocator-format.ts';
 import { findNamedInstance } from '../full-names.ts';
 import type { RunContext } from '../op-context.ts';
 import { integer, listOf, name, nullable, oneOf, optional, parser } from '../params.ts';

@@ -8,7 +8,7 @@ import { ailingNodes, reportedAiling } from '../../config/ha/degraded.ts';
 import { ignoredRepairTags, tooFewHosts } from '../../config/ha/protected.ts';
 import { first_level } from '../../config/levels.ts';
 import type { Instance } from '../../config/model.ts';
-import type { Stranded } from '../../placement/stranded.ts';
+import type { Stranded } from '../../placement/redundancy/stranded.ts';
 import { diskTroubles } from '../disk-troubles.ts';
 import { violators } from '../policy-check.ts';
 import type { LiveNode, NodeVerifyReport } from '../types.ts';

@@ -1,7 +1,7 @@
 /**
  * Which CPUs of a host belong to which of its guests: a pure function of what runs there. An exclusive guest has whole
  * cores or whole NUMA nodes, all others share what is left. Who has cores keeps them, unless a guest needs the whole NUMA
- * node that they are in: so there is room whenever the sums of placement (`src/placement/rule-capacity.ts`) say so.
+ * node that they are in: so there is room whenever the sums of placement (`src/placement/rules/rule-capacity.ts`) say so.
  */
 import { type CpuSet, showCpuList } from '../../cpu-mask.ts';
 import type { CpuTopology } from '../../process/cpu-topology.ts';

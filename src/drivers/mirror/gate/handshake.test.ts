@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { randomFrom } from '../../../placement/random.ts';
+import { randomFrom } from '../../../placement/model/random.ts';
 import { ClientHandshake } from './client-handshake.ts';
 import { max_options, NbdFault, option, option_magic, transmission_flags } from './nbd-wire.ts';
 import { ServerHandshake } from './server-handshake.ts';

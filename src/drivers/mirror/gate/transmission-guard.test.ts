@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { randomFrom } from '../../../placement/random.ts';
+import { randomFrom } from '../../../placement/model/random.ts';
 import { reply_header_bytes, request_header_bytes } from './nbd-wire.ts';
 import { chunks, everySplit, reply, request, type TestRequest } from './testing/nbd-bytes.ts';
 import { TransmissionGuard } from './transmission-guard.ts';

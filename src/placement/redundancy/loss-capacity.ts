@@ -1,0 +1,131 @@
+/**
+ * Sums that tell without placing anything that all instances of lost nodes find places, in whatever order they are placed.
+ *
+ * A node refuses an instance only when it has not more left than that takes. So one that had `free` and refuses what takes
+ * `largest` at most was given `free - largest` or more before. Where the others could not have been given that much by all
+ * that has to be placed, one of them does not refuse.
+ */
+
+import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
+import { mayRestart } from '../rules/table-rules.ts';
+import type { Redundancy } from './redundancy.ts';
+import { allowedOn, MADE_ANEW, type Resident, TAKES_OVER } from './residents.ts';
+
+/** Of the group of a node: those that may take what has to leave it. @param gone nodes that are lost with it, itself among them */
+export function takersOf(redundancy: Redundancy, node: number, gone: readonly number[]): readonly number[] {
+  const { table, group_nodes } = redundancy;
+  return group_nodes[table.cluster.nodes[node]!.group]!.filter((other) => takes(redundancy, other, gone));
+}
+
+function takes({ table, only_online }: Redundancy, node: number, gone: readonly number[]): boolean {
+  return !gone.includes(node) && !(only_online && table.offline[node] === 1);
+}
+
+/** Where this is false, it has to be played through. @param gone nodes of one group */
+export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): boolean {
+  const { table, residents, any_exclusive } = redundancy;
+  const { rules } = table;
+  if (any_exclusive || table.tags.migration !== null || rules?.rules.capacity.any === true) return false;
+  // Not all of them are looked at as a rule: a few have room enough.
+  const group = redundancy.group_nodes[table.cluster.nodes[gone[0]!]!.group]!;
+  const taken_over = copiesTakeOver(redundancy, gone);
+  if (taken_over === null) return false;
+
+  let [memory, largest, disk, largest_disk] = [0, 0, 0, 0];
+  let any = false;
+  const ruled: (readonly [Resident, number])[] = [];
+  for (const node of gone) {
+    for (const resident of residents.on[node]!) {
+      const { demand, rescue, index, instance } = resident;
+      if (rescue === TAKES_OVER) continue;
+      any = true;
+      if (demand.uses_memory) {
+        memory += demand.memory;
+        largest = Math.max(largest, demand.memory);
+      }
+      if (rescue === MADE_ANEW) {
+        const taker = group.find((other) => takes(redundancy, other, gone));
+        if (taker === undefined || !allowedOn(table, taker, instance)) return false;
+        if (demand.local) {
+          disk += demand.disk;
+          largest_disk = Math.max(largest_disk, demand.disk);
+        }
+      }
+      if (rules !== null && index >= 0 && rules.rules.asks[index] === 1) ruled.push([resident, node]);
+    }
+  }
+  if (!any) return true;
+
+  // What a node was given when it refuses, as a share of all there is to give: of memory or of disk.
+  const needed = disk === 0 ? 1 : 2;
+  const shareOf = (node: number): number => {
+    const free = unallocatedMemory(table, node) - (taken_over.get(node) ?? 0) - largest;
+    const free_disk = table.state[node * STRIDE + FREE_DISK]! - largest_disk;
+    if (free <= 0 || (disk > 0 && free_disk <= 0)) return 0;
+    const by_memory = memory === 0 ? needed + 1 : free / memory;
+    return disk === 0 ? by_memory : Math.min(by_memory, free_disk / disk);
+  };
+  const enough = (allowed: (node: number) => boolean): 'yes' | 'no' | 'none-allowed' => {
+    let shares = 0;
+    let found = false;
+    for (const node of group) {
+      if (!takes(redundancy, node, gone) || !allowed(node)) continue;
+      found = true;
+      shares += shareOf(node);
+      if (shares > needed) return 'yes';
+    }
+    return found ? 'no' : 'none-allowed';
+  };
+  if (enough(() => true) !== 'yes') return false;
+  return ruled.every(
+    ([{ index }, from]) =>
+      !isInTheirWay(table, index, gone) &&
+      // Where rules leave it no node, they keep it down, not want of room.
+      enough((node) => mayRestart(rules!, index, from, node)) !== 'no',
+  );
+}
+
+/** By node: the memory that its copies need when they take over; null: not all of them can. */
+function copiesTakeOver(redundancy: Redundancy, gone: readonly number[]): ReadonlyMap<number, number> | null {
+  const { table, residents } = redundancy;
+  const needed = new Map<number, number>();
+  for (const node of gone) {
+    let copies = false;
+    for (const { rescue, secondary, demand } of residents.on[node]!) {
+      if (rescue !== TAKES_OVER) continue;
+      copies = true;
+      needed.set(secondary, (needed.get(secondary) ?? 0) + (demand.uses_memory ? demand.memory : 0));
+    }
+    if (copies && table.offline[node] === 0 && table.state[node * STRIDE + FREE_DISK]! <= 0) return null;
+  }
+  for (const [taker, memory] of needed) {
+    const has_room =
+      takes(redundancy, taker, gone) &&
+      unallocatedMemory(table, taker) - memory > 0 &&
+      table.state[taker * STRIDE + FREE_DISK]! > 0;
+    if (!has_room) return null;
+  }
+  return needed;
+}
+
+/** Whether a hard rule lets the place of one depend on where others go that are lost with it. */
+function isInTheirWay({ rules: own }: Table, index: number, gone: readonly number[]): boolean {
+  const { pairs, model } = own!.rules;
+  for (let at = pairs.start[index]!; at < pairs.start[index + 1]!; at++) {
+    const concern = pairs.concerns[at]!;
+    const rule = concern >> 1;
+    if (pairs.must[rule] === 0) continue;
+    const carries = (concern & 1) === 1;
+    const others = carries ? pairs.members : pairs.carriers;
+    const domainOf = (node: number): number => model.domains.of[pairs.level[rule]! + node]!;
+    // It counts itself where it is one of those.
+    let there = carries ? -1 : 0;
+    for (const [nth, node] of gone.entries()) {
+      const domain = domainOf(node);
+      if (nth === 0 || gone.findIndex((other) => domainOf(other) === domain) === nth)
+        there += others[pairs.first[rule]! + domain + 1]!;
+    }
+    if (there > 0) return true;
+  }
+  return false;
+}
