@@ -193,7 +193,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/ops/opcodes/instance-migrate.ts',
+        file: 'src/ops/opcodes/move/instance-migrate.ts',
         find: "  const received = await ctx.step(\n    'receive',",
         replace:
           "  await ctx.commit('early', [{ type: 'instance-owner', time: ctx.wall(), uuid, if_epoch: owner.epoch, node: target.uuid, boot: target.boot, evidence: { kind: 'migrated', text: 'early' } }]);\n  const received = await ctx.step(\n    'receive',",
@@ -218,7 +218,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/ops/opcodes/fetch-memory.ts',
+        file: 'src/ops/opcodes/move/fetch-memory.ts',
         find: 'if (why === null || asked.value?.whole === true) return;',
         replace: 'if (asked.failure === null) return;',
       },

@@ -32,7 +32,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/ops/opcodes/cluster-set-params.ts',
+        file: 'src/ops/opcodes/cluster/cluster-set-params.ts',
         find: '{ margin_ms: meanwhile.margin_ms }',
         replace: '{}',
       },
@@ -97,7 +97,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/ops/opcodes/instance-failover.ts',
+        file: 'src/ops/opcodes/move/instance-failover.ts',
         find: 'given.ignore_consistency ?',
         replace: 'true ?',
       },

@@ -191,12 +191,12 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/ops/opcodes/instance-replace-disks.ts',
+        file: 'src/ops/opcodes/disk/instance-replace-disks.ts',
         find: '    if (from === to.uuid) await removeFormer(ctx, facts, to);\n    await makeCopies(ctx, facts, to.uuid);\n',
         replace: '    if (from !== to.uuid) await makeCopies(ctx, facts, to.uuid);\n',
       },
       {
-        file: 'src/ops/opcodes/instance-replace-disks.ts',
+        file: 'src/ops/opcodes/disk/instance-replace-disks.ts',
         find: '    ctx.pointOfNoReturn();\n    await ctx.log(',
         replace:
           "    ctx.pointOfNoReturn();\n    for (const { template, spec } of from === to.uuid ? facts.disks : [])\n      await ctx.step('remove-'.concat(String(spec.index)), to.uuid, 'disk.remove', { template, disk: spec });\n    if (from === to.uuid) await makeCopies(ctx, facts, to.uuid);\n    await ctx.log(",

@@ -1,9 +1,9 @@
 /** What a cluster is founded with, and a node joins with: read by the opcodes that would set it later. Pure. */
 import type { Cluster, JoinSettings } from '../config/model.ts';
-import { changesOf, clusterSetParams } from '../ops/opcodes/cluster-set-params.ts';
-import { nodeSetParams } from '../ops/opcodes/node-set-params.ts';
-import { mergeParams } from '../ops/opcodes/param-check.ts';
-import { changedState } from '../ops/opcodes/static-state.ts';
+import { changesOf, clusterSetParams } from '../ops/opcodes/cluster/cluster-set-params.ts';
+import { mergeParams } from '../ops/opcodes/common/param-check.ts';
+import { changedState } from '../ops/opcodes/common/static-state.ts';
+import { nodeSetParams } from '../ops/opcodes/node/node-set-params.ts';
 import { wrongInput } from '../ops/params.ts';
 import { OpError } from '../ops/types.ts';
 import { ApiFailure } from './api-server.ts';

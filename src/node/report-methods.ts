@@ -7,7 +7,7 @@ import { recordedChoices } from '../ops/choices.ts';
 import { evacuation_modes, evacuationRefusal, planEvacuation } from '../ops/evacuation.ts';
 import { findNamed } from '../ops/full-names.ts';
 import { readLost } from '../ops/loss-asked.ts';
-import { needGroup, nodesToReboot } from '../ops/opcodes/lookup.ts';
+import { needGroup, nodesToReboot } from '../ops/opcodes/common/lookup.ts';
 import { createPlacementViewer } from '../ops/placement-view.ts';
 import { OpError } from '../ops/types.ts';
 import { balanceLines } from '../placement/balance/balance-plan.ts';

@@ -4,7 +4,7 @@ import type { StateView } from '../config/api.ts';
 import { default_hvparams } from '../config/defaults.ts';
 import type { Node } from '../config/model.ts';
 import { fillNdParams } from '../config/params.ts';
-import { rangeTexts } from '../ops/opcodes/uid-pool.ts';
+import { rangeTexts } from '../ops/opcodes/cluster/uid-pool.ts';
 import { oneLine } from '../text/escape.ts';
 import { ganeti_version } from './api-types.ts';
 

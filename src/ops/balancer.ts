@@ -13,7 +13,7 @@ import type { Balancing, Job } from '../config/model.ts';
 import type { BalancePlan } from '../placement/balance/balance-plan.ts';
 import { isFinal } from './job-runner.ts';
 import { troubleOf } from './maintenance/trouble.ts';
-import { balance_id } from './opcodes/balance-run.ts';
+import { balance_id } from './opcodes/cluster/balance-run.ts';
 import type { OpsPorts } from './types.ts';
 
 export type BalancerDeps = Pick<

@@ -6,10 +6,10 @@ import type { StateView } from '../config/api.ts';
 import { nodesInSync, outlivesItsHost } from '../config/ha/protected.ts';
 import type { Node } from '../config/model.ts';
 import type { EvacuationMove, EvacuationPlan } from '../placement/allocate/evacuation-plan.ts';
-import { needNode } from './opcodes/lookup.ts';
-import { needUsableNode } from './opcodes/pick-node.ts';
+import { needNode } from './opcodes/common/lookup.ts';
 import { wrongInput } from './params.ts';
 import type { PlacementDesk } from './placement-desk.ts';
+import { needUsableNode } from './planning/pick-node.ts';
 import { OpError } from './types.ts';
 
 export const evacuation_modes = ['primary-only', 'secondary-only', 'all'] as const;

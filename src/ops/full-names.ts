@@ -6,7 +6,7 @@
 import type { StateView } from '../config/api.ts';
 import type { Instance, OpInput } from '../config/model.ts';
 import { normalizeName } from '../config/validate.ts';
-import { findInstance } from './opcodes/lookup.ts';
+import { findInstance } from './opcodes/common/lookup.ts';
 
 const node_params = ['node_name', 'target_node', 'remote_node', 'src_node', 'pnode', 'snode'];
 const node_lists = ['node_names', 'nodes', 'on_nodes'];

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { OpInput } from '../config/model.ts';
 import { token_source } from '../config/reason-trail.ts';
 import { withLookedUpNames } from './looked-up-names.ts';
-import { readNic } from './opcodes/instance-spec.ts';
+import { readNic } from './opcodes/instance/instance-spec.ts';
 
 const found = { full_name: 'Web.example.org', address: '192.0.2.7' };
 const full = 'web.example.org';

@@ -5,7 +5,7 @@
 import type { OpInput } from '../config/model.ts';
 import { token_source } from '../config/reason-trail.ts';
 import { checkInstanceName, normalizeName } from '../config/validate.ts';
-import { isOwnName } from './opcodes/name-check.ts';
+import { isOwnName } from './opcodes/common/name-check.ts';
 import { isObject } from './params.ts';
 import type { SubmittedJob } from './submission.ts';
 

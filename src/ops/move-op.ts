@@ -8,7 +8,7 @@ import type { HowItMoves } from '../placement/model/cluster.ts';
 import { canMigrate } from './can-migrate.ts';
 import { type ChildEnd, runChild } from './child-jobs.ts';
 import type { RunContext } from './op-context.ts';
-import { isRefusal } from './opcodes/target-check.ts';
+import { isRefusal } from './opcodes/move/target-check.ts';
 
 /** What a move does to an instance as the configuration has it now. */
 export function howItMoves(cluster: Cluster, instance: Instance): HowItMoves {

@@ -11,7 +11,7 @@ import {
   type ProposalFate,
 } from './fake-world.ts';
 import type { RunContext } from './op-context.ts';
-import { networkCommands } from './opcodes/communication.ts';
+import { networkCommands } from './opcodes/instance/communication.ts';
 import { opcodes } from './opcodes/registry.ts';
 import { config_scenarios, type Scenario } from './test-config-scenarios.ts';
 import { ended, lead, settle } from './test-harness.ts';

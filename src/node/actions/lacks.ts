@@ -3,7 +3,7 @@ import { default_nicparams } from '../../config/defaults.ts';
 import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
 import { DriverError, type NicLink } from '../../drivers/types.ts';
-import { clusterOf, needGroup, needNode } from '../../ops/opcodes/lookup.ts';
+import { clusterOf, needGroup, needNode } from '../../ops/opcodes/common/lookup.ts';
 import type { NodeVerifyReport } from '../../ops/types.ts';
 import type { ActionWorld } from './types.ts';
 

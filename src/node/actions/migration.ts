@@ -7,8 +7,8 @@
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Instance, Migration } from '../../config/model.ts';
 import type { HypervisorDriver, MigrationDoor, NicSpec } from '../../drivers/types.ts';
-import { clusterOf } from '../../ops/opcodes/lookup.ts';
-import { isRunningAs } from '../../ops/opcodes/retired-devices.ts';
+import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
+import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
 import { hypervisorOf, storageOf } from '../drivers.ts';
 import { diskSpecs, nicSpecs } from '../guest-spec.ts';
 import { RpcError } from '../mesh-types.ts';

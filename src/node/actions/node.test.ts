@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk } from '../../config/model.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
-import { verifyNodes } from '../../ops/opcodes/verify-checks.ts';
+import { verifyNodes } from '../../ops/opcodes/verify/verify-checks.ts';
 import { aCluster, aNode, sceneState } from '../../ops/test-placement-state.ts';
 import { verifyReport } from './node.ts';
 import type { ActionWorld } from './types.ts';

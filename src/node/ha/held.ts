@@ -1,6 +1,6 @@
 /** What holds repair back in the whole cluster, in words that name the way on. Pure. */
 import type { Node } from '../../config/model.ts';
-import { isLost } from '../../ops/opcodes/lookup.ts';
+import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { type EvidenceView, evidenceFor, isSuspect } from './evidence.ts';
 import { calmMs } from './observe.ts';
 

@@ -2,7 +2,7 @@
  * A person lifts the storm brake (docs/ha.md, "Storm brake") by having the nodes declared lost that it has kept from being
  * so. Those count for no storm, so that it holds for any later leader, and for no later storm. No evidence is waived. Pure.
  */
-import { isLost } from '../../ops/opcodes/lookup.ts';
+import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import type { HaAction } from '../ha-types.ts';
 import { decide, type HaWorld, isSuspect, no_memory, stormThreshold } from './decide.ts';
 import { named } from './held.ts';

@@ -5,7 +5,7 @@
 import type { Command } from '../../config/commands.ts';
 import { levelHas } from '../../config/levels.ts';
 import type { Instance, Node, NodeNote } from '../../config/model.ts';
-import { isLost } from '../../ops/opcodes/lookup.ts';
+import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { pause_at } from '../lease/node-lease.ts';
 import { isSuspect, silentMs } from './evidence.ts';
 import { calmMs } from './observe.ts';

@@ -6,7 +6,7 @@
 import { isLostTooOften } from '../../config/ha/losses.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Instance, Node } from '../../config/model.ts';
-import { isLost } from '../../ops/opcodes/lookup.ts';
+import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { isDownAfter } from '../ha/node-notes.ts';
 import { suspect_at } from '../lease/node-lease.ts';
 import type { QueryContext } from './context.ts';

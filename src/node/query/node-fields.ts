@@ -3,7 +3,7 @@
 import { timeOnlyReason } from '../../config/ha/fencing.ts';
 import type { Node, Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
-import { inheritedState } from '../../ops/opcodes/static-state.ts';
+import { inheritedState } from '../../ops/opcodes/common/static-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { nodeCondition } from './condition.ts';
 import type { QueryContext } from './context.ts';

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Cluster } from '../../config/model.ts';
 import { cluster } from '../../config/object-schemas.ts';
-import { ipolicySchema } from '../../ops/opcodes/ipolicy-change.ts';
+import { ipolicySchema } from '../../ops/opcodes/common/ipolicy-change.ts';
 import { params, paramsByName } from '../../ops/params.ts';
 import { resources } from '../query/resources.ts';
 import type { FieldKind, QueryKind } from '../query/types.ts';

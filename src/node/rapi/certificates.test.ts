@@ -6,7 +6,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { verifyCertificates } from '../../ops/opcodes/verify-certificates.ts';
+import { verifyCertificates } from '../../ops/opcodes/verify/verify-certificates.ts';
 import type { NodeVerifyReport } from '../../ops/types.ts';
 import type { Member } from '../member.ts';
 import { type AuthorityDeps, createAuthority } from './authority.ts';

@@ -7,9 +7,9 @@ import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../con
 import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
 import { os_image_param } from '../../drivers/types.ts';
 import { findNamed, findNamedInstance } from '../../ops/full-names.ts';
-import { findDetached } from '../../ops/opcodes/detached-disks.ts';
-import { disk_changes } from '../../ops/opcodes/instance-devices.ts';
-import { findNetwork } from '../../ops/opcodes/lookup.ts';
+import { findNetwork } from '../../ops/opcodes/common/lookup.ts';
+import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
+import { disk_changes } from '../../ops/opcodes/instance/instance-devices.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { paramsOf } from '../../ops/params.ts';
 import { HttpError } from './http-error.ts';

@@ -1,8 +1,8 @@
 /** What an operation with hooks is about, found from its parameters: as it is now, or is planned. */
 import type { StateView } from '../../config/api.ts';
 import type { Nic, OpInput, Params } from '../../config/model.ts';
-import { findGroup, findInstance, findNetwork, findNode } from '../opcodes/lookup.ts';
-import { networkSetParams } from '../opcodes/network-set-params.ts';
+import { findGroup, findInstance, findNetwork, findNode } from '../opcodes/common/lookup.ts';
+import { networkSetParams } from '../opcodes/network/network-set-params.ts';
 import type { InstanceBackup } from '../types.ts';
 import {
   disksOf,

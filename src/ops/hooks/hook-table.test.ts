@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld, node_uuid } from '../fake-world.ts';
-import { findGroup } from '../opcodes/lookup.ts';
+import { findGroup } from '../opcodes/common/lookup.ts';
 import { ended, lead, settle } from '../test-harness.ts';
 
 const web = { instance_name: 'web' };

@@ -2,8 +2,8 @@
  * Which operations have hooks: the name of their directories, what they tell beyond the object's own variables, and the
  * nodes where they run. The names are Ganeti's.
  */
-import { findGroup } from '../opcodes/lookup.ts';
-import type { Finding } from '../opcodes/verify-checks.ts';
+import { findGroup } from '../opcodes/common/lookup.ts';
+import type { Finding } from '../opcodes/verify/verify-checks.ts';
 import { type Environment, named } from './hook-environment.ts';
 import {
   cluster,

@@ -5,8 +5,8 @@
 import type { Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
 import type { RunContext } from '../op-context.ts';
-import { awaitFirstWords } from '../opcodes/first-words.ts';
-import { clusterOf, needGroup, needNode } from '../opcodes/lookup.ts';
+import { clusterOf, needGroup, needNode } from '../opcodes/common/lookup.ts';
+import { awaitFirstWords } from '../planning/await-node-reports.ts';
 import { OpError } from '../types.ts';
 import { brake, cancelWanted } from './hold.ts';
 

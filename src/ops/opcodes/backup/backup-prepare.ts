@@ -1,0 +1,29 @@
+/** The first act of a move to another cluster: what that one is to be told, by whoever moves the instance. */
+import type { RunContext } from '../../op-context.ts';
+import { oneOf, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
+
+const parse = parser({ ...instance_ref, mode: oneOf('local', 'remote') });
+
+interface PrepareParams {
+  readonly instance: string;
+  readonly mode: 'local' | 'remote';
+}
+
+export const backupPrepare: Opcode<PrepareParams> = {
+  id: 'OP_BACKUP_PREPARE',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid, mode } = parse(input);
+    return { instance: refOf('instance_name', instance_name, instance_uuid), mode };
+  },
+  summary: (given) => summary('OP_BACKUP_PREPARE', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const node = await ctx.learn('node', () => instanceFacts(ctx.state, given.instance).owner.node);
+    // Backups within the cluster need no keys.
+    return given.mode === 'local' ? null : await ctx.step('prepare', node, 'transfer.prepare', {});
+  },
+};

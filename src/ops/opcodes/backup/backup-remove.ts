@@ -1,0 +1,41 @@
+/** Removes the backups of an instance from every node that can be asked; the instance itself may be gone long since. */
+import { checkInstanceName } from '../../../config/validate.ts';
+import type { RunContext } from '../../op-context.ts';
+import { parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared, findInstance, instance_ref, refOf } from '../common/lookup.ts';
+
+const parse = parser({ ...instance_ref });
+
+export const backupRemove: Opcode<string> = {
+  id: 'OP_BACKUP_REMOVE',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid } = parse(input);
+    return refOf('instance_name', instance_name, instance_uuid);
+  },
+  summary: (given) => summary('OP_BACKUP_REMOVE', given),
+  // Nobody writes one, or makes an instance of it, meanwhile.
+  locks: (given, state) => [
+    cluster_shared,
+    { name: `instance/${findInstance(state, given)?.name ?? given}`, exclusive: true },
+  ],
+  async run(ctx: RunContext, given) {
+    const { name, nodes } = await ctx.learn('nodes', () => {
+      const found = findInstance(ctx.state, given)?.name ?? given;
+      const wrong = checkInstanceName(found);
+      if (wrong !== null) throw wrongInput(`OP_BACKUP_REMOVE: ${wrong}`);
+      const asked = ctx.state.list('nodes').filter(({ offline }) => !offline);
+      return { name: found, nodes: asked.map(({ uuid }) => uuid) };
+    });
+    const removed = await Promise.all(
+      nodes.map((node, at) =>
+        ctx.step(`remove-${at}`, node, 'backup.remove', { name }, { tolerate_lost: true }),
+      ),
+    );
+    if (!removed.some((each: { readonly was_there: boolean } | null) => each?.was_there === true))
+      await ctx.log(`there is no backup ${name}: see skein backup list`, 'warning');
+    return null;
+  },
+};

@@ -1,0 +1,42 @@
+/**
+ * Sends the disks of an instance to another cluster, which has made one like it and expects them. Its guest is stopped
+ * meanwhile. If anything fails it runs on here as before; once all disks are there it can be removed here, and is never
+ * started again in that case.
+ */
+import type { RunContext } from '../../op-context.ts';
+import { wrongInput } from '../../params.ts';
+import type { ExportTarget } from '../../types.ts';
+import type { InstanceFacts } from '../common/lookup.ts';
+import { removeStopped } from '../instance/instance-remove.ts';
+import {
+  type ExportSource,
+  exportFacts,
+  readyForExport,
+  startAfterExport,
+  staysDown,
+} from './export-source.ts';
+
+export async function sendElsewhere(
+  ctx: RunContext,
+  given: ExportSource,
+  target: ExportTarget,
+): Promise<InstanceFacts> {
+  const planned = await ctx.learn('plan', () => {
+    const found = exportFacts(ctx, given);
+    if (found.disks.length === target.disks.length) return found;
+    throw wrongInput(
+      `instance ${found.name} has ${found.disks.length} disks, and the other cluster expects ${target.disks.length}`,
+    );
+  });
+  const { uuid, owner } = planned;
+  await ctx.step('check', owner.node, 'transfer.check', target);
+  const facts = await readyForExport(ctx, planned, given);
+  await ctx.log(`sending ${facts.disks.length} disks of instance ${facts.name} to another cluster`);
+  const args = { ...target, instance: uuid, compress: given.compress };
+  await ctx.step('send', owner.node, 'transfer.send', args, { commit: () => staysDown(ctx, facts, given) });
+  if (given.remove_instance) ctx.pointOfNoReturn();
+  await ctx.log(`the other cluster has all disks of instance ${facts.name}`);
+  if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);
+  else await startAfterExport(ctx, facts);
+  return facts;
+}

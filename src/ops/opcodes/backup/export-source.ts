@@ -1,0 +1,80 @@
+/** The instance whose disks are copied to a backup or to another cluster: its guest is down meanwhile. */
+import type { Command } from '../../../config/commands.ts';
+import { unfitSource } from '../../../config/ha/good-replica.ts';
+import type { RunContext } from '../../op-context.ts';
+import { wrongInput } from '../../params.ts';
+import { OpError } from '../../types.ts';
+import { type InstanceFacts, instanceFacts, needInstance } from '../common/lookup.ts';
+import { setAdminState, startGuest, stopGuest } from '../instance/instance-steps.ts';
+import { awaitDown } from '../instance/need-down.ts';
+import { checkRestart } from '../move/target-check.ts';
+import { planZeroing, type Zeroing, zeroFreeSpace } from './zero-free-space.ts';
+
+export interface ExportSource extends Zeroing {
+  readonly instance: string;
+  readonly shutdown: boolean;
+  /** Seconds. */
+  readonly shutdown_timeout: number;
+  readonly compress: boolean;
+  readonly remove_instance: boolean;
+  readonly ignore_remove_failures: boolean;
+}
+
+/** For use inside `learn`. @throws OpError where its disks cannot be read now */
+export function exportFacts({ state }: RunContext, { instance, shutdown }: ExportSource): InstanceFacts {
+  const facts = instanceFacts(state, instance);
+  if (facts.node_offline)
+    throw new OpError('OpPrereqError', `node ${facts.node_name} is marked offline`, 'wrong_state');
+  const unfit = unfitSource(state, needInstance(state, facts.uuid));
+  if (unfit !== null) throw new OpError('OpPrereqError', unfit, 'wrong_state');
+  if (facts.admin_state === 'up' && !shutdown)
+    throw wrongInput(
+      `instance ${facts.name} is up, and shutdown is false: expected true, since a disk that is written has no copy of one moment`,
+    );
+  if (facts.admin_state === 'up' && facts.node_boot !== facts.owner.boot)
+    throw new OpError(
+      'OpPrereqError',
+      `node ${facts.node_name} was restarted, and instance ${facts.name} is not up again yet`,
+      'wrong_state',
+    );
+  return facts;
+}
+
+/** Stops it, and zeroes its free space if that is asked for. Answers the facts that hold then. */
+export async function readyForExport(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  given: ExportSource,
+): Promise<InstanceFacts> {
+  const zeroing = given.zero_free_space && (await ctx.learn('zeroing', () => planZeroing(ctx, facts, given)));
+  if (facts.admin_state === 'up' && !given.remove_instance) await checkRestart(ctx, facts);
+  await stopForExport(ctx, facts, given.shutdown_timeout);
+  if (!zeroing) return facts;
+  await zeroFreeSpace(ctx, facts, zeroing, given.shutdown_timeout);
+  // Its epoch may be another, and its copy of a mirrored disk may have failed under the helper.
+  return await ctx.learn('zeroed', () => exportFacts(ctx, { ...given, instance: facts.uuid }));
+}
+
+/** It runs again when the op is undone. */
+async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: number): Promise<void> {
+  if (facts.admin_state !== 'up') return awaitDown(ctx, facts);
+  if (await stopGuest(ctx, facts, timeout_s, facts.owner.epoch)) return;
+  throw new OpError(
+    'OpExecError',
+    `node ${facts.node_name} was lost while instance ${facts.name} was stopped there`,
+    'environment_error',
+  );
+}
+
+/** For the entry that ends the copy: whoever hears that it is there knows that one which is to be removed runs no more. */
+export function staysDown(ctx: RunContext, facts: InstanceFacts, given: ExportSource): readonly Command[] {
+  return given.remove_instance && facts.admin_state === 'up'
+    ? [setAdminState(ctx, facts.uuid, 'down', 'admin')]
+    : [];
+}
+
+export async function startAfterExport(ctx: RunContext, facts: InstanceFacts): Promise<void> {
+  if (facts.admin_state !== 'up') return;
+  const { node, epoch } = facts.owner;
+  await startGuest(ctx, facts, node, epoch, { hvparams: {}, paused: false, undo: false });
+}

@@ -1,0 +1,109 @@
+/**
+ * An instance that comes from another cluster: its new disks are filled with what that one sends. Whoever moves it is told in
+ * the job's log where they are taken, as by Ganeti, and tells the other cluster.
+ */
+import type { Disk, Instance } from '../../../config/model.ts';
+import type { RunContext } from '../../op-context.ts';
+import { wrongInput } from '../../params.ts';
+import type { ImportOffer } from '../../types.ts';
+import { tellSystem } from '../instance/instance-rename.ts';
+
+export interface Sender {
+  /** Of the instance there. */
+  readonly instance_name: string;
+  readonly handshake: readonly unknown[];
+  readonly x509_ca: string;
+  readonly compress: boolean;
+  /** How long its guest may take to shut down, before anything is sent. */
+  readonly shutdown_timeout_s: number;
+}
+
+/** For that cluster to hear where its disks go, and to connect. */
+const connect_timeout_s = 180;
+
+interface SenderParams {
+  readonly source_instance_name: string | null;
+  readonly source_handshake: readonly unknown[] | null;
+  readonly source_x509_ca: string | null;
+  readonly source_shutdown_timeout: number;
+  readonly compress: boolean;
+}
+
+/** null in other modes than `remote-import`. @throws OpError for what is missing, or of no use in this mode */
+export function senderOf(mode: string, given: SenderParams): Sender | null {
+  const { source_instance_name, source_handshake, source_x509_ca, compress } = given;
+  if (mode !== 'remote-import') {
+    const [extra] = Object.entries({ source_instance_name, source_handshake, source_x509_ca, compress })
+      .filter(([, value]) => value !== null && value !== false)
+      .map(([key]) => key);
+    if (extra === undefined) return null;
+    throw wrongInput(`OP_INSTANCE_CREATE: ${extra} is given: expected it in mode remote-import only`);
+  }
+  if (source_instance_name === null || source_handshake === null || source_x509_ca === null)
+    throw wrongInput(
+      'OP_INSTANCE_CREATE: expected source_instance_name, source_handshake and source_x509_ca in mode remote-import: what OP_BACKUP_PREPARE answered there',
+    );
+  return {
+    instance_name: source_instance_name,
+    handshake: source_handshake,
+    x509_ca: source_x509_ca,
+    compress,
+    shutdown_timeout_s: given.source_shutdown_timeout,
+  };
+}
+
+/** Whoever moves it tells all that the NIC had there; in a network it has the mode and link that this one brings here. */
+export const nicFrom = (nic: Record<string, unknown>): Record<string, unknown> =>
+  typeof nic.network === 'string' ? { ...nic, mode: null, link: null, vlan: null } : nic;
+
+type Arriving = Pick<Instance, 'uuid' | 'primary_node' | 'name' | 'os'>;
+type ItsDisk = Pick<Disk, 'uuid' | 'size' | 'mirror'>;
+
+/** Before anything is made: fails when the other cluster is not one that may send. */
+export function expectDisks(
+  ctx: RunContext,
+  { uuid, primary_node, os }: Arriving,
+  disks: readonly ItsDisk[],
+  from: Sender,
+): Promise<ImportOffer> {
+  return ctx.step(
+    'listen',
+    primary_node,
+    'transfer.listen',
+    {
+      instance: uuid,
+      disks: disks.length,
+      os,
+      source_handshake: from.handshake,
+      source_x509_ca: from.x509_ca,
+      timeout_ms: (connect_timeout_s + from.shutdown_timeout_s) * 1000,
+    },
+    { undo: { verb: 'transfer.close', args: { instance: uuid } } },
+  );
+}
+
+/** Once they are here the instance stays, whatever fails: the other cluster may have removed its own. */
+export async function takeDisks(
+  ctx: RunContext,
+  { uuid, primary_node, name, os }: Arriving,
+  disks: readonly ItsDisk[],
+  from: Sender,
+  offer: ImportOffer,
+): Promise<void> {
+  await ctx.logImport(offer);
+  const args = { instance: uuid, compress: from.compress };
+  const { sizes_mib } = await ctx.step('receive', primary_node, 'transfer.receive', args);
+  ctx.pointOfNoReturn();
+  await ctx.log(`all disks of instance ${from.instance_name} are here`);
+  for (const [at, disk] of disks.entries()) {
+    const size = sizes_mib[at]!;
+    if (size <= disk.size) continue;
+    await ctx.log(`disk ${at} had ${size} MiB there, not ${disk.size}`);
+    await ctx.commit(`grow-${at}`, [
+      { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: 1, disk: disk.uuid, size },
+    ]);
+    for (const node of disk.mirror?.nodes ?? [primary_node])
+      await ctx.step(`grow-${at}`, node, 'disk.grow', { disk: disk.uuid }, { tolerate_lost: true });
+  }
+  if (name !== from.instance_name && os !== '') await tellSystem(ctx, uuid, primary_node, from.instance_name);
+}

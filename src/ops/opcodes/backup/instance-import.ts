@@ -1,0 +1,80 @@
+/** Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what they held. */
+import type { RunContext } from '../../op-context.ts';
+import { wrongInput } from '../../params.ts';
+import { type InstanceBackup, OpError } from '../../types.ts';
+import { findNetwork, needNode } from '../common/lookup.ts';
+import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
+
+export interface BackupSource {
+  /** null: the one node that has it. */
+  readonly node: string | null;
+  readonly name: string;
+}
+
+/** Where a backup is, and what it says. */
+export interface FoundBackup {
+  readonly node: string;
+  readonly backup: InstanceBackup;
+}
+
+/** @param path Ganeti's: of the backup's directory, whose last part is its name; null: that of the instance */
+export function sourceOf(instance_name: string, node: string | null, path: string | null): BackupSource {
+  return { node, name: path?.split('/').findLast((part) => part !== '') ?? instance_name };
+}
+
+export async function findBackup(ctx: RunContext, { node, name }: BackupSource): Promise<FoundBackup> {
+  const uuid = await ctx.learn('source', () => {
+    if (node !== null) return needNode(ctx.state, node).uuid;
+    const having = ctx.state
+      .list('nodes')
+      .filter((each) => ctx.ports.live(each.uuid)?.backups?.includes(name) === true);
+    if (having.length === 1) return having[0]!.uuid;
+    const where =
+      having.length === 0 ? 'no node has one' : `${having.map((each) => each.name).join(', ')} have one`;
+    throw new OpError(
+      'OpPrereqError',
+      `backup ${name}: ${where}; expected src_node to name the node that has it`,
+      'unknown_entity',
+    );
+  });
+  const backup: InstanceBackup | null = await ctx.step('describe', uuid, 'backup.describe', { name });
+  if (backup !== null) return { node: uuid, backup };
+  throw new OpError(
+    'OpPrereqError',
+    `node ${needNode(ctx.state, uuid).name} has no backup ${name}`,
+    'unknown_entity',
+  );
+}
+
+/** Disks as they were, or those asked for: they may be larger, and more. */
+export function disksOf(asked: readonly DiskRequest[], { disks }: InstanceBackup): readonly DiskRequest[] {
+  if (asked.length === 0) return disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
+  if (asked.length < disks.length)
+    throw wrongInput(`${asked.length} disks are given: expected at least the ${disks.length} of the backup`);
+  for (const [at, { size }] of disks.entries()) {
+    const { size_mib } = asked[at]!;
+    if (size_mib < size)
+      throw wrongInput(`disk ${at} is to have ${size_mib} MiB: expected at least the ${size} of the backup`);
+  }
+  return asked;
+}
+
+/**
+ * NICs as they were. Only the instance itself, gone since, gets its own addresses again: beside it nobody may have them.
+ * For use inside `learn`.
+ */
+export function nicsOf(
+  { state }: RunContext,
+  instance_name: string,
+  backup: InstanceBackup,
+): readonly NicRequest[] {
+  return backup.nics.map(({ name, mac, ips, network, nicparams }) => {
+    if (network !== null && findNetwork(state, network) === undefined)
+      throw wrongInput(
+        `the backup has a NIC in network ${network}, which is gone: expected other NICs to be named`,
+      );
+    const same = instance_name === backup.name && state.find('instances', `mac ${mac}`).length === 0;
+    const fresh = network !== null && ips.length > 0 ? ['pool'] : [];
+    return { name, network, nicparams, mac: same ? mac : null, ips: same ? ips : fresh };
+  });
+}

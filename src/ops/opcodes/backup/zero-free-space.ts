@@ -1,0 +1,96 @@
+/**
+ * Before an export, the instance is booted once from the cluster's `zeroing_image`, which fills what is free on its disks with
+ * zeros. That helper is the instance's guest, under its epoch and guard: for fencing and mirrors it is a start like any other.
+ */
+import { fillHvParams } from '../../../config/params.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, nullable, optional, type Param, wrongInput } from '../../params.ts';
+import { admitStart } from '../../planning/pick-node.ts';
+import { OpError } from '../../types.ts';
+import { clusterOf, guardWouldChange, type InstanceFacts, needInstance } from '../common/lookup.ts';
+import { ownForStart } from '../instance/instance-steps.ts';
+import { checkHelperImage } from '../instance/os-image.ts';
+
+const default_fixed_s = 300;
+const default_per_mib_s = 0.05;
+
+const perMib: Param<number> = {
+  expected: 'a number of seconds from 0 to 60',
+  required: true,
+  read: (value) => (typeof value === 'number' && value >= 0 && value <= 60 ? value : undefined),
+};
+
+/** Of OP_BACKUP_EXPORT. */
+export const zeroing_params = {
+  zero_free_space: optional(flag, false),
+  zeroing_timeout_fixed: nullable(integer(0, 86_400)),
+  zeroing_timeout_per_mib: nullable(perMib),
+};
+
+/** Times are seconds. */
+export interface Zeroing {
+  readonly zero_free_space: boolean;
+  readonly zeroing_timeout_fixed: number | null;
+  readonly zeroing_timeout_per_mib: number | null;
+}
+
+/** @throws OpError for what does not go together, as in Ganeti */
+export function checkZeroing(given: Zeroing & { shutdown: boolean; compress: boolean }): void {
+  if (given.zero_free_space && !(given.shutdown && given.compress))
+    throw wrongInput('OP_BACKUP_EXPORT: zero_free_space is given: expected it with shutdown and compress');
+  if (!given.zero_free_space && (given.zeroing_timeout_fixed ?? given.zeroing_timeout_per_mib) !== null)
+    throw wrongInput('OP_BACKUP_EXPORT: a zeroing timeout is given: expected it with zero_free_space only');
+}
+
+interface ZeroingPlan {
+  readonly image: string;
+  readonly timeout_ms: number;
+  readonly guard_changes: boolean;
+}
+
+/** For use inside `learn`, before the guest is stopped. @throws OpError where no helper can be started */
+export async function planZeroing(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  given: Zeroing,
+): Promise<ZeroingPlan> {
+  const { uuid, name, hypervisor, admin_state } = facts;
+  const image = clusterOf(ctx.state).zeroing_image;
+  if (!image)
+    throw wrongInput('the cluster has no zeroing_image: expected gnt-cluster modify --zeroing-image first');
+  if (hypervisor !== 'kvm')
+    throw wrongInput(`instance ${name} has hypervisor ${hypervisor}: expected kvm for zero_free_space`);
+  if (admin_state === 'offline')
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${name} is marked offline: expected it up or down for zero_free_space`,
+      'wrong_state',
+    );
+  const instance = needInstance(ctx.state, uuid);
+  checkHelperImage('zeroing_image', image, name, fillHvParams(clusterOf(ctx.state), instance));
+  if (admin_state === 'down') await admitStart(ctx, instance);
+  const size_mib = instance.disks.reduce((sum, disk) => sum + ctx.state.get('disks', disk)!.size, 0);
+  const timeout_s =
+    (given.zeroing_timeout_fixed ?? default_fixed_s) +
+    (given.zeroing_timeout_per_mib ?? default_per_mib_s) * size_mib;
+  const guard_changes = admin_state === 'down' && guardWouldChange(ctx.state, uuid, ctx.wall());
+  return { image, timeout_ms: Math.round(timeout_s * 1000), guard_changes };
+}
+
+/** Its guest is down before and after. An instance that is not up may get a new epoch. */
+export async function zeroFreeSpace(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  { image, timeout_ms, guard_changes }: ZeroingPlan,
+  shutdown_s: number,
+): Promise<void> {
+  const { uuid, name, hypervisor, owner } = facts;
+  const epoch = facts.admin_state === 'up' ? owner.epoch : await ownForStart(ctx, facts, guard_changes);
+  const id = await ctx.uuid('helper');
+  await ctx.log(`zeroing free space of instance ${name} with ${image}, for at most ${timeout_ms / 1000} s`);
+  const args = { instance: uuid, epoch, helper: { id, image }, timeout_ms, shutdown_ms: shutdown_s * 1000 };
+  const { in_time } = await ctx.step('zero', owner.node, 'helper.run', args, {
+    undo: { verb: 'helper.end', args: { name, hypervisor, id } },
+  });
+  if (!in_time) await ctx.log('the zeroing image had not powered off in time, and was shut down', 'warning');
+}

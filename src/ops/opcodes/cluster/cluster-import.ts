@@ -1,0 +1,176 @@
+/**
+ * Enters objects that another cluster had: networks, node groups, and instances as they are, on disks that exist or are
+ * brought by hand. Nothing is made, no node is asked, and no instance is up: its guest may still run over there.
+ *
+ * All of it is one entry. What is there already, by its UUID, is left as it is, so that the same job may come again.
+ */
+import type { StateView } from '../../../config/api.ts';
+import { Refused } from '../../../config/apply/refused.ts';
+import { checkCommand } from '../../../config/command-schemas.ts';
+import type { Command } from '../../../config/commands.ts';
+import { fillBeParams } from '../../../config/params.ts';
+import type { RunContext } from '../../op-context.ts';
+import { isObject, listOf, nullable, type Param, paramsByName, parser, wrongInput } from '../../params.ts';
+import { policySubject, violationsIn } from '../../policy-check.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_params, cluster_shared, clusterOf, groupOfNode, nodeLock } from '../common/lookup.ts';
+import { checkBeParams, checkCpuMask, checkHvParams, type ParamSets } from '../common/param-check.ts';
+import { osParamTexts } from '../instance/os-check.ts';
+
+export const most_objects = 500;
+
+type Addition = Extract<Command, { type: 'network-add' | 'group-add' | 'instance-add' }>;
+
+const object: Param<Record<string, unknown>> = {
+  expected: 'a command that adds a network, a group or an instance, without its time and boot',
+  required: true,
+  read: (value) => (isObject(value) ? value : undefined),
+};
+const parse = parser({
+  objects: listOf(object, most_objects),
+  /** By uuid of their instances, which have them sealed: what is private is in parameters of this name only. */
+  osparams_private: nullable(paramsByName),
+});
+
+interface ImportParams {
+  /** Times and boots are 0: they are of the moment of the entry. */
+  readonly objects: readonly Addition[];
+}
+
+interface Plan {
+  /** Positions of those that are not there yet. */
+  readonly missing: readonly number[];
+  /** Of the nodes of new instances, by uuid. */
+  readonly boots: { readonly [node: string]: number };
+  readonly warnings: readonly string[];
+}
+
+export const clusterImport: Opcode<ImportParams> = {
+  id: 'OP_CLUSTER_IMPORT',
+  version: 1,
+  parse(input) {
+    const { objects, osparams_private } = parse(input);
+    return { objects: withPrivate(objects.map(readAddition), osparams_private ?? {}) };
+  },
+  summary: (given) => summary('OP_CLUSTER_IMPORT', `${given.objects.length} objects`),
+  locks: ({ objects }) => [
+    cluster_shared,
+    cluster_params,
+    ...objects.flatMap((each) =>
+      each.type === 'instance-add'
+        ? [
+            { name: `instance/${each.instance.name}`, exclusive: true },
+            nodeLock(each.instance.primary_node, false),
+          ]
+        : [],
+    ),
+  ],
+  async run(ctx: RunContext, { objects }) {
+    const plan = await ctx.learn('plan', () => planOf(ctx.state, objects));
+    for (const warning of plan.warnings) await ctx.log(warning, 'warning');
+    if (plan.missing.length === 0) return 0;
+    const time = ctx.wall();
+    await ctx.commit(
+      'add',
+      plan.missing.map((at) => {
+        const each = objects[at]!;
+        return each.type === 'instance-add'
+          ? { ...each, time, boot: plan.boots[each.instance.primary_node]! }
+          : { ...each, time };
+      }),
+    );
+    return plan.missing.length;
+  },
+};
+
+function readAddition(given: Record<string, unknown>, at: number): Addition {
+  const what = `OP_CLUSTER_IMPORT: object ${at}`;
+  const type = given.type;
+  if (type !== 'network-add' && type !== 'group-add' && type !== 'instance-add')
+    throw wrongInput(
+      `${what} is of type ${JSON.stringify(type)}: expected an instance, a group or a network`,
+    );
+  try {
+    const boot = type === 'instance-add' ? { boot: 0 } : {};
+    const addition = checkCommand({ ...given, ...boot, time: 0 }) as Addition;
+    if (addition.type !== 'instance-add') return addition;
+    const { instance } = addition;
+    if (instance.admin_state === 'up')
+      throw wrongInput(
+        `${what}: instance ${instance.name} is up: expected it down, since nobody has started it`,
+      );
+    const hvparams = checkHvParams(instance.hypervisor, instance.hvparams);
+    return {
+      ...addition,
+      instance: { ...instance, hvparams, beparams: checkBeParams(instance.beparams) },
+    };
+  } catch (error) {
+    throw error instanceof Refused ? wrongInput(`${what}: ${error.message}`) : error;
+  }
+}
+
+function withPrivate(objects: readonly Addition[], sets: ParamSets): readonly Addition[] {
+  const left = new Map(Object.entries(sets));
+  const all = objects.map((each) => {
+    if (each.type !== 'instance-add') return each;
+    const { instance } = each;
+    if (instance.osparams_private !== undefined)
+      throw wrongInput(
+        `OP_CLUSTER_IMPORT: instance ${instance.name} has osparams_private: expected that beside the objects`,
+      );
+    const given = left.get(instance.uuid);
+    left.delete(instance.uuid);
+    if (given === undefined) return each;
+    return { ...each, instance: { ...instance, osparams_private: osParamTexts(given) } };
+  });
+  for (const uuid of left.keys())
+    throw wrongInput(
+      `OP_CLUSTER_IMPORT: osparams_private names ${uuid}: expected an instance of the objects`,
+    );
+  return all;
+}
+
+function planOf(state: StateView, objects: readonly Addition[]): Plan {
+  const cluster = clusterOf(state);
+  const missing: number[] = [];
+  const boots: Record<string, number> = {};
+  const warnings: string[] = [];
+  for (const [at, each] of objects.entries()) {
+    if (isThere(state, each)) continue;
+    missing.push(at);
+    if (each.type !== 'instance-add') continue;
+    const { instance, disks } = each;
+    const node = state.get('nodes', instance.primary_node);
+    if (node === undefined)
+      throw new OpError(
+        'OpPrereqError',
+        `instance ${instance.name} is on node ${instance.primary_node}: there is none`,
+        'unknown_entity',
+      );
+    boots[node.uuid] = node.boot;
+    checkCpuMask(cluster, instance);
+    const subject = policySubject(fillBeParams(cluster, instance), {
+      disks_mib: disks.map(({ size }) => size),
+      nic_count: instance.nics.length,
+      disk_template: instance.disk_template,
+    });
+    const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
+    if (violations.length > 0)
+      warnings.push(`instance ${instance.name} violates policy: ${violations.join('; ')}`);
+  }
+  return { missing, boots, warnings };
+}
+
+function isThere(state: StateView, addition: Addition): boolean {
+  switch (addition.type) {
+    case 'network-add':
+      return state.get('networks', addition.network.uuid) !== undefined;
+    case 'group-add':
+      return state.get('groups', addition.group.uuid) !== undefined;
+    case 'instance-add':
+      return state.get('instances', addition.instance.uuid) !== undefined;
+    default:
+      return addition satisfies never;
+  }
+}

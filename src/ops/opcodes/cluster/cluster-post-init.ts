@@ -1,0 +1,15 @@
+/** Nothing but its hooks, those of `cluster-init`. A founder runs them by itself; this is to have them run again. */
+import { parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared } from '../common/lookup.ts';
+
+/** Answers true. */
+export const clusterPostInit: Opcode<unknown> = {
+  id: 'OP_CLUSTER_POST_INIT',
+  version: 1,
+  parse: parser({}),
+  summary: () => summary('OP_CLUSTER_POST_INIT', null),
+  locks: () => [cluster_shared],
+  run: () => Promise.resolve(true),
+};

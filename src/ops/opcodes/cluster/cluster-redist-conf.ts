@@ -1,0 +1,21 @@
+/** Does nothing, and says why: every node has the configuration as soon as it is in force. For scripts of Ganeti's. */
+
+import type { RunContext } from '../../op-context.ts';
+import { parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared } from '../common/lookup.ts';
+
+export const clusterRedistConf: Opcode<unknown> = {
+  id: 'OP_CLUSTER_REDIST_CONF',
+  version: 1,
+  parse: parser({}),
+  summary: () => summary('OP_CLUSTER_REDIST_CONF', null),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext) {
+    await ctx.log(
+      'nothing to distribute: every node has a copy of the configuration, which follows each change',
+    );
+    return null;
+  },
+};

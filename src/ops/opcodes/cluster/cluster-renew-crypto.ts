@@ -1,0 +1,78 @@
+/**
+ * A new authority for the remote API, with a new key, and new certificates on every node. The opcode only withdraws the
+ * present one and waits: keys are made by whoever leads (node/rapi/authority.ts), and are never in the log.
+ * Or an operator's certificate for all nodes, which the log has sealed.
+ */
+import type { RunContext } from '../../op-context.ts';
+import { flag, idle, nullable, optional, parser, text, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_params, cluster_shared, clusterOf, isLost } from '../common/lookup.ts';
+
+const no_ssh = 'nodes do not use SSH';
+const parse = parser({
+  /** Not Ganeti's, whose command does that without a job. */
+  rapi_certificate: optional(flag, false),
+  /** Nor this: certificate, chain and key. Sealed when the job runs. */
+  rapi_pem_secret: nullable(text),
+  node_certificates: idle('a node gets a new key by leaving and joining again', false),
+  renew_ssh_keys: idle(no_ssh, false),
+  ssh_key_type: idle(no_ssh, null),
+  ssh_key_bits: idle(no_ssh, null),
+  verbose: { ...optional(flag, false), unused: true },
+  debug: { ...optional(flag, false), unused: true },
+});
+
+export const clusterRenewCrypto: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_CLUSTER_RENEW_CRYPTO',
+  version: 1,
+  parse(input) {
+    const given = parse(input);
+    if (given.rapi_certificate && given.rapi_pem_secret !== null)
+      throw wrongInput(
+        'OP_CLUSTER_RENEW_CRYPTO: a new certificate, and a given one: expected one of the two',
+      );
+    return given;
+  },
+  summary: () => summary('OP_CLUSTER_RENEW_CRYPTO', null),
+  locks: () => [cluster_shared, cluster_params],
+  async run(ctx: RunContext, { rapi_certificate, rapi_pem_secret: sealed }) {
+    if (!rapi_certificate && sealed === null) {
+      await ctx.log('nothing was to be renewed');
+      return null;
+    }
+    const nodes = await ctx.learn('nodes', () =>
+      ctx.state
+        .list('nodes')
+        .map((node) => ({ uuid: node.uuid, name: node.name, away: node.offline || isLost(node) })),
+    );
+    await (sealed === null ? withdraw(ctx) : give(ctx, sealed));
+    for (const { uuid, name, away } of nodes) {
+      const shown = away
+        ? null
+        : await ctx.step(`certificate-${name}`, uuid, 'node.certificate', {}, { tolerate_lost: true });
+      if (shown === null) await ctx.log(`node ${name} gets its certificate when it is back`, 'warning');
+      else if (shown.given !== '') await ctx.log(`node ${name} goes on showing ${shown.given}`, 'warning');
+    }
+    return null;
+  },
+};
+
+async function withdraw(ctx: RunContext): Promise<void> {
+  const was_given = await ctx.learn('given', () => clusterOf(ctx.state).rapi_pem !== undefined);
+  const changes = { rapi_authority: '', ...(was_given && { rapi_pem: '' }) };
+  await ctx.commit('withdraw', [{ type: 'cluster-set', time: ctx.wall(), changes }]);
+  ctx.pointOfNoReturn();
+  await ctx.log('the authority of the remote API is replaced: clients that pin it need the new one');
+}
+
+async function give(ctx: RunContext, sealed: string): Promise<void> {
+  const judge = await ctx.learn('judge', () => ctx.ports.leader());
+  const { problem } = await ctx.step('check', judge, 'node.check-certificate', { sealed });
+  if (problem !== '')
+    throw wrongInput(
+      `the certificate cannot be used (${problem}): expected a valid one, its chain and its key without a passphrase, as PEM`,
+    );
+  await ctx.commit('give', [{ type: 'cluster-set', time: ctx.wall(), changes: { rapi_pem: sealed } }]);
+  ctx.pointOfNoReturn();
+}

@@ -1,0 +1,78 @@
+/** Records the sizes of disks whose files were made larger by hand. No disk shrinks: of a smaller file there is a warning. */
+import type { StateView } from '../../../config/api.ts';
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { jobKey } from '../../../config/keys.ts';
+import type { RunContext } from '../../op-context.ts';
+import { listOf, name, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared, findInstance, instanceFacts, needInstance } from '../common/lookup.ts';
+
+const parse = parser({ instances: optional(listOf(name, 10_000), []) });
+
+/** Ganeti's form. */
+type Change = readonly [instance: string, disk: number, what: 'size', size_mib: number];
+
+function namesOf(state: StateView, refs: readonly string[]): readonly string[] {
+  if (refs.length === 0) return state.list('instances').map((instance) => instance.name);
+  return [...new Set(refs.map((ref) => findInstance(state, ref)?.name ?? ref))];
+}
+
+export const clusterRepairDiskSizes: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_CLUSTER_REPAIR_DISK_SIZES',
+  version: 1,
+  parse,
+  summary: () => summary('OP_CLUSTER_REPAIR_DISK_SIZES', null),
+  locks: ({ instances }, state) => [
+    cluster_shared,
+    ...namesOf(state, instances).map((each) => ({ name: `instance/${each}`, exclusive: true })),
+  ],
+  async run(ctx: RunContext, { instances }) {
+    const uuids = await ctx.learn('instances', () => {
+      // One that has come since the locks were taken is another job's.
+      const held = new Set(ctx.state.get('jobs', jobKey(ctx.job))?.locks.map((lock) => lock.name));
+      const found =
+        instances.length === 0
+          ? ctx.state.list('instances')
+          : instances.map((ref) => needInstance(ctx.state, ref));
+      return [...new Set(found)]
+        .filter((each) => !each.forthcoming && held.has(`instance/${each.name}`))
+        .map(({ uuid }) => uuid);
+    });
+    const changes: Change[] = [];
+    for (const uuid of uuids) changes.push(...(await repair(ctx, uuid)));
+    return changes;
+  },
+};
+
+async function repair(ctx: RunContext, uuid: string): Promise<readonly Change[]> {
+  const facts = await ctx.learn(`facts-${uuid}`, () => instanceFacts(ctx.state, uuid));
+  const { node, epoch: if_epoch } = facts.owner;
+  const changes: Change[] = [];
+  for (const { template, spec } of facts.disks) {
+    const { uuid: disk, index } = spec;
+    const what = `disk ${index} of instance ${facts.name}`;
+    const found = facts.node_offline
+      ? null
+      : await ctx.step(`info-${disk}`, node, 'disk.info', { disk }, { tolerate_lost: true });
+    if (!found?.exists) {
+      await ctx.log(`${what}: node ${facts.node_name} ${found ? 'lacks it' : 'cannot be asked'}`, 'warning');
+      continue;
+    }
+    const size = Math.ceil(found.size_mib);
+    if (size === spec.size) continue;
+    const differs = `${what} has ${size} MiB, not ${spec.size}`;
+    // Copies that count as the same would not be in what one of them has more.
+    if (size < spec.size || template === mirror_template) {
+      const why = size < spec.size ? 'it is filled up at its next start' : 'mirrored disks grow by grow-disk';
+      await ctx.log(`${differs}: ${why}`, 'warning');
+      continue;
+    }
+    await ctx.commit(`size-${disk}`, [{ type: 'disk-grow', time: ctx.wall(), uuid, if_epoch, disk, size }]);
+    // A guest that runs could not be migrated to a disk of another size than it knows.
+    await ctx.step(`grow-${disk}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
+    await ctx.log(`${differs}: recorded`);
+    changes.push([facts.name, index, 'size', size]);
+  }
+  return changes;
+}

@@ -1,0 +1,393 @@
+/** Changes parameters of the cluster. Parameter sets are merged; the value `default` takes one setting back. */
+
+import type { StateView } from '../../../config/api.ts';
+import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
+import type { Command } from '../../../config/commands.ts';
+import { shrinking } from '../../../config/ha/failover-timeout.ts';
+import { least_domain_secret_chars } from '../../../config/limits.ts';
+import type { Cluster, HaParams, Params } from '../../../config/model.ts';
+import { fillHvParams } from '../../../config/params.ts';
+import { checkDirectory } from '../../../config/validate.ts';
+import { needLoss } from '../../loss-asked.ts';
+import type { RunContext } from '../../op-context.ts';
+import {
+  flag,
+  integer,
+  isObject,
+  listOf,
+  name,
+  nullable,
+  oneOf,
+  optional,
+  type Param,
+  params,
+  paramsByName,
+  parser,
+  shorten,
+  text,
+  wrongInput,
+} from '../../params.ts';
+import { newViolators, violators } from '../../policy-check.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { idle_cluster_params } from '../common/ignored-params.ts';
+import { changedClusterIPolicy, ipolicyChange } from '../common/ipolicy-change.ts';
+import { cluster_params, cluster_shared, clusterOf } from '../common/lookup.ts';
+import {
+  checkBeParams,
+  checkDiskParamSets,
+  checkHvConflicts,
+  checkHvParamSets,
+  checkNdParams,
+  checkNicParams,
+  known_hypervisors,
+  mapValues,
+  mergeByName,
+  mergeParams,
+} from '../common/param-check.ts';
+import { changedState, state_params } from '../common/static-state.ts';
+import { networkCommands } from '../instance/communication.ts';
+import { checkNicDefaults } from '../instance/nic-check.ts';
+import { openScreenWarning } from '../instance/open-console.ts';
+import { image_source } from '../instance/os-image.ts';
+import { readMacPrefix } from '../network/network-spec.ts';
+import { balancingChange, changedBalancing } from './balancing-change.ts';
+import { checkDefaults } from './defaults-check.ts';
+import { changedPool, uid_ranges } from './uid-pool.ts';
+
+/** By hypervisor; null takes back all that was set for it. */
+type OsSets = { readonly [hypervisor: string]: Params | null };
+const osHvp: Param<{ readonly [os: string]: OsSets }> = {
+  expected: 'an object of OS names, each with an object of hypervisors, each with its parameters or null',
+  required: true,
+  read: (value) =>
+    isObject(value) &&
+    Object.values(value).every(
+      (each) => isObject(each) && paramsByName.read(mapValues(each, (set) => set ?? {})) !== undefined,
+    )
+      ? (value as { readonly [os: string]: OsSets })
+      : undefined,
+};
+
+type OsChange = readonly [what: 'add' | 'remove', os: string];
+const osChanges: Param<readonly OsChange[]> = {
+  expected: 'a list of pairs: "add" or "remove", and the name of an OS definition',
+  required: true,
+  read: (value) =>
+    Array.isArray(value) && value.length <= 1_000 && value.every(isOsChange) ? value : undefined,
+};
+
+function isOsChange(pair: unknown): pair is OsChange {
+  return (
+    Array.isArray(pair) &&
+    pair.length === 2 &&
+    (pair[0] === 'add' || pair[0] === 'remove') &&
+    name.read(pair[1]) !== undefined
+  );
+}
+
+/** A network device as the kernel names it. */
+const netdev: Param<string> = {
+  expected: 'the name of a network device: at most 15 characters of A-Z, a-z, 0-9 and _.:-',
+  required: true,
+  read: (value) => (typeof value === 'string' && /^[A-Za-z0-9_.:-]{1,15}$/.test(value) ? value : undefined),
+};
+
+const parse = parser({
+  force: optional(flag, false),
+  enabled_hypervisors: nullable(listOf(oneOf(...known_hypervisors), 16)),
+  enabled_disk_templates: nullable(listOf(oneOf('diskless', 'file', 'sharedfile', 'mirror'), 16)),
+  hvparams: nullable(paramsByName),
+  os_hvp: nullable(osHvp),
+  beparams: nullable(params),
+  nicparams: nullable(params),
+  ndparams: nullable(params),
+  osparams: nullable(paramsByName),
+  osparams_private_cluster: nullable(paramsByName),
+  cluster_domain_secret: nullable(text),
+  diskparams: nullable(paramsByName),
+  candidate_pool_size: nullable(integer(1, 1_000)),
+  max_running_jobs: nullable(integer(1, 1_000)),
+  mac_prefix: nullable(name),
+  master_ip: nullable(text),
+  master_netdev: nullable(netdev),
+  master_netmask: nullable(integer(0, 128)),
+  use_external_mip_script: nullable(flag),
+  file_storage_dir: nullable(text),
+  shared_file_storage_dir: nullable(text),
+  ha: nullable(params),
+  admission: nullable(oneOf('off', 'warn', 'refuse')),
+  admission_loss: nullable(name),
+  balancing: nullable(balancingChange),
+  ipolicy: nullable(ipolicyChange),
+  enabled_user_shutdown: nullable(flag),
+  hidden_os: nullable(osChanges),
+  blacklisted_os: nullable(osChanges),
+  uid_pool: nullable(uid_ranges),
+  add_uids: nullable(uid_ranges),
+  remove_uids: nullable(uid_ranges),
+  instance_communication_network: nullable(text),
+  zeroing_image: nullable(image_source),
+  install_image: nullable(image_source),
+  ...state_params,
+  ...idle_cluster_params,
+}); // prettier-ignore
+
+type ClusterParams = ReturnType<typeof parse>;
+type Changes = Extract<Command, { type: 'cluster-set' }>['changes'];
+
+const ha_numbers: readonly (keyof HaParams)[] = [
+  'renew_ms',
+  'lease_ms',
+  'guard_slack_ms',
+  'kill_ms',
+  'margin_ms',
+  'drift',
+  'power_off_after_ms',
+  'max_repairs',
+  'host_shutdown_ms',
+  'fix_storage_after_ms',
+  'drain_after_losses',
+];
+const ha_words: { readonly [key: string]: readonly string[] } = {
+  autorepair: ['off', 'fix-storage', 'migrate', 'failover', 'reinstall'],
+  power_off: ['no', 'yes'],
+  host_shutdown: ['migrate', 'failover', 'stop'],
+};
+
+export const clusterSetParams: Opcode<ClusterParams> = {
+  id: 'OP_CLUSTER_SET_PARAMS',
+  version: 2,
+  parse(input) {
+    const given = parse(input);
+    const idle = Object.keys(idle_cluster_params).some((key) => (input[key] ?? null) !== null);
+    if (Object.entries(given).every(([key, value]) => key === 'force' || value === null) && !idle)
+      throw wrongInput('OP_CLUSTER_SET_PARAMS: nothing to change: expected at least one parameter');
+    for (const key of ['enabled_hypervisors', 'enabled_disk_templates'] as const) {
+      if (given[key]?.length === 0)
+        throw wrongInput(`OP_CLUSTER_SET_PARAMS: parameter ${key} is []: expected at least one`);
+    }
+    checkHa(given.ha ?? {});
+    // Its value is not repeated: it may be most of the right one. What is sealed already is longer.
+    if (
+      given.cluster_domain_secret !== null &&
+      given.cluster_domain_secret.length < least_domain_secret_chars
+    )
+      throw wrongInput(
+        `OP_CLUSTER_SET_PARAMS: cluster_domain_secret is too short: expected at least ${least_domain_secret_chars} characters`,
+      );
+    return {
+      ...given,
+      hvparams: given.hvparams && checkHvParamSets(given.hvparams),
+      os_hvp: given.os_hvp && mapValues(given.os_hvp, checkOsSets),
+      beparams: given.beparams && checkBeParams(given.beparams),
+      nicparams: given.nicparams && checkNicParams(given.nicparams),
+      ndparams: given.ndparams && checkNdParams(given.ndparams),
+      diskparams: given.diskparams && checkDiskParamSets(given.diskparams),
+    };
+  },
+  summary: () => summary('OP_CLUSTER_SET_PARAMS', null),
+  locks: () => [cluster_shared, cluster_params],
+  async run(ctx: RunContext, given) {
+    const changes = await ctx.learn('changes', () => {
+      if (given.admission_loss !== null) needLoss(ctx.state, given.admission_loss);
+      for (const field of ['file_storage_dir', 'shared_file_storage_dir'] as const)
+        if (given[field] !== null) needNoDisksIn(ctx.state, field, given[field]);
+      if (given.enabled_disk_templates !== null) needNoDetachedBut(ctx.state, given.enabled_disk_templates);
+      const ref = given.instance_communication_network;
+      const instance_communication_network = ctx.state.get('networks', ref ?? '')?.name ?? ref;
+      const wanted = changesOf(clusterOf(ctx.state), { ...given, instance_communication_network });
+      const defaults = { ...clusterOf(ctx.state), ...wanted };
+      if (given.hvparams || given.os_hvp || wanted.uid_pool)
+        for (const instance of ctx.state.list('instances')) checkHvConflicts(defaults, instance);
+      if (given.nicparams) checkNicDefaults(ctx.state, defaults);
+      return wanted;
+    });
+    if (Object.keys(changes).length === 0) return null;
+    await checkDefaults(ctx, changes, given.force);
+    const { instance_communication_network: network } = changes;
+    const before = network ? await ctx.learn('network', () => networkCommands(ctx, network)) : [];
+    const cluster = clusterOf(ctx.state);
+    const after = { ...cluster, ...changes, ha: cluster.ha };
+    const warning = newViolators(violators(ctx.state, cluster), violators(ctx.state, after));
+    // Before the change: afterwards another leader could not tell any more who kept to the policy of then.
+    if (warning !== null) await ctx.log(warning, 'warning');
+    const kvm_defaults = fillHvParams(after, { hypervisor: 'kvm', os: '', hvparams: {} });
+    const open_screen = openScreenWarning(kvm_defaults, given.hvparams?.['kvm'] ?? {});
+    if (open_screen) await ctx.log(open_screen, 'warning');
+    if (given.ha?.['lease_ms'] === undefined && given.ha?.['guard_slack_ms'] === undefined) {
+      await ctx.commit('set', [...before, { type: 'cluster-set', time: ctx.wall(), changes }]);
+      return null;
+    }
+    const { margin_ms, meanwhile } = await ctx.learn('margin', () => {
+      const { ha } = clusterOf(ctx.state);
+      return {
+        margin_ms: changes.ha?.margin_ms ?? ha.margin_ms,
+        meanwhile: shrinking(ha, changes.ha ?? {}),
+      };
+    });
+    const first = meanwhile === null ? {} : { margin_ms: meanwhile.margin_ms };
+    await ctx.commit('set', [
+      ...before,
+      { type: 'cluster-set', time: ctx.wall(), changes: { ...changes, ha: { ...changes.ha, ...first } } },
+    ]);
+    if (meanwhile === null) return null;
+    ctx.pointOfNoReturn();
+    const seconds = Math.ceil(meanwhile.wait_ms / 1000);
+    await ctx.log(`longer leases may be in force for another ${seconds} s: margin_ms makes up for them`);
+    await ctx.pause(meanwhile.wait_ms);
+    await ctx.commit('settle', [{ type: 'cluster-set', time: ctx.wall(), changes: { ha: { margin_ms } } }]);
+    return null;
+  },
+};
+
+/** The fields of the cluster that change. @throws OpError `wrong_input` */
+export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
+  const { hvparams, os_hvp, beparams, nicparams, ndparams, osparams, diskparams, ha, balancing, ...rest } =
+    given;
+  const { ipolicy, hidden_os, blacklisted_os, osparams_private_cluster, hv_state, disk_state, ...most } =
+    rest;
+  const {
+    force: _,
+    uid_pool,
+    add_uids,
+    remove_uids,
+    instance_communication_network: network,
+    zeroing_image,
+    install_image,
+    ...plain
+  } = most;
+  const changes: Record<string, unknown> = Object.fromEntries(
+    Object.entries(plain).filter(([, value]) => value !== null),
+  );
+  const merge = (key: 'beparams' | 'nicparams' | 'ndparams', set: Params | null): void => {
+    if (set) changes[key] = mergeParams(cluster[key], set);
+  };
+  merge('beparams', beparams);
+  merge('nicparams', nicparams);
+  merge('ndparams', ndparams);
+  if (hvparams) changes.hvparams = mergeByName(cluster.hvparams, hvparams);
+  if (osparams) changes.osparams = mergeByName(cluster.osparams, osparams);
+  if (osparams_private_cluster)
+    changes.osparams_private_cluster = mergeByName(
+      cluster.osparams_private_cluster ?? {},
+      osparams_private_cluster,
+    );
+  if (diskparams) changes.diskparams = mergeByName(cluster.diskparams, diskparams);
+  if (os_hvp) changes.os_hvp = changedOsHvp(cluster.os_hvp, os_hvp);
+  if (hidden_os) changes.hidden_os = changedList(cluster.hidden_os ?? [], hidden_os);
+  if (blacklisted_os) changes.blacklisted_os = changedList(cluster.blacklisted_os ?? [], blacklisted_os);
+  const pool = changedPool(uid_pool ?? cluster.uid_pool ?? [], add_uids ?? [], remove_uids ?? []);
+  // What is empty and stays so is not named: that is possible at any feature level.
+  if (String(pool) !== String(cluster.uid_pool ?? [])) changes.uid_pool = pool;
+  if (network || (network === '' && cluster.instance_communication_network))
+    changes.instance_communication_network = network;
+  if (zeroing_image !== null && zeroing_image !== (cluster.zeroing_image ?? ''))
+    changes.zeroing_image = zeroing_image;
+  if (given.mac_prefix !== null) changes.mac_prefix = readMacPrefix(given.mac_prefix);
+  if (install_image !== null && install_image !== (cluster.install_image ?? ''))
+    changes.install_image = install_image;
+  if (ha) changes.ha = ha;
+  if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
+  if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);
+  checkNetmask({ ...cluster, ...changes });
+  return { ...changes, ...changedState(cluster, { hv_state, disk_state }) } as Changes;
+}
+
+function checkOsSets(sets: OsSets): OsSets {
+  const checked = checkHvParamSets(mapValues(sets, (set) => set ?? {}));
+  return mapValues(checked, (set, hypervisor) => (sets[hypervisor] === null ? null : set));
+}
+
+/** An OS that is left without a hypervisor is not named any more. */
+function changedOsHvp(
+  before: Cluster['os_hvp'],
+  given: { readonly [os: string]: OsSets },
+): Cluster['os_hvp'] {
+  const changed = mapValues(given, (sets, os) => {
+    const merged = mergeByName(
+      before[os] ?? {},
+      mapValues(sets, (set) => set ?? {}),
+    );
+    return Object.fromEntries(Object.entries(merged).filter(([hypervisor]) => sets[hypervisor] !== null));
+  });
+  return Object.fromEntries(
+    Object.entries({ ...before, ...changed }).filter(([, sets]) => Object.keys(sets).length > 0),
+  );
+}
+
+const disks_in = { file_storage_dir: ['file', 'mirror'], shared_file_storage_dir: ['sharedfile'] } as const;
+
+/** Nodes use no disk outside of the directory: instances with disks in the one of now could not be started any more. */
+function needNoDisksIn(state: StateView, field: keyof typeof disks_in, wanted: string): void {
+  const { [field]: now } = clusterOf(state);
+  // What is no directory is refused as that when it is recorded.
+  if (wanted === now || checkDirectory(wanted) !== null) return;
+  const types: readonly string[] = disks_in[field];
+  const held = state
+    .list('disks')
+    .filter(
+      ({ dev_type, logical_id: [, path] }) => types.includes(dev_type) && String(path).startsWith(`${now}/`),
+    )
+    .map(({ instance, uuid }) => state.get('instances', instance)?.name ?? `detached disk ${uuid}`);
+  if (held.length === 0) return;
+  const names = [...new Set(held)];
+  const more = names.length > 5 ? ` and ${names.length - 5} more` : '';
+  throw new OpError(
+    'OpPrereqError',
+    `${field} cannot become ${wanted}: instances have disks in ${now}, and could not be started any more: ${names.slice(0, 5).join(', ')}${more}`,
+    'wrong_state',
+  );
+}
+
+/** The state looks after the templates of instances, and a detached disk has none. */
+function needNoDetachedBut(state: StateView, enabled: readonly string[]): void {
+  const disk = state.list('disks').find(({ detached, dev_type }) => detached && !enabled.includes(dev_type));
+  if (disk === undefined) return;
+  throw new OpError(
+    'OpPrereqError',
+    `disk template ${disk.dev_type} cannot be disabled: the cluster has ${detachedInTheWay(disk)}`,
+    'wrong_state',
+  );
+}
+
+/** What is there already, or not any more, is no error, as in Ganeti. */
+function changedList(before: readonly string[], changes: readonly OsChange[]): readonly string[] {
+  const names = new Set(before);
+  for (const [what, os] of changes) {
+    if (what === 'add') names.add(os);
+    else names.delete(os);
+  }
+  return [...names].sort();
+}
+
+/** The prefix length must fit the address's family; without a master IP it says nothing. */
+export function checkNetmask({
+  master_ip,
+  master_netmask,
+}: Pick<Cluster, 'master_ip' | 'master_netmask'>): void {
+  const most = master_ip.includes(':') ? 128 : 32;
+  if (master_ip === '' || (master_netmask >= 1 && master_netmask <= most)) return;
+  throw wrongInput(
+    `parameter master_netmask is ${master_netmask}: expected a prefix length from 1 to ${most} for the master IP ${master_ip}`,
+  );
+}
+
+/** Names and types; what fits together is for the state to say, which has the other half of the set. */
+function checkHa(ha: Params): void {
+  for (const [key, value] of Object.entries(ha)) {
+    const words = Object.hasOwn(ha_words, key) ? ha_words[key] : undefined;
+    if (words !== undefined) {
+      if (!words.some((each) => each === value))
+        throw wrongInput(`ha parameter ${key} is ${shorten(value)}: expected one of ${words.join(', ')}`);
+    } else if (!ha_numbers.some((each) => each === key)) {
+      throw wrongInput(
+        `unknown ha parameter ${JSON.stringify(key)}: expected one of ${[...ha_numbers, ...Object.keys(ha_words)].join(', ')}`,
+      );
+    } else if (typeof value !== 'number' || value < 0 || (key !== 'drift' && !Number.isSafeInteger(value))) {
+      throw wrongInput(
+        `ha parameter ${key} is ${shorten(value)}: expected ${key === 'drift' ? 'a fraction such as 0.01' : !key.endsWith('_ms') ? 'a whole number' : 'a whole number of milliseconds'}`,
+      );
+    }
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Raises the feature level of the cluster once every node's software knows a higher one, or lowers it before an older
+ * version is installed again. A node that is marked offline holds nothing up, nor does one that is lost if whoever asks
+ * says so (`force`): it is named, and takes part again when it has a version that knows the level.
+ */
+import { first_level } from '../../../config/levels.ts';
+import type { Node } from '../../../config/model.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, nullable, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_params, cluster_shared, clusterOf, isLost } from '../common/lookup.ts';
+
+const parse = parser({ level: nullable(integer(1, 1_000_000)), force: optional(flag, false) });
+
+interface Choice {
+  readonly level: number;
+  readonly here: readonly { readonly name: string; readonly uuid: string }[];
+  readonly away: readonly string[];
+}
+
+/** @throws OpError naming the nodes that do not know the level */
+function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof parse>): Choice {
+  const nodes = ctx.state.list('nodes');
+  const lost = nodes.filter((node) => isLost(node) && !node.offline).map(({ name }) => name);
+  if (lost.length > 0 && !force) {
+    const text = `lost: ${lost.join(', ')}; --force goes on without them, and keeps them out until they know the level`;
+    throw new OpError('OpPrereqError', text, 'wrong_state');
+  }
+  const isAway = (node: Node): boolean => node.offline || isLost(node);
+  const here = nodes.filter((node) => !isAway(node));
+  const known = here.map(({ name, uuid }) => {
+    const live = ctx.ports.live(uuid);
+    if (live !== undefined) return { name, ...(live.levels ?? first_level) };
+    throw new OpError(
+      'OpPrereqError',
+      `nothing was heard of node ${name} yet: try again`,
+      'temp_insufficient_resources',
+    );
+  });
+  const highest = Math.min(...known.map(({ newest }) => newest));
+  const level = asked ?? Math.max(highest, clusterOf(ctx.state).feature_level);
+  const without = known.filter(({ oldest, newest }) => level < oldest || level > newest);
+  if (without.length > 0) {
+    const names = without.map(({ name, oldest, newest }) => `${name} (${oldest} to ${newest})`).join(', ');
+    throw new OpError('OpPrereqError', `feature level ${level} is not known to ${names}`, 'wrong_state');
+  }
+  return {
+    level,
+    here: here.map(({ name, uuid }) => ({ name, uuid })),
+    away: nodes.filter(isAway).map(({ name }) => name),
+  };
+}
+
+/**
+ * An older version must find nothing in the log that it does not know: what is before the lower level is in the image
+ * when this ends. @returns names of the nodes where it is not
+ */
+async function leaveBehind(ctx: RunContext, here: Choice['here']): Promise<readonly string[]> {
+  const flush = async ({ name, uuid }: Choice['here'][number]): Promise<readonly string[]> => {
+    const done = await ctx.step(`flush-${name}`, uuid, 'node.flush', {}, { tolerate_lost: true });
+    return done === null ? [name] : [];
+  };
+  return (await Promise.all(here.map(flush))).flat();
+}
+
+export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_CLUSTER_UPGRADE',
+  version: 1,
+  parse,
+  summary: ({ level }) => summary('OP_CLUSTER_UPGRADE', level === null ? null : `${level}`),
+  locks: () => [cluster_shared, cluster_params],
+  async run(ctx: RunContext, given) {
+    const { level, before, here, away } = await ctx.learn('level', () => ({
+      ...choose(ctx, given),
+      before: clusterOf(ctx.state).feature_level,
+    }));
+    if (level === before) await ctx.log(`the cluster is at feature level ${level} already`);
+    else {
+      const changes = { feature_level: level };
+      await ctx.commit('level', [{ type: 'cluster-set', time: ctx.wall(), changes }]);
+      await ctx.log(`the cluster was at feature level ${before}, and is at ${level}`);
+    }
+    if (level > before && away.length > 0)
+      await ctx.log(`out of the cluster until they know feature level ${level}: ${away.join(', ')}`);
+    if (given.level !== null && level <= before) {
+      const late = [...away, ...(await leaveBehind(ctx, here))];
+      await ctx.log(
+        late.length === 0
+          ? `a version that knows feature level ${level} only may be installed now`
+          : `install no older version on ${late.join(', ')} before they have been up and this was done again`,
+      );
+    }
+    return level;
+  },
+};

@@ -1,0 +1,190 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createFakeWorld } from '../../fake-world.ts';
+import { ended, lead, runOp, settle } from '../../test-harness.ts';
+
+test('the cluster gets another name and another master IP', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const cluster = () => world.state.list('cluster')[0]!;
+  const old = cluster().cluster_name;
+  const rename = { OP_ID: 'OP_CLUSTER_RENAME', name: 'new.example' };
+  assert.match(String(await runOp(world, { ...rename, name: old })), /is called .* already/);
+  assert.match(String(await runOp(world, { ...rename, master_ip: 'here' })), /parameter master_ip: "?here/);
+  const netmask = (master_netmask: number) =>
+    world.apply({ type: 'cluster-set', time: 1, changes: { master_netmask } });
+  netmask(64);
+  assert.match(String(await runOp(world, { ...rename, master_ip: '192.0.2.9' })), /from 1 to 32/);
+  netmask(24);
+  const { primary_ip } = world.state.get('nodes', 'node-2')!;
+  assert.match(String(await runOp(world, { ...rename, master_ip: primary_ip })), /node n2 has it/);
+  assert.match(String(await runOp(world, { ...rename, master_ip: '192.0.2.66' })), /somebody answers there/);
+  assert.equal(await runOp(world, { ...rename, master_ip: '192.0.2.9' }), 'new.example');
+  assert.deepEqual([cluster().cluster_name, cluster().master_ip], ['new.example', '192.0.2.9']);
+
+  assert.equal(await runOp(world, { OP_ID: 'OP_CLUSTER_DEACTIVATE_MASTER_IP' }), null);
+  assert.equal(cluster().master_ip_down, true);
+  await runOp(world, { OP_ID: 'OP_CLUSTER_ACTIVATE_MASTER_IP' });
+  assert.equal(cluster().master_ip_down, false);
+  engine.stop();
+});
+
+test('settings without a use here are taken as they are anyway, and refused otherwise with the reason', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
+  const before = world.state.list('cluster')[0];
+  const idle = {
+    vg_name: '',
+    default_iallocator: 'hail',
+    enabled_data_collectors: { lv: true },
+    hv_state: null,
+    compression_tools: ['gzip', 'gzip-fast', 'gzip-slow'],
+  };
+  assert.equal(await set(idle), null);
+  assert.equal(world.state.list('cluster')[0], before);
+  const refused: readonly [object, RegExp][] = [
+    [{}, /nothing to change/],
+    [{ vg_name: 'xenvg' }, /vg_name is "xenvg": expected null or "": disks are files, and there is no LVM/],
+    [{ enabled_data_collectors: { lv: false } }, /all true: nodes report by themselves/],
+    [{ hidden_os: [['drop', 'x']] }, /hidden_os is .*"add" or "remove"/],
+  ];
+  for (const [changes, error] of refused) assert.match(String(await set(changes)), error);
+  engine.stop();
+});
+
+test('Ganeti’s spellings take effect: drbd, no_KEY for a text, True, capitals in a MAC prefix', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
+  await set({ diskparams: { drbd: { 'resync-rate': 100 } } });
+  await set({ hvparams: { kvm: { kernel_path: false, acpi: 'False', vhost_net: 'True' } } });
+  await set({ mac_prefix: 'AA:0:0F' });
+  const { diskparams, hvparams, mac_prefix } = world.state.list('cluster')[0]!;
+  engine.stop();
+  assert.equal(mac_prefix, 'aa:00:0f');
+  assert.deepEqual(diskparams, { mirror: { 'resync-rate': 100 } });
+  assert.deepEqual(hvparams['kvm'], { kernel_path: '', acpi: false, vhost_net: true });
+});
+
+test('the directory of disks stays while instances have disks in it', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
+  const directory = () => world.state.list('cluster')[0]!.shared_file_storage_dir;
+  world.addInstance('web');
+  assert.equal(await set({ shared_file_storage_dir: '/srv' }), null, 'nothing is in the former one');
+  assert.match(
+    String(await set({ shared_file_storage_dir: '/new' })),
+    /cannot become \/new: instances have disks in \/srv, and could not be started any more: web/,
+  );
+  assert.match(String(await set({ shared_file_storage_dir: '/a/../b' })), /is no directory/);
+  assert.equal(directory(), '/srv');
+  assert.equal(await set({ shared_file_storage_dir: '/srv', file_storage_dir: '/new' }), null);
+  engine.stop();
+});
+
+test('a blacklisted OS is installed no more', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
+  const create = {
+    OP_ID: 'OP_INSTANCE_CREATE',
+    instance_name: 'web',
+    mode: 'create',
+    disk_template: 'diskless',
+    os_type: 'noop',
+    disks: [],
+    nics: [],
+    pnode: 'n1',
+    start: false,
+  };
+  await set({
+    blacklisted_os: [
+      ['add', 'noop'],
+      ['add', 'b'],
+      ['remove', 'c'],
+    ],
+    hidden_os: [['add', 'x']],
+  });
+  const { blacklisted_os, hidden_os } = world.state.list('cluster')[0]!;
+  assert.deepEqual([blacklisted_os, hidden_os], [['b', 'noop'], ['x']]);
+  assert.match(String(await runOp(world, { ...create, os_type: 'noop+v1' })), /the OS noop is blacklisted/);
+  await set({ blacklisted_os: [['remove', 'noop']] });
+  assert.deepEqual(await runOp(world, create), ['n1']);
+  engine.stop();
+});
+
+test('the parts of a verification say whether all is well; disks are looked at group by group', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  world.addInstance('web');
+  assert.equal(await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY_CONFIG' }), true);
+  assert.equal(await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY_GROUP', group_name: 'default' }), true);
+  world.nodes.get('node-1')!.guests.clear();
+  assert.equal(await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY_GROUP', group_name: 'default' }), false);
+
+  await runOp(world, { OP_ID: 'OP_NODE_SET_PARAMS', node_uuid: 'node-3', offline: true });
+  const { jobs } = (await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY_DISKS' })) as {
+    jobs: [boolean, number][];
+  };
+  assert.equal(jobs.length, 1);
+  const [, id] = jobs[0]!;
+  await settle(world, () => ended(world, id));
+  assert.deepEqual(world.job(id).ops[0]!.result, [{}, [], {}]);
+  engine.stop();
+});
+
+test('verify names a node whose instances would find no place, unless that check is skipped', async () => {
+  const world = createFakeWorld(2);
+  world.addInstance('web');
+  world.apply({ type: 'cluster-set', time: 1, changes: { beparams: { maxmem: 1_000_000 } } });
+  const engine = lead(world, 1);
+  const said = async (skip_checks: string[]) =>
+    String(await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY', skip_checks }));
+  assert.match(await said([]), /ERROR,ENODEN1,node,n1,if it failed, 1 of its instances/);
+  assert.doesNotMatch(await said(['nplusone_mem']), /ENODEN1/);
+  engine.stop();
+});
+
+test('nodes are asked about defaults that change, and force overrules them', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = async (changes: object) =>
+    String(await runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes }));
+  const cluster = () => world.state.list('cluster')[0]!;
+  await set({ enabled_hypervisors: ['fake', 'kvm'] });
+  world.nodes.get('node-2')!.problems = ['not here'];
+  const hvparams = { kvm: { kernel_path: '/typo' } };
+  const os_hvp = { noop: hvparams };
+  const before = cluster();
+  for (const changes of [{ nicparams: { mode: 'bridged', link: 'typo' } }, { os_hvp }, { hvparams }])
+    assert.match(await set(changes), /^node \S+: not here; --force/);
+  assert.deepEqual(world.calls.at(-1)!.args.paths_of, hvparams.kvm);
+  assert.equal(cluster(), before);
+
+  await set({ os_hvp, force: true });
+  assert.deepEqual(cluster().os_hvp, os_hvp);
+  assert.equal(await set({ os_hvp }), 'null');
+  await set({ os_hvp: { noop: { kvm: null } } });
+  assert.deepEqual(cluster().os_hvp, {});
+  await runOp(world, { OP_ID: 'OP_NODE_SET_PARAMS', node_uuid: 'node-2', offline: true });
+  assert.equal(await set({ hvparams }), 'null');
+  engine.stop();
+});
+
+test('auto_promote finds the last candidate an heir that is not drained', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (node_uuid: string, changes: object) =>
+    runOp(world, { OP_ID: 'OP_NODE_SET_PARAMS', node_uuid, ...changes });
+  await set('node-2', { drained: true });
+  await set('node-3', { master_candidate: false });
+  assert.match(String(await set('node-1', { drained: true })), /last master candidate/);
+  await set('node-1', { drained: true, auto_promote: true });
+  assert.deepEqual(
+    world.state.list('nodes').map((node) => node.master_candidate),
+    [false, false, true],
+  );
+  engine.stop();
+});

@@ -1,0 +1,69 @@
+/** Asks the nodes about new defaults of the cluster: a mistake in them would otherwise show at the next failover. */
+import type { Cluster, Params } from '../../../config/model.ts';
+import { fillHvParams, fillNicParams } from '../../../config/params.ts';
+import type { RunContext } from '../../op-context.ts';
+import { wrongInput } from '../../params.ts';
+import { type NodeVerbs, OpError } from '../../types.ts';
+import { clusterOf, isLost } from '../common/lookup.ts';
+
+type Defaults = Pick<Cluster, 'hvparams' | 'os_hvp' | 'nicparams' | 'enabled_hypervisors'>;
+type Question = NodeVerbs['node.check']['args'];
+
+const nothing = { disk_template: 'diskless', os: '', memory_mib: 0, hvparams: {}, nics: [] };
+
+/** Each change once, however many OS definitions inherit it. */
+function questionsOf(before: Defaults, after: Defaults): readonly Question[] {
+  const found = new Map<string, Question>();
+  for (const hypervisor of after.enabled_hypervisors) {
+    for (const os of ['', ...Object.keys(after.os_hvp)]) {
+      const fill = (defaults: Defaults): Params => fillHvParams(defaults, { hypervisor, os, hvparams: {} });
+      const [old, hvparams] = [fill(before), fill(after)];
+      const changed = Object.entries(hvparams).filter(([name, value]) => value !== old[name]);
+      const key = JSON.stringify([hypervisor, changed]);
+      if (changed.length > 0 && !found.has(key))
+        found.set(key, { ...nothing, hypervisor, hvparams, paths_of: Object.fromEntries(changed) });
+    }
+  }
+  const old = fillNicParams(before, { nicparams: {} });
+  const { mode, link } = fillNicParams(after, { nicparams: {} });
+  if (mode === 'bridged' && (mode !== old.mode || link !== old.link))
+    found.set('link', { ...nothing, hypervisor: after.enabled_hypervisors[0]!, nics: [{ mode, link }] });
+  return [...found.values()];
+}
+
+/** A node that does not answer holds nothing up. @throws OpError `wrong_input`, which `force` makes a warning */
+export async function checkDefaults(
+  ctx: RunContext,
+  changes: Partial<Defaults>,
+  force: boolean,
+): Promise<void> {
+  if (!changes.hvparams && !changes.os_hvp && !changes.nicparams) return;
+  const { nodes, questions } = await ctx.learn('questions', () => ({
+    questions: questionsOf(clusterOf(ctx.state), { ...clusterOf(ctx.state), ...changes }),
+    nodes: ctx.state
+      .list('nodes')
+      .filter((node) => node.vm_capable && !node.offline && !isLost(node))
+      .map(({ uuid, name }) => ({ uuid, name })),
+  }));
+  for (const [at, question] of questions.entries()) {
+    const answers = await Promise.all(
+      nodes.map(({ uuid, name }) =>
+        ctx.step(`check-${at}-${name}`, uuid, 'node.check', question).then(
+          ({ problems }) => ({ problems: problems.map((text) => `node ${name}: ${text}`), unasked: [] }),
+          (error: unknown) => {
+            if (!(error instanceof OpError)) throw error;
+            return { problems: [], unasked: [`node ${name} was not asked: ${error.message}`] };
+          },
+        ),
+      ),
+    );
+    const problems = answers.flatMap((answer) => answer.problems);
+    if (problems.length > 0 && !force) throw wrongInput(`${some(problems)}; --force sets it all the same`);
+    const warnings = [...problems, ...answers.flatMap((answer) => answer.unasked)];
+    if (warnings.length > 0) await ctx.log(some(warnings), 'warning');
+  }
+}
+
+function some(texts: readonly string[]): string {
+  return texts.slice(0, 5).join('; ') + (texts.length > 5 ? `; and ${texts.length - 5} more` : '');
+}

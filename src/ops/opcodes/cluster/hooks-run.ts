@@ -1,0 +1,28 @@
+/** Hooks of a join, which is no job, and of a job that could not wait for them: a repair (docs/hooks.md). */
+
+import { runPost, runPre } from '../../hooks/run-hooked.ts';
+import type { RunContext } from '../../op-context.ts';
+import { listOf, name, oneOf, optional, params, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared } from '../common/lookup.ts';
+
+const parse = parser({
+  hook: name,
+  phase: optional(oneOf('pre', 'post'), 'post'),
+  nodes: listOf(name, 1_000),
+  env: params,
+});
+
+export const hooksRun: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_HOOKS_RUN',
+  version: 1,
+  parse,
+  summary: ({ hook }) => summary('OP_HOOKS_RUN', hook),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, { hook, phase, nodes, env }) {
+    const texts = Object.fromEntries(Object.entries(env).map(([key, value]) => [key, String(value)]));
+    await (phase === 'pre' ? runPre : runPost)(ctx, hook, texts, nodes);
+    return null;
+  },
+};

@@ -1,0 +1,96 @@
+/**
+ * Ganeti's queries that are jobs, for scripts that submit them; commands and the remote API ask without the queue. Nothing
+ * is recorded but the result: the next leader asks anew.
+ */
+import { limits } from '../../../config/limits.ts';
+import type { RunContext } from '../../op-context.ts';
+import { anything, flag, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
+import { awaitFirstWords } from '../../planning/await-node-reports.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError, type Question } from '../../types.ts';
+
+/** As in Ganeti. None grows with the number of instances, or tells of one. */
+const what = oneOf('cluster', 'os', 'extstorage');
+const fields = listOf(name, 100);
+
+async function ask(ctx: RunContext, question: Question): Promise<unknown> {
+  // Or a new leader would call every definition invalid.
+  if ('filter' in question && question.what === 'os')
+    await awaitFirstWords(ctx, () =>
+      ctx.state
+        .list('nodes')
+        .filter((node) => !node.offline && node.health === 'member')
+        .map(({ uuid }) => uuid),
+    );
+  const answer = await ctx.ports.query(question);
+  const { length } = JSON.stringify(answer);
+  if (length <= limits.query_result_chars) return answer;
+  throw new OpError(
+    'OpExecError',
+    `the answer has ${length} characters: expected at most ${limits.query_result_chars} in a job, which every node keeps; ask for less, or use /2/query or /2/info`,
+    'wrong_input',
+  );
+}
+
+function query<P extends object>(
+  id: string,
+  parse: Opcode<P>['parse'],
+  run: (ctx: RunContext, given: P) => Promise<unknown>,
+): Opcode<P> {
+  const about = (given: P) => ('what' in given ? String(given.what) : null);
+  return { id, version: 1, parse, summary: (given) => summary(id, about(given)), locks: () => [], run };
+}
+
+/** Answers as `/2/query/RESOURCE`. */
+export const queryCells = query(
+  'OP_QUERY',
+  parser({
+    what,
+    fields,
+    qfilter: nullable(listOf(anything, 1_000)),
+    use_locking: { ...optional(flag, false), unused: true },
+  }),
+  (ctx, { what, fields, qfilter }) => ask(ctx, { form: 'cells', what, fields, filter: qfilter }),
+);
+
+/** Answers as `/2/query/RESOURCE/fields`. */
+export const queryFields = query(
+  'OP_QUERY_FIELDS',
+  parser({ what, fields: nullable(fields) }),
+  (ctx, given) => ask(ctx, { form: 'fields', ...given }),
+);
+
+/** Answers as `/2/info`. */
+export const clusterQuery = query('OP_CLUSTER_QUERY', parser({}), (ctx) => ask(ctx, { form: 'info' }));
+
+/** Answers a value for each field. */
+export const clusterConfigQuery = query(
+  'OP_CLUSTER_CONFIG_QUERY',
+  parser({ output_fields: fields }),
+  async (ctx, given) => {
+    const rows = await ask(ctx, {
+      form: 'values',
+      what: 'cluster',
+      fields: given.output_fields,
+      filter: null,
+    });
+    return (rows as readonly unknown[])[0];
+  },
+);
+
+/** Answers a row for each definition. Those that are hidden, blacklisted or invalid: only with the field that says so. */
+export const osDiagnose = query(
+  'OP_OS_DIAGNOSE',
+  parser({ output_fields: fields, names: optional(listOf(name, 100), []) }),
+  (ctx, { output_fields, names }) => {
+    const usable = {
+      hidden: ['!', ['?', 'hidden']],
+      blacklisted: ['!', ['?', 'blacklisted']],
+      valid: ['?', 'valid'],
+    };
+    const unasked = Object.entries(usable).filter(([field]) => !output_fields.includes(field));
+    const named = names.length === 0 ? [] : [['|', ...names.map((one) => ['==', 'name', one])]];
+    const filter = ['&', ...named, ...unasked.map(([, condition]) => condition)];
+    return ask(ctx, { form: 'values', what: 'os', fields: output_fields, filter });
+  },
+);

@@ -1,0 +1,41 @@
+/**
+ * Parameters of Ganeti's that mean nothing here, each with the reason. Scripts that set them to what they are anyway
+ * go on working; any other value is refused, since it would not have the effect that somebody counts on.
+ */
+import { idle, isObject, type Param } from '../../params.ts';
+
+/** An object whose values are all the default, whatever it names. */
+function allOf(value: unknown, why: string): Param<null> {
+  return {
+    ...idle(why, value),
+    expected: `an object whose values are all ${JSON.stringify(value)}: ${why}`,
+    read: (given) =>
+      given === null || (isObject(given) && Object.values(given).every((each) => each === value))
+        ? null
+        : undefined,
+  };
+}
+
+const no_lvm = 'disks are files, and there is no LVM';
+const no_drbd = 'disks are mirrored without DRBD (docs/mirror.md)';
+const no_collectors = 'nodes report by themselves, and nothing is collected';
+
+/** Of a new instance, and of a conversion. */
+export const file_driver = idle('blktap and blktap2 belong to Xen', null, 'loop');
+
+/** Of OP_CLUSTER_SET_PARAMS, with Ganeti's defaults. */
+export const idle_cluster_params = {
+  vg_name: idle(no_lvm, null, ''),
+  reserved_lvs: idle(no_lvm, null, []),
+  drbd_helper: idle(no_drbd, null, '', '/bin/true'),
+  max_tracked_jobs: idle('no job is followed through files: max_running_jobs is the limit', null, 25),
+  maintain_node_health: idle('hosts that are cut off end their guests themselves (docs/ha.md)', null, false),
+  prealloc_wipe_disks: idle('new disks are empty files: there is nothing to wipe', null, false),
+  default_iallocator: idle('placement is built in', null, '', 'hail'),
+  default_iallocator_params: idle('placement is built in', null, {}),
+  modify_etc_hosts: idle('agents find one another without /etc/hosts, and leave it alone', null, true, false),
+  gluster_storage_dir: idle('there are no gluster disks', null, '', '/var/run/ganeti/gluster'),
+  compression_tools: idle('nothing is compressed by a tool', null, [], ['gzip', 'gzip-fast', 'gzip-slow']),
+  enabled_data_collectors: allOf(true, no_collectors),
+  data_collector_interval: allOf(5_000_000, no_collectors),
+};

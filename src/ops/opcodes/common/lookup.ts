@@ -1,0 +1,295 @@
+/**
+ * Finding what an opcode's parameters name. Everywhere a name is taken, the UUID is taken too.
+ */
+import type { StateView } from '../../../config/api.ts';
+import { isToBeGuarded } from '../../../config/ha/protected.ts';
+import { cluster_key } from '../../../config/keys.ts';
+import type {
+  Cluster,
+  Instance,
+  LockRequest,
+  Network,
+  Node,
+  NodeGroup,
+  Owner,
+} from '../../../config/model.ts';
+import type { DiskSpec } from '../../../drivers/types.ts';
+import { shellWord } from '../../../text/escape.ts';
+import { name, nullable, optional, shorten, wrongInput } from '../../params.ts';
+import { OpError } from '../../types.ts';
+
+/** Ganeti's pair of parameters for an instance. */
+export const instance_ref = { instance_name: optional(name, ''), instance_uuid: nullable(name) };
+export const node_ref = { node_name: optional(name, ''), node_uuid: nullable(name) };
+
+/** What names the object: the uuid if one is given. Throws when neither is. */
+export function refOf(kind: string, given_name: string | null, uuid: string | null): string {
+  const ref = uuid ?? given_name ?? '';
+  if (ref === '') throw wrongInput(`${kind} is missing: expected the name or the UUID of one`);
+  return ref;
+}
+
+function unknown(kind: string, ref: string): OpError {
+  return new OpError('OpPrereqError', `there is no ${kind} ${shorten(ref)}`, 'unknown_entity');
+}
+
+export function clusterOf(state: StateView): Cluster {
+  const cluster = state.get('cluster', cluster_key);
+  if (!cluster) throw new OpError('OpPrereqError', 'there is no cluster', 'wrong_state');
+  return cluster;
+}
+
+/** @param os `name` or `name+variant`, which is to be installed. @throws OpError when it is blacklisted, or all of its variants are */
+export function refuseBlacklisted(cluster: Cluster, os: string): void {
+  const listed = [os, os.split('+')[0]!].find((each) => cluster.blacklisted_os?.includes(each));
+  if (listed !== undefined)
+    throw new OpError(
+      'OpPrereqError',
+      `the OS ${listed} is blacklisted: skein os modify --blacklisted no ${shellWord(listed)}`,
+      'wrong_state',
+    );
+}
+
+export function findNode(state: StateView, ref: string): Node | undefined {
+  return state.get('nodes', ref) ?? state.list('nodes').find((node) => node.name === ref);
+}
+
+export function needNode(state: StateView, ref: string): Node {
+  const node = findNode(state, ref);
+  if (!node) throw unknown('node', ref);
+  return node;
+}
+
+export function findGroup(state: StateView, ref: string): NodeGroup | undefined {
+  return state.get('groups', ref) ?? state.list('groups').find((group) => group.name === ref);
+}
+
+export function needGroup(state: StateView, ref: string): NodeGroup {
+  const group = findGroup(state, ref);
+  if (!group) throw unknown('node group', ref);
+  return group;
+}
+
+export function findNetwork(state: StateView, ref: string): Network | undefined {
+  return state.get('networks', ref) ?? state.list('networks').find((network) => network.name === ref);
+}
+
+export function needNetwork(state: StateView, ref: string): Network {
+  const network = findNetwork(state, ref);
+  if (!network) throw unknown('network', ref);
+  return network;
+}
+
+/** null: there is no such node, or its group is gone. */
+export function groupOfNode(state: StateView, node_uuid: string): NodeGroup | null {
+  const node = state.get('nodes', node_uuid);
+  return (node && state.get('groups', node.group)) ?? null;
+}
+
+/**
+ * uuids of the nodes that a maintenance is for: those named, or all of a group, or all; marked offline ones only if
+ * named. @throws OpError for a node or group that is not there
+ */
+export function nodesToReboot(
+  state: StateView,
+  refs: readonly string[],
+  group_ref: string | null,
+): readonly string[] {
+  const group = group_ref === null ? null : needGroup(state, group_ref);
+  if (refs.length > 0) {
+    return refs.map((ref) => {
+      const node = needNode(state, ref);
+      if (node.offline)
+        throw new OpError('OpPrereqError', `node ${node.name} is marked offline`, 'wrong_state');
+      if (group !== null && node.group !== group.uuid)
+        throw new OpError('OpPrereqError', `node ${node.name} is not in group ${group.name}`, 'wrong_input');
+      return node.uuid;
+    });
+  }
+  return state
+    .list('nodes')
+    .filter((node) => !node.offline && (group === null || node.group === group.uuid))
+    .map(({ uuid }) => uuid);
+}
+
+export function findInstance(state: StateView, ref: string): Instance | undefined {
+  return state.get('instances', ref) ?? state.find('instances', `name ${ref}`)[0];
+}
+
+export function needInstance(state: StateView, ref: string): Instance {
+  const instance = findInstance(state, ref);
+  if (!instance) throw unknown('instance', ref);
+  return instance;
+}
+
+export const cluster_shared: LockRequest = { name: 'cluster', exclusive: false };
+/** Changes of the cluster's own parameters exclude each other, and nothing else. */
+export const cluster_params: LockRequest = { name: 'cluster/params', exclusive: true };
+
+export function nodeLock(uuid: string, exclusive: boolean): LockRequest {
+  return { name: `node/${uuid}`, exclusive };
+}
+
+export function groupLock(uuid: string, exclusive: boolean): LockRequest {
+  return { name: `group/${uuid}`, exclusive };
+}
+
+export function networkLock(state: StateView, ref: string, exclusive: boolean): LockRequest {
+  return { name: `network/${findNetwork(state, ref)?.uuid ?? ref}`, exclusive };
+}
+
+/** The instance for itself, and its node so that nobody removes or offlines that meanwhile. */
+export function instanceLocks(state: StateView, ref: string): readonly LockRequest[] {
+  const instance = findInstance(state, ref);
+  const own: LockRequest = { name: `instance/${instance?.name ?? ref}`, exclusive: true };
+  return instance ? [cluster_shared, own, nodeLock(instance.owner.node, false)] : [cluster_shared, own];
+}
+
+/** And of the nodes that have a copy of its disks. */
+export function diskLocks(state: StateView, ref: string): readonly LockRequest[] {
+  const disks = findInstance(state, ref)?.disks.flatMap((uuid) => state.get('disks', uuid) ?? []) ?? [];
+  const nodes = new Set(disks.flatMap(({ mirror }) => [...(mirror?.nodes ?? []), ...(mirror?.stale ?? [])]));
+  return [...instanceLocks(state, ref), ...[...nodes].map((node) => nodeLock(node, false))];
+}
+
+/** Of an instance that goes to a node, or to whichever is chosen (null): none of them goes away meanwhile. */
+export function moveLocks(state: StateView, ref: string, target: string | null): readonly LockRequest[] {
+  const named = target === null ? undefined : findNode(state, target);
+  const nodes = named ? [named] : state.list('nodes');
+  return [...instanceLocks(state, ref), ...nodes.map((node) => nodeLock(node.uuid, false))];
+}
+
+/** Of a move or a conversion, as far as locks go. */
+interface ChosenNodes {
+  readonly facts?: Pick<InstanceFacts, 'owner'>;
+  readonly target?: { readonly uuid: string };
+  readonly second?: string | null;
+}
+
+/** What is left of {@link moveLocks} when a plan has chosen: where the instance was, is and goes. null: it has not. */
+export function chosenLocks(
+  { instance }: { readonly instance: string },
+  state: StateView,
+  plan: unknown,
+): readonly LockRequest[] | null {
+  const { facts, target, second } = (plan ?? {}) as ChosenNodes;
+  const chosen = [target?.uuid, second].filter((node) => typeof node === 'string');
+  if (facts === undefined || chosen.length === 0) return null;
+  return [
+    ...diskLocks(state, instance),
+    ...[facts.owner.node, ...chosen].map((node) => nodeLock(node, false)),
+  ];
+}
+
+/** Nothing can be asked of it, nor of the guests that it had. */
+export const isLost = ({ health }: Node): boolean => health === 'lost' || health === 'fenced';
+
+/** What an op needs to know of an instance, as plain data: learnt once, so that a replay acts on the same. */
+export interface InstanceFacts {
+  readonly uuid: string;
+  readonly name: string;
+  readonly hypervisor: string;
+  readonly disk_template: string;
+  readonly admin_state: Instance['admin_state'];
+  readonly admin_state_source: Instance['admin_state_source'];
+  readonly owner: Owner;
+  readonly node_name: string;
+  /** The boot that its node is in now; another than `owner.boot`: the node was restarted since. */
+  readonly node_boot: number;
+  readonly node_offline: boolean;
+  /** Only from {@link factsOfAny}. */
+  readonly forthcoming?: true;
+  /** Its node never starts it again under this epoch, and why. Absent: it may. */
+  readonly released?: string;
+  readonly disks: readonly {
+    readonly template: string;
+    readonly spec: DiskSpec;
+    /** Nodes that have another copy of it. Absent: none. */
+    readonly others?: readonly string[];
+  }[];
+  /** As in {@link Instance}. */
+  readonly retired?: {
+    readonly disks: readonly { readonly template: string; readonly spec: DiskSpec; readonly keep: boolean }[];
+    readonly nics: Instance['nics'];
+  };
+}
+
+/** @throws OpError for a forthcoming one, too: no host can be asked to do anything with it */
+export function instanceFacts(state: StateView, ref: string): InstanceFacts {
+  const facts = factsOfAny(state, ref);
+  if (!facts.forthcoming) return facts;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${facts.name} is forthcoming: expected it to be made first: skein instance add --commit ${facts.name}`,
+    'wrong_state',
+  );
+}
+
+/** For ops that know what to do with a forthcoming instance. */
+export function factsOfAny(state: StateView, ref: string): InstanceFacts {
+  const instance = needInstance(state, ref);
+  const node = state.get('nodes', instance.owner.node);
+  if (!node)
+    throw new OpError(
+      'OpExecError',
+      `instance ${instance.name} is owned by ${instance.owner.node}, which is no node`,
+      'internal_error',
+    );
+  return {
+    uuid: instance.uuid,
+    name: instance.name,
+    hypervisor: instance.hypervisor,
+    disk_template: instance.disk_template,
+    admin_state: instance.admin_state,
+    admin_state_source: instance.admin_state_source,
+    owner: instance.owner,
+    node_name: node.name,
+    node_boot: node.boot,
+    node_offline: node.offline,
+    ...(instance.forthcoming && { forthcoming: true }),
+    ...(instance.released === undefined ? {} : { released: instance.released.text }),
+    disks: instance.disks.map((uuid, index) => diskOf(state, instance, uuid, index)),
+    ...(instance.retired && {
+      retired: {
+        ...instance.retired,
+        disks: instance.retired.disks.map(({ uuid, keep }, at) => ({
+          ...diskOf(state, instance, uuid, instance.disks.length + at),
+          keep,
+        })),
+      },
+    }),
+  };
+}
+
+/**
+ * Whether the instance would be guarded otherwise than it is if it were started under a new epoch: so much may have
+ * changed since (tags, policies, hosts that joined). `wall_s`: now, in seconds.
+ */
+export function guardWouldChange(state: StateView, uuid: string, wall_s: number): boolean {
+  const instance = needInstance(state, uuid);
+  const node = state.get('nodes', instance.owner.node);
+  const disks = instance.disks.map((disk) => state.get('disks', disk)).filter((disk) => disk !== undefined);
+  const group = (node && state.get('groups', node.group)) ?? null;
+  const nodes = state.list('nodes');
+  const guarded = isToBeGuarded(clusterOf(state), instance, disks, group, nodes, wall_s, node ?? null);
+  return guarded !== instance.guarded;
+}
+
+function diskOf(
+  state: StateView,
+  { name: instance_name, owner }: Instance,
+  uuid: string,
+  index: number,
+): InstanceFacts['disks'][number] {
+  const disk = state.get('disks', uuid);
+  if (!disk)
+    throw new OpError(
+      'OpExecError',
+      `disk ${uuid} of instance ${instance_name} is not in the configuration`,
+      'internal_error',
+    );
+  const { size, mode, logical_id, mirror } = disk;
+  const spec = { uuid, instance_name, index, size, mode, logical_id };
+  const others = mirror && [...mirror.nodes, ...(mirror.stale ?? [])].filter((node) => node !== owner.node);
+  return { template: disk.dev_type, spec, ...(others === undefined ? {} : { others }) };
+}

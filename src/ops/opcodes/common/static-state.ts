@@ -1,0 +1,66 @@
+/** The parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. `default` takes one setting back. */
+import { disk_state_keys, hv_state_keys } from '../../../config/defaults.ts';
+import type { Params, StaticState } from '../../../config/model.ts';
+import { isObject, nullable, type Param } from '../../params.ts';
+import { known_hypervisors, mapValues, mergeByName, type ParamSets, sizeMib } from './param-check.ts';
+
+/** `plain` is the one that Ganeti has. */
+const templates = ['plain', 'file', 'sharedfile', 'mirror'];
+
+/** undefined unless each of its values can be read. @param keys null: any */
+function readEach<T>(
+  value: unknown,
+  keys: readonly string[] | null,
+  read: (each: unknown) => T | undefined,
+): Readonly<Record<string, T>> | undefined {
+  if (!isObject(value) || Object.keys(value).some((key) => keys?.includes(key) === false)) return undefined;
+  const all = mapValues(value, read);
+  return Object.values(all).includes(undefined) ? undefined : (all as Record<string, T>);
+}
+
+function readAmount(value: unknown): Params[string] | undefined {
+  if (value === 'default' || value === null) return 'default';
+  return value === 0 || value === '0' ? 0 : (sizeMib(value) ?? undefined);
+}
+
+const hvState: Param<ParamSets> = {
+  expected: `by hypervisor (${known_hypervisors.join(', ')}) whole numbers for ${hv_state_keys.join(', ')}`,
+  required: true,
+  read: (value) => readEach(value, known_hypervisors, (set) => readEach(set, hv_state_keys, readAmount)),
+};
+
+const diskState: Param<Readonly<Record<string, ParamSets>>> = {
+  expected: `by kind of storage (${templates.join(', ')}) and its name MiB for ${disk_state_keys.join(', ')}`,
+  required: true,
+  read: (value) =>
+    readEach(value, templates, (named) =>
+      readEach(named, null, (set) => readEach(set, disk_state_keys, readAmount)),
+    ),
+};
+
+/** For the table of an opcode's parameters. */
+export const state_params = { hv_state: nullable(hvState), disk_state: nullable(diskState) };
+
+/** {@link state_params} as they were read. */
+export interface StateChange {
+  readonly hv_state: ParamSets | null;
+  readonly disk_state: Readonly<Record<string, ParamSets>> | null;
+}
+
+/** The fields that change. Ganeti's commands send `{}` for none. */
+export function changedState(before: StaticState, { hv_state, disk_state }: StateChange): StaticState {
+  const { hv_state_static: hv = {}, disk_state_static: disk = {} } = before;
+  const disks = mapValues(disk_state ?? {}, (sets, template) => mergeByName(disk[template] ?? {}, sets));
+  return {
+    ...(hv_state && Object.keys(hv_state).length > 0 ? { hv_state_static: mergeByName(hv, hv_state) } : {}),
+    ...(Object.keys(disks).length > 0 ? { disk_state_static: { ...disk, ...disks } } : {}),
+  };
+}
+
+/** Of cluster, group and node: later ones win, value by value. */
+export function inheritedState(...levels: readonly StaticState[]): StaticState {
+  let all: StaticState = {};
+  for (const { hv_state_static: hv_state = null, disk_state_static: disk_state = null } of levels)
+    all = { ...all, ...changedState(all, { hv_state, disk_state }) };
+  return all;
+}

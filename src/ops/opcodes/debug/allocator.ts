@@ -1,0 +1,126 @@
+/** What an allocator would be asked about this cluster, or what hail answers. Nothing is changed, and no room is kept. */
+import type { StateView } from '../../../config/api.ts';
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { limits } from '../../../config/limits.ts';
+import { fillBeParams } from '../../../config/params.ts';
+import { evacuation_modes, request_types } from '../../../placement/formats/iallocator-format.ts';
+import { findNamedInstance } from '../../full-names.ts';
+import type { RunContext } from '../../op-context.ts';
+import { integer, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
+import { built_in_allocator } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  cluster_shared,
+  clusterOf,
+  needGroup,
+  needInstance,
+  needNetwork,
+  needNode,
+} from '../common/lookup.ts';
+import { dicts, max_disks, max_nics, readDisk, readNic } from '../instance/instance-spec.ts';
+
+const amount = integer(0, limits.ipolicy_amount);
+/** The result goes into an entry of the log. */
+const most_chars = limits.command_bytes / 2;
+
+const parse = parser({
+  direction: oneOf('in', 'out'),
+  mode: oneOf(...request_types),
+  name,
+  nics: nullable(dicts(max_nics)),
+  disks: nullable(dicts(max_disks)),
+  disk_template: nullable(oneOf('diskless', 'file', 'sharedfile', 'mirror', 'drbd')),
+  tags: optional(listOf(name, 100), []),
+  memory: nullable(amount),
+  vcpus: nullable(amount),
+  spindle_use: optional(amount, 1),
+  count: optional(integer(0, 200), 1),
+  group_name: nullable(name),
+  instances: nullable(listOf(name, 1_000)),
+  evac_mode: nullable(oneOf(...evacuation_modes)),
+  target_groups: nullable(listOf(name, 1_000)),
+  hypervisor: { ...nullable(name), unused: true },
+  os: { ...nullable(name), unused: true },
+  iallocator: { ...nullable(built_in_allocator), unused: true },
+});
+
+type Given = ReturnType<typeof parse>;
+
+export const testAllocator: Opcode<Given> = {
+  id: 'OP_TEST_ALLOCATOR',
+  version: 1,
+  parse,
+  summary: (given) => summary('OP_TEST_ALLOCATOR', given.name),
+  locks: () => [cluster_shared],
+  async run({ state, ports }: RunContext, given) {
+    const { cluster_name, enabled_hypervisors } = clusterOf(state);
+    const text = await ports.placement.report({
+      type: 'allocator',
+      direction: given.direction,
+      request: { type: given.mode, ...requestOf(state, given) },
+      names: { cluster_name, enabled_hypervisors },
+    });
+    if (text.length <= most_chars) return text;
+    throw new OpError(
+      'OpExecError',
+      `the result has ${text.length} characters: expected ${most_chars} at most`,
+      'insufficient_resources',
+    );
+  },
+};
+
+function requestOf(state: StateView, given: Given): object {
+  const instanceOf = (word: string) => findNamedInstance(state, word) ?? needInstance(state, word);
+  const instances = () => (given.instances ?? [given.name]).map((word) => instanceOf(word).name);
+  switch (given.mode) {
+    case 'allocate':
+      return newInstance(state, given, given.name);
+    case 'multi-allocate':
+      return {
+        instances: Array.from({ length: given.count }, (_, at) =>
+          newInstance(state, given, `${given.name}${at}`),
+        ),
+      };
+    case 'allocate-secondary':
+      return { name: instanceOf(given.name).name };
+    case 'relocate': {
+      const { name, disks, owner } = instanceOf(given.name);
+      // Of mirrored disks it is the second copy that goes.
+      const second = state.get('disks', disks[0] ?? '')?.mirror?.nodes.find((node) => node !== owner.node);
+      return { name, required_nodes: 1, relocate_from: [needNode(state, second ?? owner.node).name] };
+    }
+    case 'node-evacuate':
+      return { instances: instances(), evac_mode: given.evac_mode ?? 'all' };
+    case 'change-group':
+      return {
+        instances: instances(),
+        target_groups: (given.target_groups ?? []).map((group) => needGroup(state, group).uuid),
+      };
+  }
+}
+
+function newInstance(state: StateView, given: Given, name: string): object {
+  if (state.find('instances', `name ${name}`).length > 0)
+    throw new OpError('OpPrereqError', `there is an instance ${name} already`, 'already_exists');
+  const cluster = clusterOf(state);
+  const { maxmem, vcpus } = fillBeParams(cluster, { beparams: {} });
+  const template = given.disk_template ?? cluster.enabled_disk_templates[0];
+  const mirrored = template === 'drbd' || template === mirror_template;
+  const disks = template === 'diskless' ? [] : (given.disks ?? []).map(readDisk);
+  return {
+    name,
+    tags: given.tags,
+    memory: given.memory ?? maxmem,
+    vcpus: given.vcpus ?? vcpus,
+    spindle_use: given.spindle_use,
+    disk_template: mirrored ? mirror_template : template,
+    disks: disks.map(({ size_mib }) => ({ size: size_mib })),
+    disk_space_total: disks.reduce((sum, { size_mib }) => sum + size_mib, 0),
+    nics: (given.nics ?? [])
+      .map(readNic)
+      .map(({ network }) => (network === null ? {} : { network: needNetwork(state, network).uuid })),
+    required_nodes: mirrored ? 2 : 1,
+    ...(given.group_name === null ? {} : { group_name: needGroup(state, given.group_name).name }),
+  };
+}

@@ -1,0 +1,29 @@
+/** Says what it is told to say, and fails if it is told to: for tests of the job queue. */
+import type { RunContext } from '../../op-context.ts';
+import { flag, idle, listOf, optional, parser, text } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_shared } from '../common/lookup.ts';
+
+/** Ganeti's tell its test through a socket of the master's how far they are. */
+const seen = 'whoever watches a job sees each of its changes';
+
+const parse = parser({
+  log_messages: optional(listOf(text, 1_000), []),
+  fail: optional(flag, false),
+  notify_waitlock: idle(seen, false),
+  notify_exec: idle(seen, false),
+});
+
+export const testJqueue: Opcode<{ readonly log_messages: readonly string[]; readonly fail: boolean }> = {
+  id: 'OP_TEST_JQUEUE',
+  version: 1,
+  parse: (input) => parse(input),
+  summary: () => summary('OP_TEST_JQUEUE', null),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, { log_messages, fail }) {
+    for (const message of log_messages) await ctx.log(message);
+    if (fail) throw new OpError('OpExecError', 'it was told to fail');
+    return true;
+  },
+};

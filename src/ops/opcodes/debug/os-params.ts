@@ -1,0 +1,28 @@
+/** Whether secret OS parameters reach a node that can read them. Ganeti repeats them; here only their names and lengths are told. */
+import type { RunContext } from '../../op-context.ts';
+import { nullable, params, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared } from '../common/lookup.ts';
+import { osParamTexts } from '../instance/os-check.ts';
+
+const parse = parser({ osparams_secret: nullable(params) });
+
+export const testOsParams: Opcode<{ readonly secrets: Readonly<Record<string, string>> }> = {
+  id: 'OP_TEST_OS_PARAMS',
+  version: 1,
+  parse(input) {
+    const secrets = osParamTexts(parse(input).osparams_secret ?? {});
+    if (Object.keys(secrets).length === 0)
+      throw wrongInput('OP_TEST_OS_PARAMS: osparams_secret names none: expected at least one parameter');
+    return { secrets };
+  },
+  summary: () => summary('OP_TEST_OS_PARAMS', null),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, { secrets }) {
+    const node = await ctx.learn('node', () => ctx.ports.leader());
+    const { found } = await ctx.step('read', node, 'test.secrets', { secrets });
+    await ctx.log(`Secret OS parameters: ${found.join(', ')}`);
+    return null;
+  },
+};

@@ -1,0 +1,189 @@
+/**
+ * Converts the disks of an instance that is down to another template (docs/disk-templates.md): new ones are made and filled,
+ * one log entry puts them in the place of the former ones, then those go. Whoever dies at whatever moment, the instance has the
+ * former disks or the new ones, complete.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { openChoice, soundNodeIn } from '../../../config/ha/good-replica.ts';
+import type { Instance, LockRequest, Node } from '../../../config/model.ts';
+import { explainRefusals } from '../../../placement/placement-ask.ts';
+import type { RunContext } from '../../op-context.ts';
+import { wrongInput } from '../../params.ts';
+import { wantedInstance } from '../../placement-view.ts';
+import {
+  admissionOf,
+  admitReservation,
+  needUsableNode,
+  pickSecond,
+  warningOf,
+} from '../../planning/pick-node.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
+import { OpError } from '../../types.ts';
+import {
+  clusterOf,
+  diskLocks,
+  factsOfAny,
+  groupOfNode,
+  type InstanceFacts,
+  moveLocks,
+  needInstance,
+  needNode,
+} from '../common/lookup.ts';
+import { checkHvConflicts } from '../common/param-check.ts';
+import { announceRemoval, removeFormer } from './former-disks.ts';
+import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
+
+/** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
+export const convertible = ['file', 'sharedfile', mirror_template] as const;
+
+export interface Conversion {
+  readonly instance: string;
+  readonly disk_template: (typeof convertible)[number];
+  /** Where the second copy of mirrored disks goes; null: one is chosen, if there is to be one. */
+  readonly second: string | null;
+  readonly ignore_ipolicy: boolean;
+  /** null: the one that its disks are in. */
+  readonly file_storage_dir: string | null;
+}
+
+interface Plan {
+  readonly facts: InstanceFacts;
+  readonly disks: readonly NewDisk[];
+  readonly second: string | null;
+  /** Nodes that have second copies of the former disks. */
+  readonly others: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** The nodes that get disks, or have any that go, stay in the cluster meanwhile. */
+export function conversionLocks(
+  state: StateView,
+  { instance, disk_template, second }: Conversion,
+): readonly LockRequest[] {
+  return disk_template === mirror_template ? moveLocks(state, instance, second) : diskLocks(state, instance);
+}
+
+export async function convertDisks(ctx: RunContext, given: Conversion): Promise<void> {
+  const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+  const { facts, second, others, disks } = plan;
+  for (const warning of plan.warnings) await ctx.log(warning, 'warning');
+  const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
+  const { node } = facts.owner;
+  if (!facts.forthcoming) {
+    // Hosts that have copies and make none; the others are told by what they make.
+    await announceRemoval(ctx, former, others);
+    await makeNewDisks(ctx, facts, placed(facts.name, disks), node, second, former);
+  }
+  const { uuid, owner, name } = facts;
+  const { disk_template } = given;
+  await ctx.commit('switch', [
+    { type: 'instance-disks', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk_template, disks },
+  ]);
+  ctx.pointOfNoReturn();
+  if (facts.forthcoming) return;
+  await ctx.log(`instance ${name} has disk template ${disk_template} now; its former disks are removed`);
+  await removeFormer(ctx, former, node, others);
+}
+
+async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
+  const { state } = ctx;
+  const { disk_template, second: wanted } = given;
+  const facts = factsOfAny(state, given.instance);
+  const refuse = (what: string): never => {
+    throw new OpError('OpPrereqError', `instance ${facts.name} ${what}`, 'wrong_state');
+  };
+  if (facts.disk_template === disk_template)
+    throw wrongInput(`instance ${facts.name} has disk template ${disk_template} already`);
+  if (facts.disks.length === 0)
+    throw wrongInput(
+      `instance ${facts.name} has disk template ${facts.disk_template}, and no disks to be converted`,
+    );
+  if (facts.admin_state === 'up')
+    refuse(
+      `is up: expected it to be down while its disks are converted (skein instance shutdown ${facts.name})`,
+    );
+  const enabled = clusterOf(state).enabled_disk_templates;
+  if (!enabled.includes(disk_template))
+    refuse(
+      `cannot be converted: disk template ${disk_template} is not enabled: expected one of ${enabled.join(', ')}`,
+    );
+  const instance = needInstance(state, facts.uuid);
+  const sound = soundNodeIn(state, instance);
+  if (sound !== null)
+    refuse(`has a disk that has failed on its node: expected a failover to ${sound.name} first`);
+  const choice = openChoice(state, instance);
+  if (choice !== null) throw new OpError('OpPrereqError', choice, 'wrong_state');
+  const changed = { ...instance, disk_template };
+  checkHvConflicts(clusterOf(state), changed);
+  const ignored = checkPolicy(state, instance, changed, given.ignore_ipolicy);
+  const second = disk_template === mirror_template ? await secondFor(ctx, changed, wanted) : null;
+  const was_movable = facts.disk_template !== 'file';
+  const warning = was_movable && second === null ? '' : await admit(ctx, changed, second);
+  const disks = planNewDisks(
+    ctx,
+    instance,
+    disk_template,
+    facts.owner.node,
+    second?.uuid ?? null,
+    given.file_storage_dir,
+  );
+  if (facts.forthcoming) await admitReservation(ctx, changed, disks);
+  return {
+    facts,
+    disks,
+    second: second?.uuid ?? null,
+    others: [...new Set(facts.disks.flatMap(({ others = [] }) => others))],
+    warnings: [ignored ?? '', warning].filter((text) => text !== ''),
+  };
+}
+
+async function secondFor(ctx: RunContext, instance: Instance, wanted: string | null): Promise<Node> {
+  const { node } = instance.owner;
+  if (wanted === null) return await pickSecond(ctx, instance, [node]);
+  const named = needUsableNode(needNode(ctx.state, wanted));
+  if (named.uuid !== node) return named;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${instance.name} is on node ${named.name}: expected another one for its copy`,
+    'wrong_state',
+  );
+}
+
+/** Only what the conversion breaks counts: the rest was so before. */
+function checkPolicy(
+  state: StateView,
+  instance: Instance,
+  changed: Instance,
+  ignore: boolean,
+): string | null {
+  const cluster = clusterOf(state);
+  const group = groupOfNode(state, instance.owner.node);
+  const broken = (one: Instance) => violationsIn(cluster, group, policySubjectOf(state, cluster, one));
+  const before = broken(instance);
+  const fresh = broken(changed).filter((text) => !before.includes(text));
+  return obeyPolicy(instance.name, fresh, ignore);
+}
+
+/**
+ * When it runs again, it is one of those that others have to make room for. Answers what there is to say of that; throws where the
+ * second node cannot take it, or the cluster's parameter `admission` says so.
+ */
+async function admit(ctx: RunContext, changed: Instance, second: Node | null): Promise<string> {
+  const { state, ports } = ctx;
+  const cluster = clusterOf(state);
+  const disks = changed.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const instance = wantedInstance(cluster, changed, disks, 'running');
+  const where = { node: changed.owner.node, ...(second === null ? {} : { second: second.uuid }) };
+  const ask = { type: 'admit', instance, ...where, ...admissionOf(cluster) } as const;
+  const answer = await ports.placement.choose(ask, () => null);
+  if (answer.refused.some(({ node }) => node === second?.uuid))
+    throw new OpError(
+      'OpPrereqError',
+      `no room for the second copy of instance ${changed.name}: ${explainRefusals(answer.refused)}`,
+      'insufficient_resources',
+    );
+  // That it has no room where it is now is for its next start to say.
+  return answer.refused.length > 0 ? '' : warningOf(ctx, answer);
+}

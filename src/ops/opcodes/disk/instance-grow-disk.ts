@@ -1,0 +1,161 @@
+/**
+ * Makes a disk larger, whether its guest runs or not. The log says so first; then each host that has a copy makes it as
+ * large, the owner's last, and a guest that runs is told. Who dies halfway does that when the disk is used next.
+ */
+import { dirname } from 'node:path';
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
+import { admitReservation } from '../../planning/pick-node.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
+import { waitForSync } from '../../second-copy.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  clusterOf,
+  factsOfAny,
+  groupOfNode,
+  instance_ref,
+  instanceLocks,
+  needInstance,
+  refOf,
+} from '../common/lookup.ts';
+
+const growing_templates: ReadonlySet<string> = new Set(['file', 'sharedfile', 'mirror']);
+
+const parse = parser({
+  ...instance_ref,
+  disk: integer(0, 15),
+  /** MiB. */
+  amount: integer(0, Number.MAX_SAFE_INTEGER),
+  absolute: optional(flag, false),
+  wait_for_sync: optional(flag, true),
+  ignore_ipolicy: optional(flag, false),
+});
+
+interface GrowParams {
+  readonly instance: string;
+  readonly disk: number;
+  readonly amount: number;
+  readonly absolute: boolean;
+  readonly wait_for_sync: boolean;
+  readonly ignore_ipolicy: boolean;
+}
+
+export const instanceGrowDisk: Opcode<GrowParams> = {
+  id: 'OP_INSTANCE_GROW_DISK',
+  version: 2,
+  parse(input) {
+    const { instance_name, instance_uuid, ...rest } = parse(input);
+    if (!rest.absolute && rest.amount === 0)
+      throw wrongInput('OP_INSTANCE_GROW_DISK: amount is 0: expected by how many MiB the disk is to grow');
+    return { ...rest, instance: refOf('instance_name', instance_name, instance_uuid) };
+  },
+  summary: (given) => summary('OP_INSTANCE_GROW_DISK', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const { facts, disk, size, nodes, ignored, shared, as_it_is } = await ctx.learn('plan', () =>
+      makePlan(ctx, given),
+    );
+    if (ignored) await ctx.log(ignored, 'warning');
+    const { uuid, owner } = facts;
+    if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
+    if (!as_it_is)
+      await ctx.commit('grow', [
+        { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
+      ]);
+    ctx.pointOfNoReturn();
+    for (const [at, node] of nodes.entries())
+      await ctx.step(`grow-${at}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
+    await ctx.log(`disk ${given.disk} of instance ${facts.name} has ${size} MiB now`);
+    if (given.wait_for_sync) await waitForSync(ctx, facts);
+    return null;
+  },
+};
+
+async function makePlan(ctx: RunContext, given: GrowParams) {
+  const { state } = ctx;
+  const facts = factsOfAny(state, given.instance);
+  const { name, disk_template } = facts;
+  if (!growing_templates.has(disk_template))
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${name} has disk template ${disk_template}: expected one of ${[...growing_templates].join(', ')}`,
+      'wrong_state',
+    );
+  const found = facts.disks[given.disk];
+  if (found === undefined)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${name} has no disk ${given.disk}: expected one from 0 to ${facts.disks.length - 1}`,
+      'wrong_input',
+    );
+  const before = found.spec.size;
+  const size = given.absolute ? given.amount : before + given.amount;
+  if (size < before)
+    throw new OpError(
+      'OpPrereqError',
+      `disk ${given.disk} of instance ${name} has ${before} MiB already: expected at least that, not ${size}`,
+      'wrong_state',
+    );
+  const second = state
+    .get('disks', found.spec.uuid)
+    ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
+  const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
+  if (disk_template !== 'sharedfile') checkRoom(ctx, nodes, size - before);
+  const instance = needInstance(state, facts.uuid);
+  if (facts.forthcoming) {
+    const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+    await admitReservation(ctx, instance, disks.with(given.disk, { ...disks[given.disk]!, size }));
+  }
+  const cluster = clusterOf(state);
+  const subject = policySubjectOf(state, cluster, instance);
+  const disks_mib = subject.disks_mib.map((mib, at) => (at === given.disk ? size : mib));
+  const violations = violationsIn(cluster, groupOfNode(state, facts.owner.node), { ...subject, disks_mib });
+  return {
+    facts,
+    disk: found.spec.uuid,
+    size,
+    as_it_is: size === before,
+    nodes,
+    shared:
+      disk_template === 'sharedfile' && !facts.forthcoming
+        ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }
+        : null,
+    ignored: obeyPolicy(name, violations, given.ignore_ipolicy),
+  };
+}
+
+/** A node that says nothing of itself is not asked: images take room only as they are written. */
+function checkRoom({ state, ports }: RunContext, nodes: readonly string[], more_mib: number): void {
+  for (const uuid of nodes) {
+    const free_mib = ports.live(uuid)?.free_disk_mib;
+    if (free_mib === undefined || free_mib >= more_mib) continue;
+    throw new OpError(
+      'OpPrereqError',
+      `node ${state.get('nodes', uuid)?.name ?? uuid} has ${free_mib} MiB free for disks, expected ${more_mib}`,
+      'insufficient_resources',
+    );
+  }
+}
+
+/** No node reports it by itself. One that is lost does not keep the disk from growing. */
+async function checkSharedRoom(
+  ctx: RunContext,
+  node: string,
+  directory: string,
+  more_mib: number,
+): Promise<void> {
+  const room: { free: number } | null = await ctx.step(
+    'room',
+    node,
+    'node.storage',
+    { directory },
+    { tolerate_lost: true },
+  );
+  if (room === null || room.free >= more_mib) return;
+  throw new OpError(
+    'OpPrereqError',
+    `${directory} has ${room.free} MiB free for disks, expected ${more_mib}`,
+    'insufficient_resources',
+  );
+}

@@ -1,0 +1,158 @@
+/**
+ * Makes disks anew that are gone from the instance's node, empty: what was on them is lost. One that is there is never
+ * touched. Where the node is gone with them, and its data given up, they are made on another, and the instance is that one's.
+ */
+import { isDataLost } from '../../../config/ha/protected.ts';
+import type { RunContext } from '../../op-context.ts';
+import { listOf, name, nullable, optional, type Param, parser, wrongInput } from '../../params.ts';
+import { built_in_allocator } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  type InstanceFacts,
+  instance_ref,
+  instanceFacts,
+  instanceLocks,
+  moveLocks,
+  needInstance,
+  refOf,
+} from '../common/lookup.ts';
+import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
+import { makeThere, planPlace } from '../move/instance-remake.ts';
+
+/** Ganeti's `[0, 2]`, or `[[0, {}]]`. */
+const indices: Param<readonly number[]> = {
+  expected: 'a list of indices from 0 to 15 (size and mode stay as they are)',
+  required: false,
+  fallback: [],
+  read(value) {
+    if (!Array.isArray(value)) return undefined;
+    const found = value.map((each: unknown) =>
+      Array.isArray(each) && each.length === 2 && JSON.stringify(each[1]) === '{}' ? each[0] : each,
+    );
+    return found.every((each) => Number.isSafeInteger(each) && each >= 0 && each < 16) ? found : undefined;
+  },
+};
+
+const parse = parser({
+  ...instance_ref,
+  disks: indices,
+  nodes: optional(listOf(name, 2), []),
+  node_uuids: nullable(listOf(name, 2)),
+  iallocator: nullable(built_in_allocator),
+});
+
+interface RecreateParams {
+  readonly instance: string;
+  /** Empty: all that are gone. */
+  readonly disks: readonly number[];
+  /** null: where they were. Otherwise the nodes for them; none: they are chosen. */
+  readonly nodes: readonly string[] | null;
+}
+
+export const instanceRecreateDisks: Opcode<RecreateParams> = {
+  id: 'OP_INSTANCE_RECREATE_DISKS',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid, disks, iallocator, ...named } = parse(input);
+    const nodes = named.node_uuids?.length ? named.node_uuids : named.nodes;
+    if (nodes.length > 0 && iallocator !== null)
+      throw wrongInput('OP_INSTANCE_RECREATE_DISKS: nodes and iallocator are given: expected one of the two');
+    const elsewhere = nodes.length > 0 || iallocator !== null;
+    if (elsewhere && disks.length > 0)
+      throw wrongInput(
+        'OP_INSTANCE_RECREATE_DISKS: disks are named: expected none, all of them are made on the other node',
+      );
+    const instance = refOf('instance_name', instance_name, instance_uuid);
+    return { instance, disks, nodes: elsewhere ? nodes : null };
+  },
+  summary: (given) => summary('OP_INSTANCE_RECREATE_DISKS', given.instance),
+  locks: (given, state) =>
+    given.nodes === null ? instanceLocks(state, given.instance) : moveLocks(state, given.instance, null),
+  async run(ctx: RunContext, given) {
+    if (given.nodes !== null) return makeElsewhere(ctx, given.instance, given.nodes);
+    const facts = await ctx.learn('facts', () => checked(ctx, given));
+    await awaitDown(ctx, facts);
+    const lost = await lostDisks(ctx, facts, given.disks);
+    for (const { template, spec } of lost) {
+      const undo = { verb: 'disk.remove', args: { template, disk: spec } } as const;
+      await ctx.step(`create-${spec.index}`, facts.owner.node, 'disk.create', { disk: spec.uuid }, { undo });
+    }
+    ctx.pointOfNoReturn();
+    const which = lost.map(({ spec }) => spec.index).join(', ');
+    await ctx.log(`made anew, and empty, of instance ${facts.name}: disk ${which}`);
+    return null;
+  },
+};
+
+async function makeElsewhere(ctx: RunContext, ref: string, nodes: readonly string[]): Promise<null> {
+  const plan = await ctx.learn('place', () => {
+    const instance = needInstance(ctx.state, ref);
+    const facts = instanceFacts(ctx.state, ref);
+    const refuse = (why: string) =>
+      new OpError('OpPrereqError', `instance ${facts.name} ${why}`, 'wrong_state');
+    if (facts.admin_state === 'up')
+      throw refuse(
+        `is up: expected it to be down; stop it first: skein instance shutdown --ignore-offline ${facts.name}`,
+      );
+    const disks = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
+    if (!isDataLost(instance, disks, (uuid) => ctx.state.get('nodes', uuid)))
+      throw refuse(
+        `has its disks on node ${facts.node_name}, and they are not given up: expected every node that has any of them to be vouched off (skein node vouch-off) and marked offline`,
+      );
+    const copies = instance.disk_template === 'mirror' ? 2 : 1;
+    if (nodes.length > 0 && nodes.length !== copies)
+      throw wrongInput(
+        `${nodes.length} nodes are given for disk template ${instance.disk_template}: expected ${copies}`,
+      );
+    return planPlace(ctx, instance, nodes);
+  });
+  const { facts, target } = plan;
+  const { epoch } = await makeThere(ctx, plan, false);
+  await ctx.log(
+    `instance ${facts.name} has empty disks on node ${target.name}, epoch ${epoch}; install it: skein instance reinstall ${facts.name}`,
+    'warning',
+  );
+  return null;
+}
+
+function checked(ctx: RunContext, { instance, disks }: RecreateParams): InstanceFacts {
+  const facts = instanceFacts(ctx.state, instance);
+  refuseUnlessDown(facts);
+  if (facts.disk_template === 'mirror')
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} has disk template mirror: expected file or sharedfile; a copy that is lost is made anew from the other one: skein instance replace-disks`,
+      'wrong_state',
+    );
+  const unknown = disks.find((index) => facts.disks[index] === undefined);
+  if (unknown === undefined && facts.disks.length > 0) return facts;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${facts.name} has no disk ${unknown ?? 0}: it has ${facts.disks.length}`,
+    'wrong_input',
+  );
+}
+
+/** @throws OpError where one that was named is there, or none is gone */
+async function lostDisks(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  wanted: readonly number[],
+): Promise<InstanceFacts['disks']> {
+  const lost: InstanceFacts['disks'][number][] = [];
+  for (const disk of facts.disks) {
+    const { uuid, index } = disk.spec;
+    if (wanted.length > 0 && !wanted.includes(index)) continue;
+    const { exists, path } = await ctx.step(`look-${index}`, facts.owner.node, 'disk.info', { disk: uuid });
+    if (!exists) lost.push(disk);
+    else if (wanted.length > 0)
+      throw new OpError(
+        'OpPrereqError',
+        `disk ${index} of instance ${facts.name} is there: ${path}: expected one that is gone`,
+        'wrong_state',
+      );
+  }
+  if (lost.length > 0) return lost;
+  throw new OpError('OpPrereqError', `instance ${facts.name} has all of its disks`, 'wrong_state');
+}

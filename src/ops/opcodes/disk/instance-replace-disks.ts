@@ -1,0 +1,225 @@
+/**
+ * Gives an instance with mirrored disks other second copies: on another node, or anew where they are. What counts until
+ * they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its host brings them up to date.
+ */
+
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { lastingProblem } from '../../disk-troubles.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
+import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  cluster_shared,
+  type InstanceFacts,
+  instance_ref,
+  instanceFacts,
+  moveLocks,
+  needInstance,
+  needNode,
+  refOf,
+} from '../common/lookup.ts';
+import { policyOfMove } from '../move/instance-failover.ts';
+import { isReserved, moveReservation } from '../move/reservation-move.ts';
+
+const parse = parser({
+  ...instance_ref,
+  mode: oneOf('replace_new_secondary', 'replace_on_secondary', 'replace_auto'),
+  remote_node: nullable(name),
+  remote_node_uuid: nullable(name),
+  iallocator: nullable(built_in_allocator),
+  // All of an instance's disks have their second copies on one node.
+  disks: optional(listOf(integer(0, 15), 16), []),
+  ignore_ipolicy: optional(flag, false),
+  early_release: { ...optional(flag, false), unused: true },
+  skein_repair: optional(flag, false),
+});
+
+const remove_timeout_ms = 120_000;
+
+interface ReplaceParams {
+  readonly instance: string;
+  readonly mode: 'replace_new_secondary' | 'replace_on_secondary' | 'replace_auto';
+  /** null with `replace_new_secondary`: one is chosen. */
+  readonly node: string | null;
+  readonly ignore_ipolicy: boolean;
+  /** Submitted because the host of the second copy is lost, or cannot write it: not done any more if that is over. */
+  readonly skein_repair: boolean;
+}
+
+interface Plan {
+  readonly facts: InstanceFacts;
+  /** null: there are no second copies. */
+  readonly from: string | null;
+  readonly to: { readonly uuid: string; readonly name: string };
+  /** What placement has to say of it; '' or absent: nothing. */
+  readonly warning?: string;
+  /** What it breaks of the policy of another group, and is not to be stopped by. */
+  readonly ignored?: string | null;
+}
+
+export const instanceReplaceDisks: Opcode<ReplaceParams> = {
+  id: 'OP_INSTANCE_REPLACE_DISKS',
+  version: 2,
+  parse(input) {
+    const {
+      instance_name,
+      instance_uuid,
+      mode,
+      remote_node,
+      remote_node_uuid,
+      iallocator,
+      disks,
+      ignore_ipolicy,
+      skein_repair,
+    } = parse(input);
+    const node = remote_node_uuid ?? remote_node;
+    if (mode !== 'replace_new_secondary' && (node !== null || iallocator !== null))
+      throw wrongInput(`OP_INSTANCE_REPLACE_DISKS: a node is given: expected none with mode ${mode}`);
+    if (node !== null && iallocator !== null)
+      throw wrongInput(
+        'OP_INSTANCE_REPLACE_DISKS: remote_node and iallocator are given: expected one of the two',
+      );
+    if (mode === 'replace_new_secondary' && disks.length > 0)
+      throw wrongInput(
+        'OP_INSTANCE_REPLACE_DISKS: disks are named: expected none, all of them go to the new node',
+      );
+    return {
+      instance: refOf('instance_name', instance_name, instance_uuid),
+      mode,
+      node,
+      ignore_ipolicy,
+      skein_repair,
+    };
+  },
+  summary: (given) => summary('OP_INSTANCE_REPLACE_DISKS', given.instance),
+  locks: (given, state) =>
+    state.count('instances') === 0 ? [cluster_shared] : moveLocks(state, given.instance, given.node),
+  async run(ctx: RunContext, given) {
+    if (given.mode === 'replace_auto') {
+      await ctx.learn('instance', () => needInstance(ctx.state, given.instance).uuid);
+      await ctx.log(
+        'second copies that fall behind are brought up to date by themselves: nothing is replaced',
+      );
+      return null;
+    }
+    if (given.mode === 'replace_new_secondary' && !given.skein_repair && isReserved(ctx, given.instance))
+      return moveReservation(ctx, { ...given, target: given.node }, 'second');
+    const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+    if (plan === null) {
+      await ctx.log(
+        'the host of the second copy is back, and has it brought up to date: nothing is replaced',
+      );
+      return null;
+    }
+    const { facts, from, to } = plan;
+    ctx.foretell({ target: to.uuid });
+    if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    const { problems } = await ctx.step('check', to.uuid, 'node.check', {
+      hypervisor: facts.hypervisor,
+      disk_template: facts.disk_template,
+      os: '',
+      memory_mib: 0,
+      hvparams: {},
+      nics: [],
+      ...(from === to.uuid ? {} : { new_disks: facts.disks }),
+    });
+    if (problems.length > 0)
+      throw new OpError(
+        'OpPrereqError',
+        `node ${to.name} cannot keep the second copy of instance ${facts.name}: ${problems.join('; ')}`,
+        'environment_error',
+      );
+    if (from === to.uuid) await removeFormer(ctx, facts, to);
+    await makeCopies(ctx, facts, to.uuid);
+    // From here on the former copy counts no more.
+    await ctx.commit('second', [
+      {
+        type: 'mirror-secondary',
+        time: ctx.wall(),
+        uuid: facts.uuid,
+        if_epoch: facts.owner.epoch,
+        node: to.uuid,
+      },
+    ]);
+    ctx.pointOfNoReturn();
+    await ctx.log(
+      `the second copy of instance ${facts.name} is on node ${to.name}; it counts once it is up to date (skein instance list -o name,mirror)`,
+    );
+    return null;
+  },
+};
+
+/**
+ * As long as the former files are there, and until the new ones are, the log knows of no second copy: what the guest's host
+ * copied to a file that is removed would be taken for what the new one has.
+ */
+async function removeFormer(
+  ctx: RunContext,
+  { uuid, name: instance, owner }: InstanceFacts,
+  to: Plan['to'],
+): Promise<void> {
+  await ctx.commit('without', [
+    { type: 'mirror-secondary', time: ctx.wall(), uuid, if_epoch: owner.epoch, node: null },
+  ]);
+  // Canceled now it would be left without.
+  ctx.pointOfNoReturn();
+  // Its host removes them, and says so, as it does when it was lost meanwhile.
+  const isGone = () =>
+    (ctx.state.get('instances', uuid)?.disks ?? []).every(
+      (disk) => ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) !== true,
+    );
+  const gone = await ctx.learn('gone', () =>
+    ctx.until(isGone, remove_timeout_ms, `node ${to.name} to remove its former copy`),
+  );
+  if (gone) return;
+  throw new OpError(
+    'OpExecError',
+    `node ${to.name} has not removed its copy of instance ${instance}, which has no second copy now; \`skein instance replace-disks -n ${to.name} ${instance}\` makes one when it has`,
+    'environment_error',
+  );
+}
+
+async function makeCopies(ctx: RunContext, facts: InstanceFacts, node: string): Promise<void> {
+  for (const { template, spec } of facts.disks) {
+    const undo = { verb: 'disk.remove', args: { template, disk: spec } } as const;
+    await ctx.step(`create-${spec.index}`, node, 'disk.create', { disk: spec.uuid }, { undo });
+  }
+}
+
+async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | null> {
+  const facts = instanceFacts(ctx.state, given.instance);
+  if (facts.disks.length === 0 || facts.disk_template !== mirror_template)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, which has second copies`,
+      'wrong_state',
+    );
+  const instance = needInstance(ctx.state, facts.uuid);
+  const nodes = ctx.state.get('disks', instance.disks[0] ?? '')?.mirror?.nodes ?? [];
+  const from = nodes.find((node) => node !== facts.owner.node) ?? null;
+  const mirrorOf = (disk: string) => ctx.state.get('disks', disk)?.mirror;
+  const fails = lastingProblem(instance, mirrorOf, ctx.ports.live(facts.owner.node)) !== null;
+  if (given.skein_repair && !fails && from !== null && ctx.ports.evidence(from) === null) return null;
+  if (given.mode === 'replace_on_secondary') {
+    if (from === null)
+      throw new OpError('OpPrereqError', `instance ${facts.name} has no second copies`, 'wrong_state');
+    const { uuid, name: node_name } = needUsableNode(needNode(ctx.state, from));
+    return { facts, from, to: { uuid, name: node_name } };
+  }
+  const named = given.node === null ? null : needNode(ctx.state, given.node);
+  // One that has not removed yet what it had might remove what is made.
+  const taken = [facts.owner.node, ...(facts.disks[0]?.others ?? [])];
+  if (named !== null && taken.includes(named.uuid))
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} has a copy on node ${named.name} already`,
+      'wrong_state',
+    );
+  const to = named === null ? await pickSecond(ctx, instance, taken) : needUsableNode(named);
+  const ignored = policyOfMove(ctx, facts, to, given.ignore_ipolicy || given.skein_repair);
+  const warning = await secondWarning(ctx, instance, to);
+  return { facts, from, to: { uuid: to.uuid, name: to.name }, ignored, warning };
+}

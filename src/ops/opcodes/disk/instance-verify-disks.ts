@@ -1,0 +1,63 @@
+/**
+ * Compares the copies of an instance's mirrored disks, byte by byte, while its guest runs, and fails naming what differs. It
+ * mends nothing: which copy is wrong no comparison tells. (Ours; Ganeti has nothing like it.)
+ */
+import type { RunContext } from '../../op-context.ts';
+import { parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
+
+const parse = parser({ ...instance_ref });
+
+export const instanceVerifyDisks: Opcode<{ readonly instance: string }> = {
+  id: 'OP_INSTANCE_VERIFY_DISKS',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid } = parse(input);
+    return { instance: refOf('instance_name', instance_name, instance_uuid) };
+  },
+  summary: (given) => summary('OP_INSTANCE_VERIFY_DISKS', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const { facts, disks } = await ctx.learn('plan', () => makePlan(ctx, given.instance));
+    const wrong: string[] = [];
+    for (const [index, disk] of disks.entries()) {
+      const found = await ctx.step(`compare-${index}`, facts.owner.node, 'disk.compare', { disk });
+      const { differing, differing_bytes, restless_bytes, compared_bytes } = found;
+      const places = differing.map(({ offset, length }) => `${offset} (${length} bytes)`).join(', ');
+      if (differing_bytes > 0) wrong.push(`disk ${index}: ${differing_bytes} bytes differ, at ${places}`);
+      else await ctx.log(`disk ${index}: both copies are the same, ${compared_bytes} bytes`);
+      if (restless_bytes > 0)
+        await ctx.log(
+          `disk ${index}: ${restless_bytes} bytes were written whenever they were looked at, and are not compared`,
+          'warning',
+        );
+    }
+    if (wrong.length === 0) return null;
+    throw new OpError(
+      'OpExecError',
+      `the copies of instance ${facts.name} are not the same: ${wrong.join('; ')}. If the one on node ${facts.node_name} is good, replace-disks --on-secondary makes the other anew`,
+      'wrong_state',
+    );
+  },
+};
+
+function makePlan({ state }: RunContext, ref: string) {
+  const facts = instanceFacts(state, ref);
+  const disks = facts.disks.map(({ spec }) => spec.uuid);
+  for (const [index, uuid] of disks.entries()) {
+    const mirror = state.get('disks', uuid)?.mirror;
+    if (mirror !== undefined && mirror.in_sync.length > 1) continue;
+    throw new OpError(
+      'OpPrereqError',
+      mirror === undefined
+        ? `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, which has two copies`
+        : `disk ${index} of instance ${facts.name} has one copy that is up to date: expected two`,
+      'wrong_state',
+    );
+  }
+  if (disks.length === 0)
+    throw new OpError('OpPrereqError', `instance ${facts.name} has no disks`, 'wrong_state');
+  return { facts, disks };
+}

@@ -1,0 +1,96 @@
+/**
+ * Disks that are to take the place of an instance's: made before any instance has them, complete when one log entry gives them
+ * to it. Each host that makes or has any is told of the former and the new ones, so that it removes by itself whichever no
+ * instance has when the job is over.
+ */
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import type { Command } from '../../../config/commands.ts';
+import type { Disk, Instance } from '../../../config/model.ts';
+import type { RunContext } from '../../op-context.ts';
+import { OpError, type PlacedDisk } from '../../types.ts';
+import { clusterOf, type InstanceFacts, needNode } from '../common/lookup.ts';
+import { planDisks } from '../instance/instance-spec.ts';
+import { diskHomeOf } from './sub-directory.ts';
+
+export type NewDisk = Extract<Command, { type: 'instance-disks' }>['disks'][number];
+
+/** As large as the instance's own, and called so; for use inside `learn`. `second`: uuid of the node of the second copies. */
+export function planNewDisks(
+  ctx: RunContext,
+  instance: Instance,
+  template: string,
+  node: string,
+  second: string | null,
+  sub_directory: string | null = null,
+): readonly NewDisk[] {
+  const disks = instance.disks.flatMap((uuid): Disk | readonly Disk[] => ctx.state.get('disks', uuid) ?? []);
+  if (template === mirror_template && disks.some(({ mode }) => mode === 'ro'))
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${instance.name} has a disk of mode ro: expected rw with the disk template mirror`,
+      'wrong_state',
+    );
+  const requests = disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
+  const nodes = second === null ? null : [node, second];
+  const home = { ...diskHomeOf(ctx.state, instance), ...(sub_directory !== null && { sub_directory }) };
+  return planDisks(clusterOf(ctx.state), template, home, requests, nodes, () => ctx.draw.uuid());
+}
+
+/** As the hosts are told of them. */
+export function placed(instance_name: string, disks: readonly NewDisk[]): readonly PlacedDisk[] {
+  return disks.map(({ uuid, size, mode, logical_id, dev_type }, index) => ({
+    template: dev_type,
+    spec: { uuid, instance_name, index, size, mode, logical_id },
+  }));
+}
+
+/**
+ * Makes them on `node`, and empty second copies on `second`. The second ones first: where the node finds them there too, both
+ * have the same storage.
+ * @param former what is copied to them, each to its own; null: they are empty, or that one is
+ */
+export async function makeNewDisks(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  disks: readonly PlacedDisk[],
+  node: string,
+  second: string | null,
+  former: readonly (PlacedDisk | null)[] | null,
+): Promise<void> {
+  const make = async (name: string, on: string, disk: PlacedDisk, from: PlacedDisk | null): Promise<void> => {
+    const undo = {
+      verb: 'disk.discard',
+      args: { disks: from === null ? [disk] : [disk, from] },
+    } as const;
+    await ctx.step(name, on, 'disk.make', { instance: facts.uuid, disk, from }, { undo });
+  };
+  if (second !== null) {
+    await checkStorage(ctx, 'check-second', facts, second, disks);
+    for (const disk of disks) await make(`make-second-${disk.spec.index}`, second, disk, null);
+  }
+  await checkStorage(ctx, 'check-storage', facts, node, disks);
+  for (const [at, disk] of disks.entries())
+    await make(`make-${disk.spec.index}`, node, disk, former?.[at] ?? null);
+}
+
+async function checkStorage(
+  ctx: RunContext,
+  name: string,
+  { name: instance, hypervisor }: InstanceFacts,
+  node: string,
+  new_disks: readonly PlacedDisk[],
+): Promise<void> {
+  const what = { hypervisor, disk_template: new_disks[0]!.template, os: '', memory_mib: 0 };
+  const { problems } = await ctx.step(name, node, 'node.check', {
+    ...what,
+    hvparams: {},
+    nics: [],
+    new_disks,
+  });
+  if (problems.length === 0) return;
+  throw new OpError(
+    'OpPrereqError',
+    `node ${needNode(ctx.state, node).name} cannot keep the new disks of instance ${instance}: ${problems.join('; ')}`,
+    'environment_error',
+  );
+}

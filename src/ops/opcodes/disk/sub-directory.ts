@@ -1,0 +1,27 @@
+/** An instance's `file_storage_dir`: a directory between the cluster's and its own. Only the paths of its disks record it. */
+import type { StateView } from '../../../config/api.ts';
+import type { Instance } from '../../../config/model.ts';
+import { name, type Param } from '../../params.ts';
+import { clusterOf } from '../common/lookup.ts';
+
+/** The parameter. */
+export const sub_directory: Param<string> = {
+  ...name,
+  expected: 'the name of one directory in the storage directory of the cluster, such as ssd',
+  read: (value) => (typeof value === 'string' && /^\w[\w.-]{0,254}$/.test(value) ? value : undefined),
+};
+
+/** What says where an instance's new disks go. */
+export interface DiskHome extends Pick<Instance, 'uuid' | 'name'> {
+  readonly sub_directory: string | null;
+}
+
+/** Further disks go where its first one is. */
+export function diskHomeOf(state: StateView, instance: Instance): DiskHome {
+  const first = state.get('disks', instance.disks[0] ?? '');
+  const cluster = clusterOf(state);
+  const base = first?.dev_type === 'sharedfile' ? cluster.shared_file_storage_dir : cluster.file_storage_dir;
+  const path = String(first?.logical_id[1]);
+  const parts = path.startsWith(`${base}/`) ? path.slice(base.length + 1).split('/') : [];
+  return { uuid: instance.uuid, name: instance.name, sub_directory: parts.length === 3 ? parts[0]! : null };
+}

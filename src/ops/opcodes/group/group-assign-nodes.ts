@@ -1,0 +1,104 @@
+/**
+ * Puts nodes into a group. Instances stay on their nodes; one whose two copies would come to be in different groups
+ * keeps the nodes from going, unless it is forced.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  cluster_shared,
+  findGroup,
+  findNode,
+  groupLock,
+  needGroup,
+  needNode,
+  nodeLock,
+} from '../common/lookup.ts';
+
+const parse = parser({
+  group_name: name,
+  force: optional(flag, false),
+  nodes: listOf(name, 1_000),
+  node_uuids: nullable(listOf(name, 1_000)),
+});
+
+interface AssignParams {
+  readonly group: string;
+  readonly force: boolean;
+  readonly nodes: readonly string[];
+}
+
+export const groupAssignNodes: Opcode<AssignParams> = {
+  id: 'OP_GROUP_ASSIGN_NODES',
+  version: 1,
+  parse(input) {
+    const { group_name, force, nodes, node_uuids } = parse(input);
+    const refs = node_uuids ?? nodes;
+    if (refs.length === 0) throw wrongInput('OP_GROUP_ASSIGN_NODES: nodes is []: expected at least one');
+    return { group: group_name, force, nodes: refs };
+  },
+  summary: (given) => summary('OP_GROUP_ASSIGN_NODES', given.group),
+  locks(given, state) {
+    const nodes = given.nodes.map((ref) => findNode(state, ref)?.uuid ?? ref);
+    const left = nodes.flatMap((uuid) => state.get('nodes', uuid)?.group ?? []);
+    return [
+      cluster_shared,
+      ...[findGroup(state, given.group)?.uuid ?? given.group, ...left].map((uuid) => groupLock(uuid, true)),
+      ...nodes.map((uuid) => nodeLock(uuid, true)),
+    ];
+  },
+  async run(ctx: RunContext, given) {
+    const plan = await ctx.learn('plan', () => {
+      const group = needGroup(ctx.state, given.group).uuid;
+      const nodes = given.nodes
+        .map((ref) => needNode(ctx.state, ref))
+        .filter((node) => node.group !== group)
+        .map(({ uuid }) => uuid);
+      const before = splitInstances(ctx.state, nodes, new Map());
+      const after = splitInstances(ctx.state, nodes, new Map(nodes.map((uuid) => [uuid, group])));
+      const split = after.filter((each) => !before.includes(each));
+      if (split.length > 0 && !given.force)
+        throw new OpError(
+          'OpExecError',
+          `the copies of these instances would be in different groups, and force was not given: ${split.join(', ')}`,
+          'wrong_state',
+        );
+      return { group, nodes, split };
+    });
+    if (plan.nodes.length === 0) return null;
+    await ctx.commit(
+      'assign',
+      plan.nodes.map((uuid) => ({
+        type: 'node-set',
+        time: ctx.wall(),
+        uuid,
+        changes: { group: plan.group },
+      })),
+    );
+    if (plan.split.length > 0)
+      await ctx.log(
+        `the copies of these instances are in different groups now: ${plan.split.join(', ')}`,
+        'warning',
+      );
+    return null;
+  },
+};
+
+/** Names of instances with a copy on one of `nodes`, and copies in more than one group. @param moved groups of nodes that are to change theirs */
+function splitInstances(
+  state: StateView,
+  nodes: readonly string[],
+  moved: ReadonlyMap<string, string>,
+): readonly string[] {
+  const split = new Set<string>();
+  for (const { instance, mirror } of nodes.flatMap((uuid) => state.find('disks', `copy ${uuid}`))) {
+    const groups = new Set(
+      (mirror?.nodes ?? []).map((uuid) => moved.get(uuid) ?? state.get('nodes', uuid)?.group),
+    );
+    if (groups.size > 1) split.add(state.get('instances', instance)?.name ?? instance);
+  }
+  return [...split];
+}

@@ -1,0 +1,107 @@
+/**
+ * Takes every instance of a node group into another, each by a job of its own. One after the other, and each is placed when
+ * its turn comes: it then sees the room that those before it took. One that cannot go does not keep the others.
+ * The job ends well only if nothing is left, not even a second copy.
+ */
+import type { StateView } from '../../../config/api.ts';
+import { runChild } from '../../child-jobs.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, listOf, name, nullable, optional, parser } from '../../params.ts';
+import { built_in_allocator } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { findGroup, needGroup } from '../common/lookup.ts';
+import { planChangeOfGroup, targetGroups } from '../move/instance-change-group.ts';
+
+const parse = parser({
+  group_name: name,
+  target_groups: nullable(listOf(name, 1_000)),
+  force_failover: optional(flag, false),
+  sequential: { ...optional(flag, false), unused: true },
+  early_release: { ...optional(flag, false), unused: true },
+  iallocator: { ...nullable(built_in_allocator), unused: true },
+});
+
+type EvacuateParams = ReturnType<typeof parse>;
+
+export const groupEvacuate: Opcode<EvacuateParams> = {
+  id: 'OP_GROUP_EVACUATE',
+  version: 1,
+  waits_for_jobs: true,
+  parse,
+  summary: (given) => summary('OP_GROUP_EVACUATE', given.group_name),
+  // Not the big lock: whoever waited for that would keep the moves from it.
+  locks: ({ group_name }, state) => [
+    { name: `evacuation/${findGroup(state, group_name)?.uuid ?? group_name}`, exclusive: true },
+  ],
+  async run(ctx: RunContext, given) {
+    const { group, instances } = await ctx.learn('instances', () => {
+      const found = needGroup(ctx.state, given.group_name);
+      targetGroups(ctx, found, given.target_groups);
+      const there = ctx.state
+        .list('nodes')
+        .filter((node) => node.group === found.uuid)
+        .flatMap(({ uuid }) => [
+          ...ctx.state.find('instances', `owner ${uuid}`),
+          ...ctx.state
+            .find('disks', `copy ${uuid}`)
+            .flatMap((disk) => ctx.state.get('instances', disk.instance) ?? []),
+        ])
+        .sort((a, b) => (a.uuid < b.uuid ? -1 : 1));
+      return { group: found.uuid, instances: [...new Map(there.map((each) => [each.uuid, each.name]))] };
+    });
+    await ctx.log(`${instances.length} instances are to leave group ${given.group_name}`);
+    const jobs: (readonly [true, number])[] = [];
+    let failed = 0;
+    for (const [uuid, instance] of instances) {
+      const end = await move(ctx, given, uuid, group);
+      if (typeof end === 'number') jobs.push([true, end]);
+      if (typeof end !== 'string') continue;
+      failed += 1;
+      await ctx.log(`instance ${instance}: ${end}`, 'warning');
+    }
+    if (failed === 0) return { jobs };
+    throw new OpError(
+      'OpExecError',
+      `${failed} of ${instances.length} instances have not left group ${given.group_name}; why: skein job info ${ctx.job}`,
+    );
+  },
+};
+
+function isIn(state: StateView, instance: string, group: string): boolean {
+  return state.get('nodes', state.get('instances', instance)?.owner.node ?? '')?.group === group;
+}
+
+/** Why an instance that runs elsewhere has not left the group; null: it has. */
+function copyLeft(state: StateView, instance: string, group: string): string | null {
+  const holder = (state.get('instances', instance)?.disks ?? [])
+    .flatMap((uuid) => state.get('disks', uuid)?.mirror?.nodes ?? [])
+    .map((uuid) => state.get('nodes', uuid))
+    .find((node) => node?.group === group);
+  return holder
+    ? `its second copy is on node ${holder.name}: skein instance replace-disks --new-secondary NODE`
+    : null;
+}
+
+/** To the job that did it, or to why it was not done; null: it has left meanwhile. */
+async function move(
+  ctx: RunContext,
+  given: EvacuateParams,
+  instance: string,
+  group: string,
+): Promise<number | string | null> {
+  const plan = await ctx.learn(`plan-${instance}`, async () => {
+    try {
+      if (!isIn(ctx.state, instance, group)) return copyLeft(ctx.state, instance, group);
+      return await planChangeOfGroup(ctx, { ...given, instance });
+    } catch (error) {
+      if (error instanceof OpError) return error.message;
+      throw error;
+    }
+  });
+  if (plan === null || typeof plan === 'string') return plan;
+  await ctx.log(`instance ${plan.instance} goes to node ${plan.node} of group ${plan.group}`);
+  const why = `evacuation ${ctx.job} of group ${given.group_name}`;
+  const { job, problem } = await runChild(ctx, instance, plan.op, why);
+  return problem === null ? job : `job ${job} failed: ${problem}`;
+}

@@ -1,0 +1,33 @@
+/** Gives a node group another name. */
+
+import { checkNewName } from '../../../config/validate.ts';
+import type { RunContext } from '../../op-context.ts';
+import { name, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared, findGroup, groupLock, needGroup } from '../common/lookup.ts';
+
+const parse = parser({ group_name: name, new_name: name });
+
+export const groupRename: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_GROUP_RENAME',
+  version: 1,
+  parse(input) {
+    const given = parse(input);
+    const wrong = checkNewName(given.new_name);
+    if (wrong !== null) throw wrongInput(`OP_GROUP_RENAME: ${wrong}`);
+    return given;
+  },
+  summary: (given) => summary('OP_GROUP_RENAME', given.group_name),
+  locks: (given, state) => [
+    cluster_shared,
+    groupLock(findGroup(state, given.group_name)?.uuid ?? given.group_name, true),
+  ],
+  async run(ctx: RunContext, given) {
+    const uuid = await ctx.learn('group', () => needGroup(ctx.state, given.group_name).uuid);
+    await ctx.commit('rename', [
+      { type: 'group-set', time: ctx.wall(), uuid, changes: { name: given.new_name } },
+    ]);
+    return given.new_name;
+  },
+};

@@ -1,0 +1,98 @@
+/** Changes parameters of a node group. Parameter sets are merged; the value `default` takes one setting back. */
+
+import type { Command } from '../../../config/commands.ts';
+import type { NodeGroup, Params } from '../../../config/model.ts';
+import type { RunContext } from '../../op-context.ts';
+import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../../params.ts';
+import { newViolators, violators } from '../../policy-check.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from '../common/ipolicy-change.ts';
+import { cluster_shared, clusterOf, findGroup, groupLock, needGroup } from '../common/lookup.ts';
+import {
+  changedParams,
+  checkDiskParamSets,
+  checkNdParams,
+  mergeByName,
+  mergeParams,
+  type ParamSets,
+} from '../common/param-check.ts';
+import { changedState, type StateChange, state_params } from '../common/static-state.ts';
+
+const parse = parser({
+  group_name: name,
+  alloc_policy: nullable(oneOf('preferred', 'last_resort', 'unallocable')),
+  ipolicy: nullable(ipolicyChange),
+  ndparams: nullable(params),
+  diskparams: nullable(paramsByName),
+  ...state_params,
+});
+
+interface GroupParams extends StateChange {
+  readonly group: string;
+  readonly alloc_policy: NodeGroup['alloc_policy'] | null;
+  readonly ipolicy: IPolicyChange | null;
+  readonly ndparams: Params | null;
+  readonly diskparams: ParamSets | null;
+}
+
+type Changes = Extract<Command, { type: 'group-set' }>['changes'];
+
+export const groupSetParams: Opcode<GroupParams> = {
+  id: 'OP_GROUP_SET_PARAMS',
+  version: 1,
+  parse(input) {
+    const { group_name, alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state } = parse(input);
+    if ([alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state].every((given) => given === null))
+      throw wrongInput(
+        'OP_GROUP_SET_PARAMS: nothing to change: expected at least one of alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state',
+      );
+    return {
+      group: group_name,
+      hv_state,
+      disk_state,
+      alloc_policy,
+      ipolicy,
+      ndparams: ndparams && checkNdParams(ndparams),
+      diskparams: diskparams && checkDiskParamSets(diskparams),
+    };
+  },
+  summary: (given) => summary('OP_GROUP_SET_PARAMS', given.group),
+  locks: (given, state) => [
+    cluster_shared,
+    groupLock(findGroup(state, given.group)?.uuid ?? given.group, true),
+  ],
+  async run(ctx: RunContext, given) {
+    const plan = await ctx.learn('plan', () => {
+      const group = needGroup(ctx.state, given.group);
+      const changes = changesOf(group, given);
+      const cluster = clusterOf(ctx.state);
+      const after = violators(ctx.state, cluster, (uuid) =>
+        uuid === group.uuid ? { ...group, ...changes } : ctx.state.get('groups', uuid),
+      );
+      return { uuid: group.uuid, changes, warning: newViolators(violators(ctx.state, cluster), after) };
+    });
+    await ctx.commit('set', [
+      { type: 'group-set', time: ctx.wall(), uuid: plan.uuid, changes: plan.changes },
+    ]);
+    if (plan.warning !== null) await ctx.log(plan.warning, 'warning');
+    return [
+      ...(given.alloc_policy === null ? [] : [['alloc_policy', given.alloc_policy] as const]),
+      ...Object.entries(given.ipolicy ?? {}).map(([key, value]) => [`ipolicy/${key}`, value] as const),
+      ...changedParams('ndparams', given.ndparams ?? {}),
+      ...Object.entries(given.diskparams ?? {}).flatMap(([template, set]) =>
+        changedParams(`diskparams/${template}`, set),
+      ),
+    ];
+  },
+};
+
+function changesOf(group: NodeGroup, given: GroupParams): Changes {
+  return {
+    ...changedState(group, given),
+    ...(given.alloc_policy === null ? {} : { alloc_policy: given.alloc_policy }),
+    ...(given.ipolicy === null ? {} : { ipolicy: changedGroupIPolicy(group.ipolicy ?? {}, given.ipolicy) }),
+    ...(given.ndparams === null ? {} : { ndparams: mergeParams(group.ndparams, given.ndparams) }),
+    ...(given.diskparams === null ? {} : { diskparams: mergeByName(group.diskparams, given.diskparams) }),
+  };
+}

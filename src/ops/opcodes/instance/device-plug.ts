@@ -1,0 +1,151 @@
+/**
+ * When the guest of an instance gets and loses what `instance modify` changes of its disks and NICs: while it runs, if its
+ * hypervisor can do that, or at its next start. What it is to lose then stays reserved until it has ended
+ * (src/config/apply/apply-retired.ts).
+ */
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { levelHas } from '../../../config/levels.ts';
+import type { RunContext } from '../../op-context.ts';
+import { type NodeVerbs, OpError } from '../../types.ts';
+import { clusterOf, factsOfAny, type InstanceFacts } from '../common/lookup.ts';
+import { type DeviceChange, gives, takes } from './device-changes.ts';
+
+export interface PlugWish {
+  /** null: as if it were true, which is Ganeti's default since 3.1. */
+  readonly hotplug: boolean | null;
+  readonly hotplug_if_possible: boolean;
+}
+
+interface Changes {
+  readonly disks: readonly DeviceChange[];
+  readonly nics: readonly DeviceChange[];
+}
+
+export interface Plugging {
+  /** `down`: it has no guest, which is to be made sure of. */
+  readonly when: 'now' | 'next-start' | 'down';
+  /** A NIC may get another bridge while the guest keeps it. */
+  readonly reconnects: boolean;
+}
+
+const later: Plugging = { when: 'next-start', reconnects: false };
+const down: Plugging = { when: 'down', reconnects: false };
+
+type PlugChange = NodeVerbs['instance.may-plug']['args']['change'];
+
+const names_only = ({ verb, fields }: DeviceChange): boolean =>
+  verb === 'modify' && Object.keys(fields).every((key) => key === 'name');
+
+/** Whether a guest is not concerned at all. */
+export const areNamesOnly = ({ disks, nics }: Changes): boolean => [...disks, ...nics].every(names_only);
+
+/** Of a disk that stays, the mode may change: that waits for the next start. */
+function changeOf({ disks, nics }: Changes): PlugChange {
+  const all = [...disks, ...nics];
+  return {
+    disks: disks.some(({ verb }) => verb !== 'modify'),
+    nics: nics.some((change) => !names_only(change)),
+    more: Math.max(0, all.filter(gives).length - all.filter(takes).length),
+  };
+}
+
+const stopFirst = (name: string): string => `stop it first: skein instance shutdown ${name}`;
+
+function refusal({ name }: InstanceFacts, why: string): OpError {
+  return new OpError('OpPrereqError', `instance ${name} is up: ${why}; ${stopFirst(name)}`, 'wrong_state');
+}
+
+/** Asks its host, if its guest runs. @throws OpError where what is asked for can be neither now nor at the next start */
+export async function whenToPlug(
+  ctx: RunContext,
+  instance: string,
+  given: Changes & PlugWish,
+): Promise<Plugging> {
+  if (areNamesOnly(given)) return down;
+  const facts = await ctx.learn('guest', () => ({
+    ...factsOfAny(ctx.state, instance),
+    may_retire: levelHas(clusterOf(ctx.state).feature_level, 'devices-retire'),
+  }));
+  if (facts.admin_state !== 'up') return down;
+  const change = changeOf(given);
+  if (!change.disks && !change.nics) return later;
+  const mirrored = change.disks && facts.disk_template === mirror_template;
+  // Its mirror would have to end under the guest, which may keep the disk all the same, and write on.
+  if (mirrored && given.disks.some(takes))
+    throw refusal(facts, 'a mirrored disk is not taken from a guest that runs');
+  const { hotplug, hotplug_if_possible } = given;
+  const must = hotplug ?? !hotplug_if_possible;
+  const { problem, able = [] } =
+    must || hotplug_if_possible ? await askHost(ctx, facts, change) : { problem: 'hotplug is not wanted' };
+  const too_old = mirrored && problem === null && !able.includes('mirrored');
+  if (problem === null && !too_old) return { when: 'now', reconnects: able.includes('reconnect') };
+  const loses = [...given.disks, ...given.nics].some(takes);
+  const takes_away = loses || given.nics.some((each) => each.verb === 'modify' && !names_only(each));
+  if (takes_away && !facts.may_retire)
+    throw refusal(
+      facts,
+      `what its guest has cannot be taken from it or changed now (${problem}), and a change at its next start needs feature level 3 (skein cluster upgrade)`,
+    );
+  // The log would wait for copies that nobody makes.
+  if (mirrored)
+    throw refusal(
+      facts,
+      `a mirrored disk comes at once or not at all (${problem ?? 'its node has an earlier version'})`,
+    );
+  if (must)
+    throw refusal(
+      facts,
+      `nothing can be plugged into its guest now (${problem}); with --hotplug-if-possible it has it at its next start; otherwise`,
+    );
+  await ctx.log(`not plugged into the running guest: ${problem}`);
+  return later;
+}
+
+function askHost(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  change: PlugChange,
+): Promise<NodeVerbs['instance.may-plug']['result']> {
+  const { uuid: instance, name, hypervisor, owner } = facts;
+  const asked = { instance, name, hypervisor, change };
+  return ctx.step('may-plug', owner.node, 'instance.may-plug', asked);
+}
+
+/**
+ * Before the log takes them from the instance. Undone, the guest has them again.
+ * @param cables NICs that it keeps, on another bridge from then on
+ */
+export async function unplug(
+  ctx: RunContext,
+  { uuid: instance, owner }: InstanceFacts,
+  devices: readonly string[],
+  cables: readonly string[],
+): Promise<void> {
+  if (devices.length + cables.length === 0) return;
+  const { epoch } = owner;
+  const args = { instance, epoch, devices, ...(cables.length === 0 ? {} : { cables }) };
+  const undo = {
+    verb: 'instance.plug',
+    args: { instance, epoch, devices: [...devices, ...cables] },
+  } as const;
+  await ctx.step('unplug', owner.node, 'instance.unplug', args, { undo });
+}
+
+/** After the log has given them to the instance: whatever goes wrong here, it has them at its next start. */
+export async function plug(
+  ctx: RunContext,
+  { uuid: instance, name, owner }: InstanceFacts,
+  devices: readonly string[],
+): Promise<void> {
+  if (devices.length === 0) return;
+  const args = { instance, epoch: owner.epoch, devices };
+  try {
+    await ctx.step('plug', owner.node, 'instance.plug', args, { tolerate_lost: true });
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    throw new OpError(
+      'OpExecError',
+      `instance ${name} has what it was to get, but its guest only from its next start on (skein instance reboot): ${error.message}`,
+    );
+  }
+}

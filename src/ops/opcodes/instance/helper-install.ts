@@ -1,0 +1,79 @@
+/**
+ * An OS definition that has `create_untrusted` is not run on the host: the new instance is booted once from the cluster's
+ * `install_image`, which fetches the definition over the NIC of instance communication.
+ */
+import type { Params } from '../../../config/model.ts';
+import { communication_link } from '../../../drivers/types.ts';
+import type { RunContext } from '../../op-context.ts';
+import { integer, nullable, wrongInput } from '../../params.ts';
+import { clusterOf } from '../common/lookup.ts';
+import { communicates } from './communication.ts';
+import type { Plan } from './instance-create.ts';
+import { sealedOsParams } from './os-check.ts';
+import { checkHelperImage } from './os-image.ts';
+
+/** Ganeti's. */
+const default_startup_s = 300;
+const default_shutdown_s = 7_200;
+
+/** Of OP_INSTANCE_CREATE. */
+export const helper_timeouts = {
+  helper_startup_timeout: nullable(integer(1, 86_400)),
+  helper_shutdown_timeout: nullable(integer(1, 86_400)),
+};
+
+/** Seconds: until the helper has fetched the definition, and from then until it has powered off. */
+export interface HelperTimeouts {
+  readonly helper_startup_timeout: number | null;
+  readonly helper_shutdown_timeout: number | null;
+}
+
+interface HelperPlan {
+  readonly helper: { readonly id: string; readonly image: string };
+  /** uuid of the NIC that it is served on. */
+  readonly nic: string;
+}
+
+/** For use inside `learn`, before anything is made. @throws OpError where no helper can install */
+export function planHelper(ctx: RunContext, { instance, nics, hvparams, reserved }: Plan): HelperPlan {
+  const { install_image: image, instance_communication_network } = clusterOf(ctx.state);
+  const lacks = (what: string) =>
+    wrongInput(`OS ${instance.os} has create_untrusted, which a helper guest runs: expected ${what}`);
+  // Were it undone, the next commit would start a second guest of this uuid under epoch 1.
+  if (reserved) throw lacks('an instance that was not reserved, or no_install');
+  if (!image) throw lacks('gnt-cluster modify --install-image first');
+  if (!instance_communication_network)
+    throw lacks('gnt-cluster modify --instance-communication-network first');
+  if (instance.hypervisor !== 'kvm') throw lacks(`the hypervisor kvm, not ${instance.hypervisor}`);
+  const nic = instance.nics.find(
+    (each, at) =>
+      communicates(each) &&
+      each.ip !== null &&
+      nics[at]?.mode === 'routed' &&
+      nics[at].link === communication_link,
+  );
+  if (nic === undefined)
+    throw lacks(`instance_communication (-c yes), on the routed link ${communication_link}`);
+  checkHelperImage('install_image', image, instance.name, hvparams);
+  return { helper: { id: ctx.draw.uuid(), image }, nic: nic.uuid };
+}
+
+/** Its guest is down before and after. */
+export async function installByHelper(
+  ctx: RunContext,
+  { uuid, name, hypervisor, primary_node, os }: Plan['instance'],
+  { helper, nic }: HelperPlan,
+  given: HelperTimeouts & { readonly osparams_secret: Params | null; readonly force_variant: boolean },
+): Promise<void> {
+  await ctx.log(`installing ${os} in a helper guest that boots ${helper.image}`);
+  const install = {
+    nic,
+    startup_ms: (given.helper_startup_timeout ?? default_startup_s) * 1000,
+    ...sealedOsParams(given.osparams_secret),
+    ...(given.force_variant && { force_variant: true as const }),
+  };
+  const timeout_ms = (given.helper_shutdown_timeout ?? default_shutdown_s) * 1000;
+  const args = { instance: uuid, epoch: 1, helper, timeout_ms, shutdown_ms: 0, install };
+  const undo = { verb: 'helper.end', args: { name, hypervisor, id: helper.id } } as const;
+  await ctx.step('install', primary_node, 'helper.run', args, { undo });
+}

@@ -1,0 +1,183 @@
+/**
+ * Plans the making of a forthcoming instance, as it was reserved. Its disks get uuids of their own with each try: what one
+ * that failed has left on a lost host is a leftover like any other, and never taken for them.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { StateView } from '../../../config/api.ts';
+import type { Instance, Params } from '../../../config/model.ts';
+import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '../../../config/params.ts';
+import { addressesOf, isWish } from '../../../config/pool.ts';
+import type { RunContext } from '../../op-context.ts';
+import { shorten, wrongInput } from '../../params.ts';
+import { admitReserved, needUsableNode } from '../../planning/pick-node.ts';
+import { type InstanceBackup, OpError } from '../../types.ts';
+import { disksOf } from '../backup/instance-import.ts';
+import {
+  clusterOf,
+  findInstance,
+  groupOfNode,
+  needGroup,
+  needInstance,
+  needNetwork,
+  needNode,
+  refuseBlacklisted,
+} from '../common/lookup.ts';
+import { checkHvParams } from '../common/param-check.ts';
+import { type NewDisk, planNewDisks } from '../disk/new-disks.ts';
+import { diskHomeOf } from '../disk/sub-directory.ts';
+import { communicates } from './communication.ts';
+import type { CreateParams, Plan } from './instance-create.ts';
+import { osParamTexts } from './os-check.ts';
+import { osImageIn } from './os-image.ts';
+
+/** For use inside `learn`. The OS and its parameters may be given only now. */
+export async function planCommit(ctx: RunContext, given: CreateParams): Promise<Plan> {
+  const { state } = ctx;
+  const cluster = clusterOf(state);
+  const found = findInstance(state, given.name);
+  if (!found)
+    throw wrongInput(`there is no instance ${shorten(given.name)}: expected a forthcoming one with commit`);
+  if (!found.forthcoming)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${found.name} is made already: expected a forthcoming one with commit`,
+      'wrong_state',
+    );
+  const had = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  refuseOtherwise(state, given, found, had);
+  refuseRecovered(found);
+  const node = needUsableNode(needNode(state, found.owner.node));
+  const second = had[0]?.mirror?.nodes[1] ?? null;
+  if (second !== null) needUsableNode(needNode(state, second));
+  const os = given.os_type ?? found.os;
+  const osparams = { ...found.osparams, ...given.osparams };
+  if (os === '' && osImageIn(osparams) === '' && given.install && had.length > 0)
+    throw wrongInput(
+      `instance ${found.name} was reserved without an OS: expected os_type (-o), the OS parameter os-image, or no_install`,
+    );
+  refuseBlacklisted(cluster, os);
+  const disks = planNewDisks(ctx, found, found.disk_template, node.uuid, second);
+  const entered = asEntered(found);
+  const osparams_private = { ...found.osparams_private, ...osParamTexts(given.osparams_private ?? {}) };
+  const instance = {
+    ...entered,
+    os,
+    osparams,
+    ...(Object.keys(osparams_private).length > 0 && { osparams_private }),
+    disks: disks.map(({ uuid }) => uuid),
+  };
+  return {
+    instance,
+    disks,
+    reserved: {
+      instance: { ...entered, forthcoming: true },
+      disks: had.map((disk, at) => ({ ...disks[at]!, uuid: disk.uuid, logical_id: disk.logical_id })),
+    },
+    node_name: node.name,
+    boot: node.boot,
+    memory_mib: fillBeParams(cluster, instance).maxmem,
+    hvparams: fillHvParams(cluster, instance),
+    nics: found.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(state, node.uuid))),
+    ignored: null,
+    warning: given.start ? await admitReserved(ctx, found) : '',
+  };
+}
+
+/** A backup gives a reservation its data, and its OS if that has none. @throws OpError where the disks do not hold it */
+export function intoReserved(state: StateView, asked: CreateParams, backup: InstanceBackup): CreateParams {
+  const found = needInstance(state, asked.name);
+  const disks = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  if (disks.length < backup.disks.length)
+    throw wrongInput(
+      `${disks.length} disks are reserved: expected at least the ${backup.disks.length} of the backup`,
+    );
+  disksOf(
+    disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name })),
+    backup,
+  );
+  if (found.os !== '' || asked.os_type !== null) return asked;
+  return {
+    ...asked,
+    os_type: backup.os,
+    osparams: { ...backup.osparams, ...found.osparams, ...asked.osparams },
+    osparams_private: { ...backup.osparams_private, ...found.osparams_private, ...asked.osparams_private },
+  };
+}
+
+/** @throws OpError for a reservation that must not be entered anew */
+export function refuseRecovered(found: Instance): void {
+  // Only a recovery names epochs of one. The entries that it lost may have made it, and started a guest under epoch 1.
+  if (found.last_epoch !== undefined)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${found.name} was reserved before the cluster was recovered, and may have been made since: add it anew after skein instance remove ${found.name}`,
+      'wrong_state',
+    );
+}
+
+/** What `instance-add` takes of it; not that it is forthcoming. */
+export function asEntered(instance: Instance): Plan['instance'] {
+  const { uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams } = instance;
+  const { osparams_private, admin_state, admin_state_source, disk_template, disks, nics } = instance;
+  return {
+    ...{ uuid, name, tags, primary_node, os, hypervisor, hvparams, beparams, osparams },
+    ...{ admin_state, admin_state_source, disk_template, disks, nics },
+    ...(osparams_private && { osparams_private }),
+  };
+}
+
+/** Ganeti's clients say everything once more. @throws OpError where that is not what was reserved */
+function refuseOtherwise(
+  state: StateView,
+  given: CreateParams,
+  found: Instance,
+  disks: readonly NewDisk[],
+): void {
+  function same(what: string, asked: unknown, reserved: unknown): void {
+    if (asked === null || isDeepStrictEqual(asked, reserved)) return;
+    throw wrongInput(
+      `${what} is ${shorten(asked)}: expected ${shorten(reserved ?? null)}, as it was reserved; leave it out, or reserve anew after skein instance remove ${found.name}`,
+    );
+  }
+  function sameParams(what: string, asked: Params, reserved: Params): void {
+    for (const [key, value] of Object.entries(asked)) same(`${what}: ${key}`, value, reserved[key]);
+  }
+  function among(what: string, asked: readonly string[], reserved: readonly string[]): void {
+    if (asked.some((each) => !reserved.includes(each))) same(what, asked, reserved);
+  }
+  const cluster = clusterOf(state);
+  const group = groupOfNode(state, found.owner.node);
+  const nodeName = (ref: string | null) => ref && needNode(state, ref).name;
+  same('pnode', nodeName(given.pnode), nodeName(found.owner.node));
+  same('snode', nodeName(given.snode), nodeName(disks[0]?.mirror?.nodes[1] ?? null));
+  same('group_name', given.group_name && needGroup(state, given.group_name).name, group?.name);
+  same('disk_template', given.disk_template, found.disk_template);
+  same('hypervisor', given.hypervisor, found.hypervisor);
+  if (disks.length > 0)
+    same('file_storage_dir', given.file_storage_dir, diskHomeOf(state, found).sub_directory);
+  sameParams('beparams', withoutMemoryAlias(given.beparams), { ...fillBeParams(cluster, found) });
+  sameParams('hvparams', checkHvParams(found.hypervisor, given.hvparams), fillHvParams(cluster, found));
+  among('tags', given.tags, found.tags);
+  same('the number of disks', given.disks.length || null, disks.length);
+  for (const [at, asked] of given.disks.entries()) {
+    const { size, mode, name } = disks[at]!;
+    sameParams(`disk ${at}`, { ...asked }, { size_mib: size, mode, name });
+  }
+  same('instance_communication', given.instance_communication || null, found.nics.some(communicates));
+  const nics = given.nics.some(communicates) ? found.nics : found.nics.filter((nic) => !communicates(nic));
+  same('the number of NICs', given.skein_no_nics ? 0 : given.nics.length || null, nics.length);
+  for (const [at, { mac, name, network, ips, nicparams }] of given.nics.entries()) {
+    const nic = nics[at]!;
+    sameParams(
+      `nic ${at}`,
+      { ...nicparams, mac, name, network: network && needNetwork(state, network).uuid },
+      { ...fillNicParams(cluster, nic, group), mac: nic.mac, name: nic.name, network: nic.network },
+    );
+    among(
+      `nic ${at}: ip`,
+      ips.filter((ip) => !isWish(ip)),
+      addressesOf(nic),
+    );
+  }
+}

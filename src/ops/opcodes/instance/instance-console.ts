@@ -1,0 +1,41 @@
+/** Tells how to get to a guest's console, in the form that Ganeti's clients act on. */
+import { fillHvParams } from '../../../config/params.ts';
+import { consoleData } from '../../console-data.ts';
+import type { RunContext } from '../../op-context.ts';
+import { parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { clusterOf, instance_ref, needInstance, needNode, refOf } from '../common/lookup.ts';
+
+const parse = parser({ ...instance_ref });
+
+export const instanceConsole: Opcode<string> = {
+  id: 'OP_INSTANCE_CONSOLE',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid } = parse(input);
+    return refOf('instance_name', instance_name, instance_uuid);
+  },
+  summary: (given) => summary('OP_INSTANCE_CONSOLE', given),
+  locks: () => [],
+  run({ state, ports }: RunContext, given) {
+    const instance = needInstance(state, given);
+    const { name, uuid, owner, admin_state } = instance;
+    const node = needNode(state, owner.node);
+    if (node.offline)
+      throw new OpError(
+        'OpPrereqError',
+        `node ${node.name} of instance ${name} is marked offline`,
+        'wrong_state',
+      );
+    const live = ports.live(owner.node);
+    const guest = live?.guests.find((each) => each.uuid === uuid);
+    // Whoever has just begun to lead knows nothing yet: the node has the last word.
+    if (live !== undefined && guest === undefined) {
+      const status = admin_state === 'up' ? 'ERROR_down' : `ADMIN_${admin_state}`;
+      throw new OpError('OpExecError', `instance ${name} is not running (state ${status})`);
+    }
+    const hvparams = fillHvParams(clusterOf(state), instance);
+    return Promise.resolve(consoleData(instance, hvparams, node.name, guest?.screen_port));
+  },
+};

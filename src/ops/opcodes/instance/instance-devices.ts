@@ -1,0 +1,374 @@
+/**
+ * Disks and NICs that an instance gets, loses, or has otherwise from now on. New disks are made before one log entry has them
+ * be the instance's; those that it loses are removed after that. A guest that runs has let go of those before, and gets what is
+ * new after it (device-plug.ts).
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Attached, Detached } from '../../../config/apply/apply-detached.ts';
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import type { Command } from '../../../config/commands.ts';
+import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
+import { fillNicParams } from '../../../config/params.ts';
+import { addressesOf } from '../../../config/pool.ts';
+import type { NicLink } from '../../../drivers/types.ts';
+import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
+import type { RunContext } from '../../op-context.ts';
+import { shorten, wrongInput } from '../../params.ts';
+import { OpError, type PlacedDisk } from '../../types.ts';
+import {
+  clusterOf,
+  factsOfAny,
+  findNetwork,
+  groupOfNode,
+  type InstanceFacts,
+  instanceFacts,
+} from '../common/lookup.ts';
+import { diskToAttach, refuseEarly } from '../disk/detached-disks.ts';
+import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
+import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
+import { diskHomeOf } from '../disk/sub-directory.ts';
+import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
+import { areNamesOnly, type Plugging, plug, unplug } from './device-plug.ts';
+import {
+  type DiskRequest,
+  deviceSchema,
+  disk_fields,
+  max_disks,
+  max_nics,
+  nic_fields,
+  planDisks,
+  planNics,
+  readDisk,
+  readNic,
+} from './instance-spec.ts';
+import { awaitDown, refuseUnlessDown } from './need-down.ts';
+import { checkNics } from './nic-check.ts';
+
+export const disk_changes = deviceChanges(
+  deviceSchema({ ...disk_fields, uuid: { type: 'string' }, skein_from: { type: 'string' } }),
+  'attach',
+  'detach',
+);
+export const nic_changes = deviceChanges(deviceSchema(nic_fields));
+
+export interface DeviceChanges {
+  readonly disks: readonly DeviceChange[];
+  readonly nics: readonly DeviceChange[];
+  readonly conflicts_check: boolean;
+}
+
+/** What is to be done; plain data. */
+export interface DevicePlan {
+  readonly facts: InstanceFacts;
+  /** All that it has from then on; null: they stay as they are. */
+  readonly disks: readonly NewDisk[] | null;
+  readonly nics: readonly Nic[] | null;
+  /** Those that are to be made, and those that go. */
+  readonly made: readonly NewDisk[];
+  readonly removed: readonly PlacedDisk[];
+  /** Those that come and go with their data. Absent: none. */
+  readonly handed?: Required<Pick<Extract<Command, { type: 'disks-set' }>, 'attach' | 'detach'>>;
+  /** Of a mirrored instance they are copied (apply-detached.ts): the disks that are made to be the detached ones. Absent: none. */
+  readonly loose?: readonly NewDisk[];
+  /** What those, and those that are made for attached ones, are filled from, by their uuids. */
+  readonly sources?: Readonly<Record<string, PlacedDisk>>;
+  /** uuid of the node of the second copies; null: there are none. */
+  readonly second: string | null;
+  /** What its host is to be asked for, of the NICs that are new or changed. */
+  readonly links: readonly NicLink[];
+  readonly report: readonly (readonly [string, unknown])[];
+  readonly when: Plugging['when'];
+  /** uuids of what a guest that runs is to lose before, and to get after the entry. A NIC that changes is both. */
+  readonly leaving: readonly string[];
+  /** NICs that change and stay: their cables are pulled before. Absent in an older log. */
+  readonly cables?: readonly string[];
+  readonly coming: readonly string[];
+  /** What a guest that runs keeps until its next start, instead of `removed` and `handed.detach`. Absent: nothing. */
+  readonly retire?: Pick<Extract<Command, { type: 'devices-retire' }>, 'disks' | 'nics'>;
+}
+
+/** For use inside `learn`. null: nothing changes. */
+export function planDevices(
+  ctx: RunContext,
+  instance: Instance,
+  given: DeviceChanges,
+  { when, reconnects }: Plugging,
+): DevicePlan | null {
+  if (given.disks.length + given.nics.length === 0) return null;
+  // A reservation has no data to give away, and would lose what it was given when it is made.
+  const hands = given.disks.some(({ verb }) => verb === 'attach' || verb === 'detach');
+  const facts = (hands ? instanceFacts : factsOfAny)(ctx.state, instance.uuid);
+  if (when === 'down' && !areNamesOnly(given)) refuseUnlessDown(facts);
+  const had = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []).map(withoutBirth);
+  const { node } = instance.owner;
+  const second = had.flatMap(({ mirror }) => mirror?.nodes ?? []).find((uuid) => uuid !== node) ?? null;
+  const disks = given.disks.length === 0 ? null : changeDisks(ctx, instance, had, second, given.disks);
+  const nics = given.nics.length === 0 ? null : changeNics(ctx, instance, given.nics);
+  const new_nics = (nics?.after ?? []).filter((nic) => !hasAsIs(instance.nics, nic));
+  const group = groupOfNode(ctx.state, node);
+  checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
+  const kept = new Set(disks?.after.map(({ uuid }) => uuid));
+  const { attach = [], loose = [], sources = {} } = disks ?? {};
+  const later = when === 'next-start';
+  const detach = later ? [] : (disks?.detach ?? []);
+  const gained = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
+  const made = gained.filter(({ uuid }) => !attach.some((each) => each.uuid === uuid));
+  const lost = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
+  const isDetached = (disk: string): boolean => disks?.detach.some(({ uuid }) => uuid === disk) === true;
+  const removed = later ? [] : lost.filter(({ spec }) => !isDetached(spec.uuid));
+  const lost_nics = nics === null ? [] : instance.nics.filter((nic) => !hasAsIs(nics.after, nic));
+  const modeOf = (nic: Nic): string => fillNicParams(clusterOf(ctx.state), nic, group).mode;
+  /** Whether the guest may keep it: to it, only what is at the other end of the cable is another. */
+  const stays = (nic: Nic): boolean => {
+    const after = new_nics.find(({ uuid }) => uuid === nic.uuid);
+    const bridged = after !== undefined && [nic, after].every((each) => modeOf(each) === 'bridged');
+    return reconnects && bridged && after.mac === nic.mac;
+  };
+  const uuids = (...devices: readonly { readonly uuid: string }[]): readonly string[] =>
+    when === 'now' ? devices.map(({ uuid }) => uuid) : [];
+  const plan: DevicePlan = {
+    facts,
+    disks: disks?.after ?? null,
+    nics: nics && withEarlyAddresses(ctx, instance.uuid, nics.after),
+    made,
+    removed: [...removed.map(({ template, spec }) => ({ template, spec })), ...Object.values(sources)],
+    second,
+    links: new_nics.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)),
+    report: [...(disks?.report ?? []), ...(nics?.report ?? [])],
+    when,
+    leaving: uuids(...lost.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
+    cables: uuids(...lost_nics.filter(stays)),
+    coming: uuids(...gained, ...new_nics),
+    ...(later &&
+      lost.length + lost_nics.length > 0 && {
+        retire: {
+          disks: lost.map(({ spec: { uuid } }) => ({ uuid, keep: isDetached(uuid) })),
+          nics: lost_nics.map(({ uuid }) => uuid),
+        },
+      }),
+  };
+  if (attach.length + detach.length === 0) return plan;
+  const handing = { ...plan, handed: { attach, detach }, loose, sources };
+  for (const command of deviceCommands(ctx, handing)) refuseEarly(ctx, command);
+  return handing;
+}
+
+/** Whether `nic` is among them, and a guest would see no difference. */
+function hasAsIs(nics: readonly Nic[], nic: Nic): boolean {
+  return nics.some((each) => isDeepStrictEqual({ ...each, name: null }, { ...nic, name: null }));
+}
+
+function withoutBirth({ serial_no: _serial, ctime: _born, mtime: _changed, ...disk }: Disk): NewDisk {
+  return disk;
+}
+
+function changeDisks(
+  ctx: RunContext,
+  instance: Instance,
+  had: readonly NewDisk[],
+  second: string | null,
+  changes: readonly DeviceChange[],
+) {
+  const { disk_template } = instance;
+  const check = ({ mode }: { readonly mode: string }): void => {
+    if (disk_template === mirror_template && mode === 'ro')
+      throw wrongInput('a disk of mode ro is given: expected rw with the disk template mirror');
+  };
+  if (disk_template === 'diskless')
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${instance.name} has disk template diskless: expected another one for it to have disks`,
+      'wrong_state',
+    );
+  const mirrored = disk_template === mirror_template;
+  const attach: Attached[] = [];
+  const detach: Detached[] = [];
+  const loose: NewDisk[] = [];
+  const sources: Record<string, PlacedDisk> = {};
+  const plan = (template: string, request: DiskRequest): NewDisk => {
+    if (template === mirror_template && second === null)
+      throw new OpError(
+        'OpPrereqError',
+        `instance ${instance.name} has no second node: expected one for a new disk; skein instance replace-disks -n NODE ${instance.name}`,
+        'wrong_state',
+      );
+    const nodes = template === mirror_template ? [instance.owner.node, second!] : null;
+    const home = diskHomeOf(ctx.state, instance);
+    return planDisks(clusterOf(ctx.state), template, home, [request], nodes, () => ctx.draw.uuid())[0]!;
+  };
+  const planCopy = (template: string, from: NewDisk): NewDisk => {
+    const copy = plan(template, { size_mib: from.size, mode: from.mode, name: from.name });
+    sources[copy.uuid] = placed(instance.name, [from])[0]!;
+    return copy;
+  };
+  const changed = changeDevices('disk', had, max_disks, changes, {
+    take(disk, verb) {
+      if (verb !== 'detach') return;
+      const { uuid, name, mode } = disk;
+      const copy = mirrored ? planCopy('file', disk) : null;
+      if (copy) loose.push(copy);
+      detach.push({
+        uuid,
+        name,
+        mode,
+        ...(copy && { copy: { uuid: copy.uuid, logical_id: copy.logical_id } }),
+      });
+    },
+    add(fields, index, verb) {
+      if (verb === 'attach') {
+        const { detached: _until_now, ...disk } = diskToAttach(ctx.state, fields);
+        check(disk);
+        const copy = mirrored ? planCopy(disk_template, disk) : null;
+        attach.push({ uuid: disk.uuid, if_serial: disk.serial_no, ...(copy && { copy: copy.uuid }) });
+        const device = copy ?? { ...withoutBirth(disk), instance: instance.uuid, iv_name: `disk/${index}` };
+        return { device, shown: { size: disk.size, mode: disk.mode } };
+      }
+      const request = readDisk(fields, index);
+      check(request);
+      return { device: plan(disk_template, request), shown: { size: request.size_mib, mode: request.mode } };
+    },
+    modify(disk, fields, index) {
+      const { size, mode } = disk;
+      if (fields.size !== undefined)
+        throw wrongInput(
+          `disk ${index}: size is ${shorten(fields.size)}: expected it not to change here; make it larger: skein instance grow-disk ${instance.name} ${index} AMOUNT`,
+        );
+      const request = { ...readDisk({ size, mode, ...fields }, index), ...keptName(disk, fields) };
+      check(request);
+      const shown: Params = Object.fromEntries(
+        (['mode', 'name'] as const).flatMap((key) => (key in fields ? [[key, request[key]]] : [])),
+      );
+      return { device: { ...disk, mode: request.mode, name: request.name }, shown };
+    },
+  });
+  if (changed.after.length === 0)
+    throw wrongInput(
+      `instance ${instance.name} would have no disks: expected at least one with the disk template ${disk_template}`,
+    );
+  return { ...changed, attach, detach, loose, sources };
+}
+
+/** A stored name that is not being changed stays, even if the rule for new names would refuse it. */
+function keptName({ name }: Pick<Nic, 'name'>, fields: Readonly<Record<string, unknown>>) {
+  return 'name' in fields ? {} : { name };
+}
+
+function changeNics(ctx: RunContext, instance: Instance, changes: readonly DeviceChange[]) {
+  const { state, draw } = ctx;
+  const drawn = new Set<string>();
+  const plan = (fields: Record<string, unknown>, index: number): Nic =>
+    planNics(state, [readNic(fields, index)], drawn, draw)[0]!;
+  return changeDevices<Nic>('nic', instance.nics, max_nics, changes, {
+    add(fields, index) {
+      const device = plan({ ...fields }, index);
+      const { mac, ip, network } = device;
+      const { mode, link } = fillNicParams(clusterOf(state), device, groupOfNode(state, instance.owner.node));
+      return { device, shown: { mac, ip, mode, link, network } };
+    },
+    modify(nic, fields, index) {
+      // Who repeats what a NIC was made with does not mean its guest to get another one.
+      if (fields.mac === 'auto')
+        throw wrongInput(`nic ${index}: mac is auto: expected an address, or generate for a new one`);
+      const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
+      const place = nic.slot === undefined ? {} : { slot: nic.slot };
+      const device: Nic = { ...planned, ...keptName(nic, fields), uuid: nic.uuid, ...place };
+      const { mode, link, vlan } = device.nicparams;
+      const now = {
+        name: device.name,
+        mac: device.mac,
+        ip: device.ip,
+        network: device.network,
+        mode,
+        link,
+        vlan,
+      };
+      const shown = Object.entries(now).filter(([key, value]) => key in fields && value !== undefined);
+      return { device, shown: Object.fromEntries(shown) as Params };
+    },
+  });
+}
+
+/** What a NIC keeps under a change: in another network neither its address nor how it reached the former one. */
+function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<string, unknown>>) {
+  const { mac, network, nicparams } = nic;
+  const given = fields.network;
+  const stays =
+    given === undefined || (typeof given === 'string' && findNetwork(state, given)?.uuid === network);
+  if (!stays) return { mac };
+  const { link, ...rest } = nicparams;
+  const own = fields.bridge === undefined && link !== undefined ? { ...rest, link } : rest;
+  return { ...own, mac, network, ip: addressesOf(nic).join('+') };
+}
+
+/** Up to the entry that {@link deviceCommands} is a part of. */
+export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
+  const { facts, made, removed, second, loose = [], sources = {} } = plan;
+  if (facts.forthcoming || (plan.disks === null && plan.nics === null)) return;
+  const changes = made.length + removed.length > 0 || plan.links.length > 0 || plan.handed !== undefined;
+  if (changes && plan.when === 'down') await awaitDown(ctx, facts);
+  for (const { uuid } of plan.handed?.attach ?? []) {
+    const { exists, path } = await ctx.step(`find-${uuid}`, facts.owner.node, 'disk.info', { disk: uuid });
+    if (!exists)
+      throw new OpError(
+        'OpPrereqError',
+        `node ${facts.node_name} does not have disk ${uuid}: expected the file ${path}`,
+        'environment_error',
+      );
+  }
+  const make = (disks: readonly NewDisk[], other: string | null): Promise<void> => {
+    const from = disks.map(({ uuid }) => sources[uuid] ?? null);
+    return makeNewDisks(ctx, facts, placed(facts.name, disks), facts.owner.node, other, from);
+  };
+  if (made.length > 0) await make(made, second);
+  if (loose.length > 0) await make(loose, null);
+  if (removed.length > 0) await announceRemoval(ctx, removed, holders(plan));
+  await unplug(ctx, facts, plan.leaving, plan.cables ?? []);
+}
+
+function holders({ facts, second }: DevicePlan): readonly string[] {
+  const others = facts.disks.flatMap((disk) => disk.others ?? []);
+  return [...new Set([facts.owner.node, ...others, ...(second === null ? [] : [second])])];
+}
+
+export function deviceCommands(
+  ctx: RunContext,
+  { facts, disks, nics, handed, retire }: DevicePlan,
+): readonly Command[] {
+  const { uuid, owner } = facts;
+  const time = ctx.wall();
+  return [
+    ...(retire ? [{ type: 'devices-retire', time, uuid, if_epoch: owner.epoch, ...retire } as const] : []),
+    ...(disks === null
+      ? []
+      : [{ type: 'disks-set', time, uuid, if_epoch: owner.epoch, disks, ...handed } as const]),
+    ...(nics === null ? [] : [{ type: 'instance-nics', time, uuid, nics } as const]),
+  ];
+}
+
+/** After it. */
+export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<void> {
+  if (plan.facts.forthcoming) return;
+  if (plan.removed.length > 0) {
+    const [owner, ...others] = holders(plan);
+    await removeFormer(ctx, plan.removed, owner!, others);
+  }
+  for (const { uuid, copy } of plan.handed?.detach ?? [])
+    await ctx.log(
+      `disk ${uuid} is detached${copy ? ` as the file disk ${copy.uuid}` : ''}, and keeps its data (skein disk list)`,
+    );
+  for (const { uuid, copy } of plan.handed?.attach ?? [])
+    if (copy)
+      await ctx.log(
+        `disk ${uuid} is attached as the mirrored disk ${copy}; its second copy is filled when the guest runs`,
+      );
+  if (plan.when === 'next-start')
+    await ctx.log('the running guest has it so after its next start (skein instance reboot)', 'warning');
+  if (plan.retire)
+    await ctx.log('the disks and addresses that the running guest still uses stay reserved until it stops');
+  await plug(ctx, plan.facts, plan.coming);
+  if (plan.when === 'now' && plan.made.some(({ mirror }) => mirror !== undefined))
+    await ctx.log(
+      `the second copy of what is new counts once it is up to date: until then instance ${plan.facts.name} can run on this node only (skein instance list -o name,mirror)`,
+    );
+}

@@ -1,0 +1,82 @@
+/** What those who know Ganeti count on, and no comparison of answers shows: what is refused, and what may be repeated. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createFakeWorld, type FakeWorld, node_uuid } from '../../fake-world.ts';
+import { lead, runOp } from '../../test-harness.ts';
+
+/** Instance `web`, on hosts that lack the bridge `br-gone`. */
+function setUp(options: Parameters<FakeWorld['addInstance']>[1], link = 'br0') {
+  const world = createFakeWorld();
+  const uuid = world.addInstance('web', options);
+  const nic = { uuid: 'nic-1', name: null, mac: 'aa:00:00:00:00:01', ip: null, network: null };
+  world.apply({ type: 'instance-nics', time: 1, uuid, nics: [{ ...nic, nicparams: { link } }] });
+  lead(world, 1, {
+    call: ({ verb, node, args, key: { job, op, step, undo } }) => {
+      if (verb === 'node.check' && JSON.stringify(args).includes('br-gone'))
+        world.nodes.get(node)!.done.set(JSON.stringify([job, op, step, undo]), { problems: ['no bridge'] });
+    },
+  });
+  const run = async (op: string, more = {}) =>
+    String(await runOp(world, { OP_ID: `OP_${op}`, instance_name: 'web', ...more }));
+  return {
+    world,
+    run,
+    modify: (more: object) => run('INSTANCE_SET_PARAMS', more),
+    web: () => world.state.get('instances', uuid)!,
+    asked: (verb: string) => world.calls.some((call) => call.verb === verb),
+  };
+}
+
+test('remove:name=data does not delete the last disk', async () => {
+  const { modify, web } = setUp({ up: false });
+  await modify({ disks: [['add', 0, { size: 128, name: 'data' }]] });
+  assert.match(await modify({ disks: [['remove', -1, { name: 'data' }]] }), /--disk NAME:remove/);
+  assert.equal(web().disks.length, 2);
+});
+
+test('an instance that is marked offline is not installed anew', async () => {
+  const { run, modify, asked } = setUp({ up: false });
+  await modify({ offline: true });
+  assert.match(await run('INSTANCE_REINSTALL'), /marked offline/);
+  assert.ok(!asked('os.create'));
+});
+
+test('a failover stops no guest for a node that lacks its bridge, nor does a repair', async () => {
+  const { run, web, asked } = setUp({ template: 'sharedfile' }, 'br-gone');
+  assert.match(await run('INSTANCE_FAILOVER', { target_node: 'n2' }), /n2 cannot take .* no bridge/);
+  assert.deepEqual([asked('instance.stop'), web().owner.node], [false, node_uuid(1)]);
+  assert.match(await run('INSTANCE_FAILOVER', { skein_repair: true }), /no bridge.*no node will do/);
+  assert.equal(await setUp({ template: 'sharedfile' }).run('INSTANCE_FAILOVER'), 'null');
+});
+
+test('a NIC gets another MAC address by generate, not by auto', async () => {
+  const { modify, web } = setUp({ up: false });
+  assert.match(await modify({ nics: [['modify', 0, { mac: 'auto' }]] }), /mac is auto/);
+  await modify({ nics: [['modify', 0, { mac: 'generate' }]] });
+  assert.notEqual(web().nics[0]!.mac, 'aa:00:00:00:00:01');
+});
+
+test('--online of an instance that is down is no error', async () => {
+  assert.equal(await setUp({ up: false }).modify({ offline: false }), 'admin_state,down');
+  assert.match(await setUp({}).modify({ offline: false }), /is up, not offline/);
+});
+
+test('a disk may be asked for the size that it has, but not for less', async () => {
+  const { world, run } = setUp({});
+  const { size } = world.state.get('disks', 'disk-web')!;
+  const grow = (amount: number) => run('INSTANCE_GROW_DISK', { disk: 0, absolute: true, amount });
+  assert.equal(await grow(size), 'null');
+  assert.match(await grow(size - 1), /MiB already/);
+});
+
+test('removing a backup that is not there is a warning', async () => {
+  const { world, run } = setUp({});
+  assert.equal(await run('BACKUP_REMOVE'), 'null');
+  assert.match(String(world.job(1).ops[0]!.log), /warning,there is no backup web/);
+});
+
+test('a rename to the same name runs the script again', async () => {
+  const { run, asked } = setUp({ up: false });
+  assert.equal(await run('INSTANCE_RENAME', { new_name: 'web' }), 'web');
+  assert.ok(asked('os.rename'));
+});

@@ -1,0 +1,85 @@
+/**
+ * Reboots an instance, with Ganeti's meanings: `hard` and `full` shut it down in order and start it with its present parameters;
+ * `soft` does not wait for it and keeps those it runs with, by a reset. One that does not run is started.
+ */
+
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, oneOf, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { guardWouldChange, instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
+import { checkRestart } from '../move/target-check.ts';
+import { instanceStartup } from './instance-startup.ts';
+import { ownForStart, startGuest, stopGuest } from './instance-steps.ts';
+
+const parse = parser({
+  ...instance_ref,
+  shutdown_timeout: optional(integer(0, 86_400), 120),
+  ignore_secondaries: { ...optional(flag, false), unused: true },
+  reboot_type: oneOf('soft', 'hard', 'full'),
+});
+
+interface RebootParams {
+  readonly instance: string;
+  readonly shutdown_timeout: number;
+  readonly reboot_type: 'soft' | 'hard' | 'full';
+}
+
+export const instanceReboot: Opcode<RebootParams> = {
+  id: 'OP_INSTANCE_REBOOT',
+  version: 3,
+  parse(input) {
+    const { instance_name, instance_uuid, shutdown_timeout, reboot_type } = parse(input);
+    return { instance: refOf('instance_name', instance_name, instance_uuid), shutdown_timeout, reboot_type };
+  },
+  summary: (given) => summary('OP_INSTANCE_REBOOT', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const facts = await ctx.learn('facts', () => {
+      const found = instanceFacts(ctx.state, given.instance);
+      if (found.admin_state === 'offline') {
+        throw new OpError(
+          'OpPrereqError',
+          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
+          'wrong_state',
+        );
+      }
+      if (found.node_offline) {
+        throw new OpError(
+          'OpPrereqError',
+          `node ${found.node_name} of instance ${found.name} is marked offline`,
+          'wrong_state',
+        );
+      }
+      // With the time: numbers of jobs may come again after a recovery.
+      const key = `${ctx.job}.${ctx.op}@${ctx.wall()}`;
+      return { ...found, key, guard_changes: guardWouldChange(ctx.state, found.uuid, ctx.wall()) };
+    });
+    ctx.checkCanceled();
+    const { uuid, name, hypervisor, owner, key } = facts;
+    if (facts.admin_state === 'down') {
+      await ctx.log(`instance ${name} is down: it is started`);
+      return instanceStartup.run(
+        ctx,
+        instanceStartup.parse({ OP_ID: instanceStartup.id, instance_name: uuid }),
+      );
+    }
+    if (given.reboot_type !== 'soft') await checkRestart(ctx, facts);
+    // Half a reboot must go on to a running guest, never back.
+    ctx.pointOfNoReturn();
+    if (given.reboot_type === 'soft') {
+      const args = { instance: uuid, name, hypervisor, key };
+      if ((await ctx.step('reset', owner.node, 'instance.reset', args)) !== 'not-running') return null;
+    }
+    if (!(await stopGuest(ctx, facts, given.shutdown_timeout))) {
+      throw new OpError(
+        'OpExecError',
+        `node ${facts.node_name} was lost while instance ${name} was stopped there`,
+        'environment_error',
+      );
+    }
+    const epoch = await ownForStart(ctx, facts, facts.guard_changes);
+    await startGuest(ctx, facts, owner.node, epoch, { hvparams: {}, paused: false, undo: false });
+    return null;
+  },
+};

@@ -1,0 +1,100 @@
+/**
+ * Writes the image of a stopped instance and runs the create script of its OS definition: what was on its disks is lost. The
+ * parameters given are for this installation only; those of the instance stay as they are.
+ */
+import type { RunContext } from '../../op-context.ts';
+import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  clusterOf,
+  instance_ref,
+  instanceFacts,
+  instanceLocks,
+  needInstance,
+  refOf,
+  refuseBlacklisted,
+} from '../common/lookup.ts';
+import { checkHvConflicts } from '../common/param-check.ts';
+import { awaitDown, refuseUnlessDown } from './need-down.ts';
+import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
+import { osImageIn, writeOsImage } from './os-image.ts';
+
+const parse = parser({
+  ...instance_ref,
+  force_variant: optional(flag, false),
+  os_type: nullable(name),
+  osparams: nullable(params),
+  osparams_private: nullable(params),
+  osparams_secret: nullable(params),
+});
+
+interface ReinstallParams {
+  readonly instance: string;
+  /** null: the one that it has. */
+  readonly os_type: string | null;
+  readonly force_variant: boolean;
+  readonly osparams: Readonly<Record<string, string>>;
+  readonly sealed: ReturnType<typeof sealedOsParams>;
+}
+
+export const instanceReinstall: Opcode<ReinstallParams> = {
+  id: 'OP_INSTANCE_REINSTALL',
+  version: 2,
+  parse(input) {
+    const { instance_name, instance_uuid, os_type, force_variant, osparams, ...hidden } = parse(input);
+    const instance = refOf('instance_name', instance_name, instance_uuid);
+    osImageIn(osparams, hidden.osparams_private, hidden.osparams_secret);
+    const sealed = sealedOsParams(hidden.osparams_private, hidden.osparams_secret);
+    return { instance, os_type, force_variant, osparams: osParamTexts(osparams ?? {}), sealed };
+  },
+  summary: (given) => summary('OP_INSTANCE_REINSTALL', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const { os, changes_os, image, ...facts } = await ctx.learn('facts', () => {
+      const found = instanceFacts(ctx.state, given.instance);
+      refuseUnlessDown(found);
+      if (found.admin_state === 'offline')
+        throw new OpError(
+          'OpPrereqError',
+          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
+          'wrong_state',
+        );
+      const instance = needInstance(ctx.state, found.uuid);
+      const had = instance.os;
+      const wanted = given.os_type ?? had;
+      if (found.disks.length === 0)
+        throw new OpError(
+          'OpPrereqError',
+          `instance ${found.name} has no disks: expected one to install on`,
+          'wrong_input',
+        );
+      const image = osImageIn({ ...instance.osparams, ...given.osparams });
+      if (wanted === '' && image === '')
+        throw wrongInput(
+          `instance ${found.name} has no OS definition: expected one in os_type, or the OS parameter os-image`,
+        );
+      if (wanted !== had) {
+        refuseBlacklisted(clusterOf(ctx.state), wanted);
+        checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });
+      }
+      return { ...found, os: wanted, changes_os: wanted !== had, image };
+    });
+    await awaitDown(ctx, facts);
+    await checkOs(ctx, facts, neededOs(os, given.force_variant));
+    const { uuid, owner } = facts;
+    await writeOsImage(ctx, owner.node, { instance: uuid, image });
+    if (os === '') return null;
+    // It stays: from here on its disks hold this one, or a part of it.
+    if (changes_os)
+      await ctx.commit('os', [
+        { type: 'instance-set', time: ctx.wall(), uuid, if_epoch: owner.epoch, changes: { os } },
+      ]);
+    await ctx.log(`installing ${os} on the disks of instance ${facts.name}`);
+    const { osparams, sealed } = given;
+    const forced = given.force_variant ? ({ force_variant: true } as const) : {};
+    const args = { instance: uuid, reinstall: true, osparams, ...sealed, ...forced };
+    await ctx.step('install', owner.node, 'os.create', args);
+    return null;
+  },
+};

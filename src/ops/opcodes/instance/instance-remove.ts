@@ -1,0 +1,185 @@
+/**
+ * Removes an instance: stopped first, then its disks, its configuration last, so that whatever goes wrong in between
+ * it is still listed and can be removed again.
+ */
+
+import { isReachableEverywhere } from '../../../config/ha/protected.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { factsOfAny, type InstanceFacts, instance_ref, instanceLocks, refOf } from '../common/lookup.ts';
+import { commitAdminState } from './instance-steps.ts';
+import { releaseRetired } from './retired-devices.ts';
+
+const parse = parser({
+  ...instance_ref,
+  shutdown_timeout: optional(integer(0, 86_400), 120),
+  ignore_failures: optional(flag, false),
+});
+
+interface RemoveParams {
+  readonly instance: string;
+  readonly shutdown_timeout: number;
+  readonly ignore_failures: boolean;
+}
+
+export const instanceRemove: Opcode<RemoveParams> = {
+  id: 'OP_INSTANCE_REMOVE',
+  version: 2,
+  parse(input) {
+    const { instance_name, instance_uuid, shutdown_timeout, ignore_failures } = parse(input);
+    return {
+      instance: refOf('instance_name', instance_name, instance_uuid),
+      shutdown_timeout,
+      ignore_failures,
+    };
+  },
+  summary: (given) => summary('OP_INSTANCE_REMOVE', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const facts = await ctx.learn('facts', () => factsOfAny(ctx.state, given.instance));
+    if (facts.forthcoming) {
+      await removeFromConfig(ctx, facts);
+      ctx.pointOfNoReturn();
+      return null;
+    }
+    if (facts.admin_state !== 'offline') await commitAdminState(ctx, facts, 'down');
+    const { uuid, name, hypervisor, owner } = facts;
+    const guest = { instance: uuid, name, hypervisor };
+    // In one step, since whoever typed it waits for each.
+    const stop = { ...guest, timeout_ms: given.shutdown_timeout * 1000, cleanup: true };
+    const stopped = await ctx.step('stop', owner.node, 'instance.stop', stop, { tolerate_lost: true });
+    if (stopped === null) {
+      const text = `node ${facts.node_name} is lost: nothing was removed there`;
+      if (!given.ignore_failures) {
+        throw new OpError(
+          'OpExecError',
+          `${text}; to remove instance ${facts.name} from the configuration all the same: skein instance remove --ignore-failures ${facts.name}`,
+          'environment_error',
+        );
+      }
+      await ctx.log(text, 'warning');
+      ctx.pointOfNoReturn();
+    } else {
+      // A guest that lost a disk is not given back.
+      ctx.pointOfNoReturn();
+      await releaseRetired(ctx, facts, 'stopped-');
+      await removeEverything(ctx, facts, stopped.cleaned === true, given.ignore_failures);
+    }
+    await removeFromConfig(ctx, facts);
+    return null;
+  },
+};
+
+async function removeFromConfig(ctx: RunContext, { uuid, owner }: InstanceFacts): Promise<void> {
+  await ctx.commit('remove', [{ type: 'instance-remove', time: ctx.wall(), uuid, if_epoch: owner.epoch }]);
+}
+
+/** Removes an instance whose guest was stopped and is not to come back: after the op's point of no return. */
+export async function removeStopped(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  ignore_failures: boolean,
+): Promise<void> {
+  await removeEverything(ctx, facts, false, ignore_failures);
+  await removeFromConfig(ctx, facts);
+}
+
+async function removeEverything(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  cleaned: boolean,
+  ignore_failures: boolean,
+): Promise<void> {
+  const { uuid, name, hypervisor, owner } = facts;
+  const attempt = async (what: string, work: () => Promise<unknown>): Promise<void> => {
+    try {
+      await work();
+    } catch (error) {
+      if (!ignore_failures || !(error instanceof OpError)) throw error;
+      await ctx.log(`${what} is left behind: ${error.message}`, 'warning');
+    }
+  };
+  // It has ended; what a lost node keeps of it are sockets and logs.
+  if (!cleaned)
+    await attempt('the guest', () =>
+      ctx.step(
+        'cleanup',
+        owner.node,
+        'instance.cleanup',
+        { instance: uuid, name, hypervisor },
+        { tolerate_lost: true },
+      ),
+    );
+  if (facts.disks.some(({ others = [] }) => others.length > 0))
+    await attempt('a second copy', () => removeSecondCopies(ctx, facts));
+  for (const disk of facts.disks)
+    await attempt(`disk ${disk.spec.index}`, () => removeDisk(ctx, owner.node, disk));
+}
+
+const second_copies_timeout_ms = 60_000;
+
+/** Their hosts remove them by themselves: the log says that they are of no use before anything is removed. */
+async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts): Promise<void> {
+  const { uuid, name, owner } = facts;
+  const time = ctx.wall();
+  await ctx.commit('drop-second', [
+    { type: 'mirror-secondary', time, uuid, if_epoch: owner.epoch, node: null },
+  ]);
+  const left = () =>
+    facts.disks.flatMap(({ spec }) => ctx.state.get('disks', spec.uuid)?.mirror?.stale ?? []);
+  await ctx.learn('second-gone', async () => {
+    if (
+      await ctx.until(
+        () => left().length === 0,
+        second_copies_timeout_ms,
+        'the second copies of its disks to be removed',
+      )
+    )
+      return null;
+    const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
+    throw new OpError(
+      'OpExecError',
+      `node ${names.join(' and ')} has not removed its copies of instance ${name}, and does so once it is back; to remove the instance all the same: skein instance remove --ignore-failures ${name}`,
+      'environment_error',
+    );
+  });
+}
+
+/** Nodes that are asked instead of one that is lost. */
+const most_others = 3;
+
+/** Whether a lost node has removed it nobody knows: where others reach it, one of them does. */
+async function removeDisk(
+  ctx: RunContext,
+  node: string,
+  { template, spec }: InstanceFacts['disks'][number],
+): Promise<void> {
+  const name = `remove-disk-${spec.index}`;
+  const args = { template, disk: spec };
+  try {
+    await ctx.step(name, node, 'disk.remove', args);
+    return;
+  } catch (error) {
+    if (!(error instanceof OpError) || !isReachableEverywhere({ disk_template: template }, [])) throw error;
+    const others = await ctx.learn(`${name}-others`, () =>
+      ctx.state
+        .list('nodes')
+        .filter(({ uuid }) => uuid !== node && ctx.ports.live(uuid) !== undefined)
+        .slice(0, most_others)
+        .map(({ uuid }) => uuid),
+    );
+    let failure = error;
+    for (const [at, other] of others.entries()) {
+      try {
+        await ctx.step(`${name}-other-${at}`, other, 'disk.remove', args);
+        return;
+      } catch (next) {
+        if (!(next instanceof OpError)) throw next;
+        failure = next;
+      }
+    }
+    throw failure;
+  }
+}

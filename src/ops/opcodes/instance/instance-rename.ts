@@ -1,0 +1,81 @@
+/**
+ * Gives a stopped instance another name. Its disks stay where they are, in a directory that has the former name: nothing is
+ * moved that could get lost, and the change is one entry of the log.
+ */
+import { checkInstanceName } from '../../../config/validate.ts';
+import type { RunContext } from '../../op-context.ts';
+import { name, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { factsOfAny, findInstance, instance_ref, instanceLocks, refOf } from '../common/lookup.ts';
+import { checkName, type NameChecks, name_checks } from '../common/name-check.ts';
+import { awaitDown, refuseUnlessDown } from './need-down.ts';
+
+const parse = parser({
+  ...instance_ref,
+  new_name: name,
+  ...name_checks,
+});
+
+interface RenameParams extends NameChecks {
+  readonly instance: string;
+  readonly new_name: string;
+}
+
+export const instanceRename: Opcode<RenameParams> = {
+  id: 'OP_INSTANCE_RENAME',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid, new_name, ...checks } = parse(input);
+    const wrong = checkInstanceName(new_name);
+    if (wrong !== null) throw wrongInput(`OP_INSTANCE_RENAME: new_name: ${wrong}`);
+    return { instance: refOf('instance_name', instance_name, instance_uuid), new_name, ...checks };
+  },
+  summary: (given) => summary('OP_INSTANCE_RENAME', given.instance),
+  locks: (given, state) => [
+    ...instanceLocks(state, given.instance),
+    { name: `instance/${given.new_name}`, exclusive: true },
+  ],
+  async run(ctx: RunContext, { instance, new_name, ...checks }) {
+    const { has_os, ...facts } = await ctx.learn('facts', () => {
+      const found = factsOfAny(ctx.state, instance);
+      refuseUnlessDown(found);
+      // To the name that it has: only its OS definition is told again.
+      if (new_name !== found.name && findInstance(ctx.state, new_name) !== undefined)
+        throw new OpError('OpPrereqError', `there is an instance ${new_name} already`, 'already_exists');
+      const { os } = ctx.state.get('instances', found.uuid)!;
+      return { ...found, has_os: os !== '' && found.disks.length > 0 };
+    });
+    await checkName(ctx, facts.owner.node, new_name, checks);
+    if (!facts.forthcoming) await awaitDown(ctx, facts);
+    const { uuid, name: old_name, hypervisor, owner } = facts;
+    if (new_name !== old_name)
+      await ctx.commit('rename', [
+        { type: 'instance-rename', time: ctx.wall(), uuid, if_epoch: owner.epoch, name: new_name },
+      ]);
+    ctx.pointOfNoReturn();
+    if (facts.forthcoming) return new_name;
+    const former = { instance: uuid, name: old_name, hypervisor };
+    await orWarn(ctx, 'logs and sockets of the former name are left', () =>
+      ctx.step('clear', owner.node, 'instance.cleanup', former),
+    );
+    if (has_os) await tellSystem(ctx, uuid, owner.node, old_name);
+    return new_name;
+  },
+};
+
+export function tellSystem(ctx: RunContext, uuid: string, node: string, old_name: string): Promise<void> {
+  return orWarn(ctx, 'what is installed on its disks was not told', () =>
+    ctx.step('tell-os', node, 'os.rename', { instance: uuid, old_name }),
+  );
+}
+
+/** As in Ganeti it has its new name, whatever its host and the OS definition make of that. */
+async function orWarn(ctx: RunContext, what: string, act: () => Promise<unknown>): Promise<void> {
+  try {
+    await act();
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    await ctx.log(`the instance has its new name, but ${what}: ${error.message}`, 'warning');
+  }
+}

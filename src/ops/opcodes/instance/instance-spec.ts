@@ -1,0 +1,234 @@
+/**
+ * The disks and NICs of a new instance, read from Ganeti's dictionaries. Pure; whatever must be drawn (uuids, MACs)
+ * comes in.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import { limits } from '../../../config/limits.ts';
+import type { Cluster, Disk, Nic, Params } from '../../../config/model.ts';
+import { isWish, withAddresses } from '../../../config/pool.ts';
+import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
+import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
+import { clusterOf, needNetwork } from '../common/lookup.ts';
+import { checkNicParams, sizeMib } from '../common/param-check.ts';
+import type { DiskHome } from '../disk/sub-directory.ts';
+
+export interface DiskRequest {
+  readonly size_mib: number;
+  readonly mode: 'rw' | 'ro';
+  readonly name: string | null;
+}
+
+export interface NicRequest {
+  /** null: drawn. */
+  readonly mac: string | null;
+  /** Some may be {@link isWish wishes}. */
+  readonly ips: readonly string[];
+  /** Name or uuid. */
+  readonly network: string | null;
+  readonly name: string | null;
+  readonly nicparams: Params;
+}
+
+export const max_disks = 16;
+export const max_nics = 8;
+
+const word = (description: string) => ({ type: ['string', 'null'], description });
+
+/** JSON Schemas of what {@link readDisk} takes. */
+export const disk_fields = {
+  size: { type: ['integer', 'string'], description: 'MiB, or such as 512m or 10g' },
+  mode: { enum: ['rw', 'ro', null] },
+  name: word('By which it may be called in place of its index'),
+};
+
+/** JSON Schemas of what {@link readNic} takes. */
+export const nic_fields = {
+  mac: word('An address, or auto'),
+  ip: word('An address, none, pool, pool4 or pool6; several are joined by +'),
+  mode: word('bridged, routed, openvswitch or user'),
+  link: word('Bridge, switch or routing table'),
+  bridge: word('The former name of link'),
+  vlan: { type: ['string', 'integer', 'null'], description: 'Such as .10 (untagged) or :20:30 (tagged)' },
+  name: disk_fields.name,
+  network: word('Name or UUID; it brings mode, link and vlan'),
+};
+
+/** JSON Schema of a disk or a NIC. Ganeti's clients send null for fields that there are not. */
+export const deviceSchema = (properties: object) => ({
+  type: 'object',
+  properties,
+  additionalProperties: { type: 'null' },
+});
+
+/**
+ * Only the outer shape; the fields are read by {@link readDisk} and {@link readNic}, whose errors name them.
+ * @param fields JSON Schemas of them
+ */
+export function dicts(most: number, fields?: object): Param<readonly Record<string, unknown>[]> {
+  return {
+    expected: `a list of at most ${most} objects`,
+    schema: { type: 'array', maxItems: most, items: fields ? deviceSchema(fields) : { type: 'object' } },
+    required: true,
+    read: (value) =>
+      Array.isArray(value) && value.length <= most && value.every(isObject) ? value : undefined,
+  };
+}
+
+function only(what: string, given: Record<string, unknown>, known: readonly string[]): void {
+  for (const [key, value] of Object.entries(given)) {
+    if (!known.includes(key) && value !== null)
+      throw wrongInput(`${what}: unknown field ${JSON.stringify(key)}: expected ${known.join(', ')}`);
+  }
+}
+
+function textOrNull(what: string, value: unknown): string | null {
+  if (value === undefined || value === null || value === 'none' || value === 'None' || value === '')
+    return null;
+  if (typeof value === 'string' && value.length <= 128) return value;
+  throw wrongInput(`${what} is ${shorten(value)}: expected a string of at most 128 characters`);
+}
+
+function newName(what: string, value: unknown): string | null {
+  const name = textOrNull(`${what}: name`, value);
+  const wrong = name === null ? null : checkNewName(name);
+  if (wrong !== null) throw wrongInput(`${what}: ${wrong}`);
+  return name;
+}
+
+export function readDisk(given: Record<string, unknown>, index: number): DiskRequest {
+  const what = `disk ${index}`;
+  only(what, given, Object.keys(disk_fields));
+  const size_mib = sizeMib(given.size);
+  if (size_mib === null)
+    throw wrongInput(`${what}: size is ${shorten(given.size)}: expected MiB, or such as 512m or 10g`);
+  if (size_mib > limits.disk_mib)
+    throw wrongInput(
+      `${what}: size is ${shorten(given.size)}: expected at most ${limits.disk_mib} MiB (1 PiB)`,
+    );
+  const mode = given.mode ?? 'rw';
+  if (mode !== 'rw' && mode !== 'ro')
+    throw wrongInput(`${what}: mode is ${shorten(mode)}: expected rw or ro`);
+  return { size_mib, mode, name: newName(what, given.name) };
+}
+
+export function readNic(given: Record<string, unknown>, index: number): NicRequest {
+  const what = `nic ${index}`;
+  only(what, given, Object.keys(nic_fields));
+  const mac = textOrNull(`${what}: mac`, given.mac)?.toLowerCase() ?? null;
+  const drawn = mac === null || mac === 'auto' || mac === 'generate';
+  const wrong_mac = drawn ? null : checkMac(mac);
+  if (wrong_mac !== null) throw wrongInput(`${what}: ${wrong_mac}`);
+  const network = textOrNull(`${what}: network`, given.network);
+  const ips = readAddresses(what, given.ip, network !== null);
+  const own = { mode: given.mode, link: given.link ?? given.bridge, vlan: given.vlan };
+  const set = Object.fromEntries(
+    Object.entries(own).filter(([, value]) => value !== undefined && value !== null && value !== 'default'),
+  );
+  if (network !== null && Object.keys(set).length > 0)
+    throw wrongInput(
+      `${what}: ${Object.keys(set).join(' and ')} given beside a network: expected neither mode, link nor vlan, which it brings`,
+    );
+  return {
+    mac: drawn ? null : mac,
+    ips,
+    network,
+    name: newName(what, given.name),
+    nicparams: checkNicParams(set as Params),
+  };
+}
+
+/** `10.0.0.5`, or several: `pool+2001:db8::5`. */
+function readAddresses(what: string, value: unknown, in_network: boolean): readonly string[] {
+  const ips = textOrNull(`${what}: ip`, value)?.toLowerCase().split('+') ?? [];
+  for (const ip of ips) {
+    if (isWish(ip) && in_network) continue;
+    if (isWish(ip)) throw wrongInput(`${what}: ip is ${ip}: expected a network beside it, or an address`);
+    if (ip === 'auto')
+      throw wrongInput(
+        `${what}: ip is auto: expected an address, or a new instance with name_check (--name-check) whose own name has one`,
+      );
+    const wrong = checkIp(ip);
+    if (wrong !== null) throw wrongInput(`${what}: ${wrong}`);
+  }
+  if (ips.length > limits.addresses_per_nic)
+    throw wrongInput(`${what} has ${ips.length} addresses: expected ${limits.addresses_per_nic} at most`);
+  return ips;
+}
+
+/**
+ * Disks as they will be in the configuration; their paths are known before they exist, so that undo can name them.
+ * @param nodes of mirrored disks: the instance's, then the one of the second copy; null: they are not mirrored
+ */
+export function planDisks(
+  cluster: Cluster,
+  template: string,
+  instance: DiskHome,
+  requests: readonly DiskRequest[],
+  nodes: readonly string[] | null,
+  uuid: () => string,
+): readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[] {
+  if (requests.length === 0) return [];
+  const dir = template === 'sharedfile' ? cluster.shared_file_storage_dir : cluster.file_storage_dir;
+  if (dir === '') {
+    const field = template === 'sharedfile' ? 'shared_file_storage_dir' : 'file_storage_dir';
+    throw wrongInput(
+      `the cluster has no ${field}; set it: skein cluster modify --${field.replaceAll('_', '-')} DIR`,
+    );
+  }
+  const home = instance.sub_directory ? `${dir}/${instance.sub_directory}` : dir;
+  return requests.map((request, index) => {
+    const id = uuid();
+    const mirror = nodes && { nodes, epoch: 1, in_sync: [nodes[0]!], since: 1 };
+    return {
+      ...(mirror === null ? {} : { mirror }),
+      uuid: id,
+      name: request.name,
+      dev_type: template,
+      size: request.size_mib,
+      mode: request.mode,
+      logical_id: ['loop', `${home}/${instance.name}/${id}`],
+      iv_name: `disk/${index}`,
+      instance: instance.uuid,
+    };
+  });
+}
+
+/** A MAC address that no NIC has, and that is not among those `drawn` before; it is added to them. */
+function drawMac(state: StateView, prefix: string, drawn: Set<string>, random: () => number): string {
+  for (let attempt = 0; attempt < 1_000; attempt++) {
+    const pairs = Array.from({ length: 3 }, () =>
+      Math.floor(random() * 256)
+        .toString(16)
+        .padStart(2, '0'),
+    );
+    const mac = `${prefix}:${pairs.join(':')}`;
+    if (drawn.has(mac) || state.find('instances', `mac ${mac}`).length > 0) continue;
+    drawn.add(mac);
+    return mac;
+  }
+  throw wrongInput(
+    `no free MAC address under the prefix ${prefix}; set another: skein cluster modify --mac-prefix PREFIX`,
+  );
+}
+
+export function planNics(
+  state: StateView,
+  requests: readonly NicRequest[],
+  drawn: Set<string>,
+  draw: { uuid(): string; random(): number },
+): readonly Nic[] {
+  return requests.map(({ name, mac, ips, network: ref, nicparams }) => {
+    const network = ref === null ? null : needNetwork(state, ref);
+    const prefix = network?.mac_prefix ?? clusterOf(state).mac_prefix;
+    const nic: Nic = {
+      uuid: draw.uuid(),
+      name,
+      mac: mac ?? drawMac(state, prefix, drawn, () => draw.random()),
+      ip: null,
+      network: network?.uuid ?? null,
+      nicparams,
+    };
+    return withAddresses(nic, ips);
+  });
+}

@@ -1,0 +1,131 @@
+/** Starts an instance on the node that owns it. Running already: fine. */
+
+import type { Params } from '../../../config/model.ts';
+import { fillBeParams } from '../../../config/params.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, optional, params, parser, wrongInput } from '../../params.ts';
+import { admitStart } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  clusterOf,
+  guardWouldChange,
+  instance_ref,
+  instanceFacts,
+  instanceLocks,
+  isLost,
+  needInstance,
+  needNode,
+  refOf,
+} from '../common/lookup.ts';
+import { checkBeParams, checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
+import { commitAdminState, ownForStart, startGuest } from './instance-steps.ts';
+
+const parse = parser({
+  ...instance_ref,
+  force: { ...optional(flag, false), unused: true },
+  ignore_offline_nodes: optional(flag, false),
+  hvparams: optional(params, {}),
+  beparams: optional(params, {}),
+  no_remember: optional(flag, false),
+  /** Says that the repair decider submitted it; the engine keeps slots for those. */
+  skein_repair: { ...optional(flag, false), unused: true },
+  startup_paused: optional(flag, false),
+  shutdown_timeout: { ...optional(integer(0, 86_400), 120), unused: true },
+});
+
+interface StartupParams {
+  readonly instance: string;
+  readonly ignore_offline_nodes: boolean;
+  readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
+  readonly beparams: Params;
+  readonly no_remember: boolean;
+  readonly paused: boolean;
+}
+
+export const instanceStartup: Opcode<StartupParams> = {
+  id: 'OP_INSTANCE_STARTUP',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid, startup_paused, ...rest } = parse(input);
+    return {
+      instance: refOf('instance_name', instance_name, instance_uuid),
+      paused: startup_paused,
+      ...rest,
+      beparams: checkBeParams(rest.beparams),
+    };
+  },
+  summary: (given) => summary('OP_INSTANCE_STARTUP', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const facts = await ctx.learn('facts', async () => {
+      const found = instanceFacts(ctx.state, given.instance);
+      if (found.admin_state === 'offline') {
+        throw new OpError(
+          'OpPrereqError',
+          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
+          'wrong_state',
+        );
+      }
+      if (found.node_offline && !given.ignore_offline_nodes) {
+        throw new OpError(
+          'OpPrereqError',
+          `node ${found.node_name} of instance ${found.name} is marked offline`,
+          'wrong_state',
+        );
+      }
+      const node = needNode(ctx.state, found.owner.node);
+      if (isLost(node) && !found.node_offline) {
+        throw new OpError(
+          'OpPrereqError',
+          `node ${node.name} of instance ${found.name} is ${node.health}: ${node.health_reason}`,
+          'wrong_state',
+        );
+      }
+      checkForOnce(ctx, found.uuid, given);
+      // What is up has its room.
+      if (found.admin_state === 'down' && !found.node_offline)
+        await admitStart(ctx, needInstance(ctx.state, found.uuid));
+      const guard_changes =
+        found.admin_state === 'down' && guardWouldChange(ctx.state, found.uuid, ctx.wall());
+      return { ...found, guard_changes };
+    });
+    if (!given.no_remember) await commitAdminState(ctx, facts, 'up');
+    if (facts.node_offline) {
+      await ctx.log(`node ${facts.node_name} is offline: only marked as up, not started`, 'warning');
+      return null;
+    }
+    const epoch = await ownForStart(ctx, facts, facts.guard_changes);
+    await startGuest(ctx, facts, facts.owner.node, epoch, {
+      hvparams: checkHvParams(facts.hypervisor, given.hvparams),
+      beparams: given.beparams,
+      paused: given.paused,
+      undo: true,
+    });
+    return null;
+  },
+};
+
+/** Room is kept, here and for a failover, for what the configuration says: one start may take less, never more. */
+function checkForOnce({ state }: RunContext, uuid: string, given: StartupParams): void {
+  const { beparams } = given;
+  if (Object.keys({ ...beparams, ...given.hvparams }).length === 0) return;
+  const cluster = clusterOf(state);
+  const instance = needInstance(state, uuid);
+  const hvparams = checkHvParams(instance.hypervisor, given.hvparams);
+  checkHvConflicts(cluster, { ...instance, hvparams: { ...instance.hvparams, ...hvparams } });
+  if (Object.keys(beparams).length === 0) return;
+  const own = fillBeParams(cluster, instance);
+  for (const key of ['maxmem', 'vcpus'] as const) {
+    const { [key]: value = own[key] } = beparams;
+    if (typeof value !== 'number' || value > own[key])
+      throw wrongInput(
+        `backend parameter ${key} is ${value}: expected at most the ${own[key]} of instance ${instance.name}; for more: skein instance modify -B`,
+      );
+  }
+  checkCpuMask(cluster, {
+    ...instance,
+    hvparams: { ...instance.hvparams, ...hvparams },
+    beparams: { ...instance.beparams, ...beparams },
+  });
+}

@@ -1,0 +1,61 @@
+/** An instance's own OS parameter `os-image`: a raw image that is written to its first disk. */
+import type { Params } from '../../../config/model.ts';
+import { checkDirectory } from '../../../config/validate.ts';
+import { os_image_param } from '../../../drivers/types.ts';
+import type { RunContext } from '../../op-context.ts';
+import { type Param, shorten, wrongInput } from '../../params.ts';
+import type { NodeVerbs } from '../../types.ts';
+
+/** Without a password: whoever may read the configuration reads it. */
+const isUrl = (text: string): boolean => /^https?:\/\/[^\s/@]+(\/\S*)?$/.test(text) && URL.canParse(text);
+
+/** Where a raw disk image is, for the node that needs it. */
+export const image_source: Param<string> = {
+  expected:
+    'the absolute path of a raw disk image on the node, its URL (http, https) without user and password, or "" for none',
+  required: true,
+  read: (value) =>
+    typeof value === 'string' && (isUrl(value) || checkDirectory(value) === null) ? value : undefined,
+};
+
+/** @throws OpError for a URL that QEMU could not read: each new connection needs the host's resolver and authorities */
+export function checkHelperImage(setting: string, image: string, instance: string, hvparams: Params): void {
+  if (isUrl(image) && hvparams['use_chroot'] === true)
+    throw wrongInput(`instance ${instance} has use_chroot: expected a path as ${setting}, not a URL`);
+}
+
+/** The image that OS parameters name; '': none. @throws OpError for what is no image, and for one among the `sealed` */
+export function osImageIn(open: Params | null, ...sealed: readonly (Params | null | undefined)[]): string {
+  if (sealed.some((set) => (set?.[os_image_param] ?? null) !== null))
+    throw wrongInput(
+      `${os_image_param} is a private or secret OS parameter: expected it among the open ones (-O)`,
+    );
+  const value = open?.[os_image_param] ?? '';
+  const image = image_source.read(value);
+  if (image !== undefined) return image;
+  throw wrongInput(`OS parameter ${os_image_param} is ${shorten(value)}: expected ${image_source.expected}`);
+}
+
+/** Does nothing for the image ''. */
+export async function writeOsImage(
+  ctx: RunContext,
+  node: string,
+  args: NodeVerbs['os.image']['args'],
+): Promise<void> {
+  if (args.image === '') return;
+  await ctx.log(`writing image ${args.image} to disk 0`);
+  await ctx.step('image', node, 'os.image', args);
+}
+
+/** No script runs over the image of a new instance, so a parameter such as an SSH key does not reach its disk. */
+export async function warnOfUnreadParams(
+  ctx: RunContext,
+  ...sets: readonly (Params | null)[]
+): Promise<void> {
+  const keys = sets.flatMap((set) => Object.keys(set ?? {})).filter((key) => key !== os_image_param);
+  if (keys.length === 0) return;
+  await ctx.log(
+    `these OS parameters had no effect, because no OS script runs when an instance is created from an image: ${keys.join(', ')}`,
+    'warning',
+  );
+}

@@ -1,0 +1,183 @@
+/**
+ * Starts a guest after a failover, and on another node if that fails (docs/ha.md, "A start that fails").
+ *
+ * Each further attempt is a failover of its own: a recorded stop on the node whose start failed is the evidence, the owner
+ * changes under a new epoch, and the Raft log refuses a node whose copy of a mirrored disk is not in sync. If that stop
+ * fails or the node is lost, the instance stays where it is and is left to repair.
+ */
+
+import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
+import { waitsForHost } from '../../../config/ha/waits-for-host.ts';
+import type { Owner } from '../../../config/model.ts';
+import { replanStep } from '../../choices.ts';
+import type { RunContext } from '../../op-context.ts';
+import { pickTarget } from '../../planning/pick-node.ts';
+import { OpError } from '../../types.ts';
+import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
+import {
+  most_targets,
+  type Needs,
+  needsOn,
+  type PassedOver,
+  problemsOn,
+  type Target,
+} from './target-check.ts';
+
+/** A guest that three nodes cannot start is most likely at fault itself. Going back is not counted. */
+const most_starts = 3;
+
+/** Older agents may still launch a guest after its start step has failed, so their stop proves nothing. */
+const late_start_guard_level = 3;
+
+export interface Arrival {
+  /** As they were before the failover. */
+  readonly facts: InstanceFacts;
+  readonly target: Target;
+  readonly epoch: number;
+  readonly passed: PassedOver;
+  /** This job stopped the guest on its former node, which could therefore run it. */
+  readonly was_stopped: boolean;
+  readonly by: 'repair' | 'named' | 'placement';
+}
+
+interface Next {
+  /** Whose choice it is, for the placement of other jobs. */
+  readonly facts: Pick<InstanceFacts, 'uuid' | 'owner'>;
+  readonly target: Target;
+  readonly needs: Needs;
+}
+
+/** Whether its repair policy lets a repair choose another node for it. For use inside `learn`. */
+export function repairMayMove({ state, wall }: RunContext, uuid: string): boolean {
+  const instance = needInstance(state, uuid);
+  const { node } = instance.owner;
+  const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
+  const owner = state.get('nodes', node) ?? null;
+  if (owner === null || owner.disarmed !== undefined || waitsForHost(instance, owner)) return false;
+  return isProtected(clusterOf(state), instance, disks, groupOfNode(state, node), wall(), owner);
+}
+
+/** @throws OpError if it runs nowhere, or not where it was asked to go */
+export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise<void> {
+  const { facts, by } = arrival;
+  const passed = [...arrival.passed];
+  const failures: string[] = [];
+  let { target, epoch } = arrival;
+
+  async function nextAble(): Promise<Target | null> {
+    while (passed.length < most_targets + most_starts) {
+      const may_go_on = failures.length < most_starts;
+      const next = await ctx.learn(replanStep(passed.length), () =>
+        pickNext(ctx, arrival, passed, may_go_on),
+      );
+      if (next.target === undefined) break;
+      const problems = await problemsOn(ctx, `check-${passed.length}`, next.target.uuid, next.needs);
+      if (problems.length === 0) return next.target;
+      passed.push([next.target.uuid, `cannot take it: ${problems.join('; ')}`]);
+      await ctx.log(
+        `node ${next.target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
+        'warning',
+      );
+    }
+    return null;
+  }
+
+  for (;;) {
+    const step = failures.length === 0 ? 'start' : `start-${failures.length}`;
+    const args = { instance: facts.uuid, epoch, hvparams: {}, paused: false };
+    const started = await ctx.step(step, target.uuid, 'instance.start', args).catch(asOpError);
+    if (!(started instanceof OpError)) break;
+    failures.push(started.message);
+    passed.push([target.uuid, 'could not start it']);
+    const next = await nextAble();
+    const moved = next && (await handOver(ctx, facts, target, epoch, next, failures.length).catch(asOpError));
+    if (next === null || moved === null || moved instanceof OpError) {
+      const why = [...failures, ...(moved instanceof OpError ? [moved.message] : [])].join('; ');
+      const text = `instance ${facts.name} belongs to node ${target.name} now, but was not started there: ${why}`;
+      throw new OpError(started.kind, text, started.ecode);
+    }
+    await ctx.log(
+      `${started.message}; instance ${facts.name} goes to node ${next.name}, epoch ${moved}`,
+      'warning',
+    );
+    target = next;
+    epoch = moved;
+  }
+  const went_back = arrival.was_stopped && target.uuid === facts.owner.node;
+  if (failures.length === 0 || (!went_back && by !== 'named')) return;
+  throw new OpError(
+    'OpExecError',
+    `instance ${facts.name} did not start on node ${arrival.target.name}, and was restarted on node ${target.name} instead: ${failures.join('; ')}`,
+    'environment_error',
+  );
+}
+
+function asOpError(error: unknown): OpError {
+  if (error instanceof OpError) return error;
+  throw error;
+}
+
+/** Where a node was named, going back comes first; otherwise it comes last. Without a `target`: no node is left. */
+async function pickNext(
+  ctx: RunContext,
+  { facts, was_stopped, by }: Arrival,
+  passed: PassedOver,
+  may_go_on: boolean,
+): Promise<Next | { readonly target?: undefined }> {
+  const { state } = ctx;
+  if (clusterOf(state).feature_level < late_start_guard_level) return {};
+  const source = facts.owner.node;
+  const back = was_stopped && !passed.some(([node]) => node === source) ? wayBack(ctx, facts) : null;
+  let target = back;
+  const may_move = may_go_on && (by !== 'repair' || repairMayMove(ctx, facts.uuid));
+  if (may_move && (back === null || by !== 'named')) {
+    const left_out: PassedOver = was_stopped ? [...passed, [source, 'is where it came from']] : passed;
+    const picked = await pickTarget(ctx, needInstance(state, facts.uuid), null, false, left_out).catch(
+      asOpError,
+    );
+    if (!(picked instanceof OpError)) target = picked.node;
+  }
+  if (target === null) return {};
+  const { uuid, name, boot } = target;
+  // Placement has counted the memory, or the guest had it a moment ago.
+  const needs = needsOn(state, facts.uuid, uuid, Number.POSITIVE_INFINITY);
+  const { owner } = needInstance(state, facts.uuid);
+  return { facts: { uuid: facts.uuid, owner }, target: { uuid, name, boot }, needs };
+}
+
+/** Its former node, even if that is drained: the guest is better off there than down. */
+function wayBack({ state, ports }: RunContext, { uuid, owner }: InstanceFacts): Target | null {
+  const node = state.get('nodes', owner.node);
+  if (node === undefined || node.offline || node.returns !== undefined) return null;
+  if (ports.live(node.uuid) === undefined || ports.evidence(node.uuid) !== null) return null;
+  const copies = nodesInSync(
+    needInstance(state, uuid).disks.flatMap((disk) => state.get('disks', disk) ?? []),
+  );
+  return copies === null || copies.has(node.uuid) ? node : null;
+}
+
+/** Answers the new epoch. @throws OpError unless `from` has said that nothing of the guest runs there */
+async function handOver(
+  ctx: RunContext,
+  { uuid, name, hypervisor }: InstanceFacts,
+  from: Target,
+  if_epoch: number,
+  to: Target,
+  nth: number,
+): Promise<number> {
+  const stop = { instance: uuid, name, hypervisor, timeout_ms: 0 };
+  await ctx.step(`stop-${nth}`, from.uuid, 'instance.stop', stop);
+  const text = `did not start on node ${from.name}, and was stopped there by job ${ctx.job}`;
+  const [owner] = await ctx.commit(`owner-${nth}`, [
+    {
+      type: 'instance-owner',
+      time: ctx.wall(),
+      uuid,
+      if_epoch,
+      node: to.uuid,
+      boot: to.boot,
+      evidence: { kind: 'stopped', text },
+    },
+  ]);
+  return (owner as Owner).epoch;
+}

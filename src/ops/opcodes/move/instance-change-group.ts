@@ -1,0 +1,175 @@
+/**
+ * Takes an instance to another node group: chooses a node there, and leaves the way to the job that it makes. Mirrored disks go
+ * one copy after the other, while the guest runs.
+ */
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
+import type { HowItMoves } from '../../../placement/model/cluster.ts';
+import { explainRefusals } from '../../../placement/placement-ask.ts';
+import { submitChildren } from '../../child-jobs.ts';
+import { howItMoves, moveOp } from '../../move-op.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
+import { wantedInstance } from '../../placement-view.ts';
+import { built_in_allocator } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  clusterOf,
+  instance_ref,
+  instanceLocks,
+  needGroup,
+  needInstance,
+  needNode,
+  refOf,
+} from '../common/lookup.ts';
+
+const parse = parser({
+  ...instance_ref,
+  // There is nothing that could be released early.
+  early_release: { ...optional(flag, false), unused: true },
+  iallocator: nullable(built_in_allocator),
+  target_groups: nullable(listOf(name, 1_000)),
+});
+
+interface ChangeGroupParams {
+  readonly instance: string;
+  /** null, or none: any but its own. */
+  readonly target_groups: readonly string[] | null;
+  /** Stopped and started, though it could be migrated. */
+  readonly force_failover?: boolean;
+}
+
+export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
+  id: 'OP_INSTANCE_CHANGE_GROUP',
+  version: 1,
+  parse(input) {
+    const { instance_name, instance_uuid, target_groups } = parse(input);
+    return { instance: refOf('instance_name', instance_name, instance_uuid), target_groups };
+  },
+  summary: (given) => summary('OP_INSTANCE_CHANGE_GROUP', given.instance),
+  locks: (given, state) => instanceLocks(state, given.instance),
+  async run(ctx: RunContext, given) {
+    const plan = await ctx.learn('plan', () => planChangeOfGroup(ctx, given));
+    await ctx.log(`instance ${plan.instance} goes to node ${plan.node} of group ${plan.group}`);
+    // What was submitted is not taken back.
+    ctx.pointOfNoReturn();
+    const jobs = await submitChildren(ctx, 'move', [plan.op], `change of group, job ${ctx.job}`);
+    return { jobs: jobs.map((id) => [true, id] as const) };
+  },
+};
+
+interface Plan {
+  readonly instance: string;
+  readonly node: string;
+  readonly group: string;
+  /** Of one job. */
+  readonly op: OpInput | readonly OpInput[];
+}
+
+/** Where it goes, and by what job; for use inside `learn`. */
+export async function planChangeOfGroup(ctx: RunContext, given: ChangeGroupParams): Promise<Plan> {
+  const { state } = ctx;
+  const instance = needInstance(state, given.instance);
+  const from = needNode(state, instance.owner.node);
+  const own = needGroup(state, from.group);
+  const mirrored = instance.disk_template === mirror_template;
+  if (mirrored && instance.admin_state !== 'up' && !instance.forthcoming)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${instance.name} is ${instance.admin_state} and has disk template mirror, whose copies are made while it runs: start it first: skein instance startup ${instance.name}`,
+      'wrong_state',
+    );
+  const groups = targetGroups(ctx, own, given.target_groups);
+  const [target, second] = await chooseNodes(ctx, instance, groups, mirrored ? 2 : 1);
+  const how = given.force_failover ? 'restarts' : howItMoves(clusterOf(state), instance);
+  return {
+    instance: instance.name,
+    node: target.name,
+    group: needGroup(state, target.group).name,
+    op: second === undefined ? opFor(how, instance, target) : opsFor(how, instance, target, second),
+  };
+}
+
+/** @throws OpError unless there are some, and `own` is none of them */
+export function targetGroups(
+  { state }: RunContext,
+  own: NodeGroup,
+  wanted: readonly string[] | null,
+): readonly NodeGroup[] {
+  if (wanted === null || wanted.length === 0) {
+    const others = state.list('groups').filter(({ uuid }) => uuid !== own.uuid);
+    if (others.length > 0) return others;
+    throw wrongInput(`there is no node group but ${own.name}`);
+  }
+  const groups = wanted.map((ref) => needGroup(state, ref));
+  if (groups.some(({ uuid }) => uuid === own.uuid))
+    throw wrongInput(`target_groups has ${own.name}, where the instance is: expected others`);
+  return groups;
+}
+
+/** In one group. */
+async function chooseNodes(
+  { state, ports }: RunContext,
+  instance: Instance,
+  groups: readonly NodeGroup[],
+  node_count: 1 | 2,
+): Promise<readonly [Node, second?: Node]> {
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  // A copy that is there, or not removed yet, would be in the way of the new one.
+  const holders = new Set(
+    disks.flatMap(({ mirror }) => [...(mirror?.nodes ?? []), ...(mirror?.stale ?? [])]),
+  );
+  const answer = await ports.placement.choose(
+    {
+      type: 'allocate',
+      instance: wantedInstance(clusterOf(state), instance, disks, 'running'),
+      node_count,
+      group: groups.length === 1 ? groups[0]!.uuid : null,
+      exclude: state.list('nodes').flatMap(({ uuid, group }): readonly (readonly [string, string])[] => {
+        if (!groups.some((wanted) => wanted.uuid === group)) return [[uuid, 'is not in a group asked for']];
+        return holders.has(uuid) ? [[uuid, 'has a copy already']] : [];
+      }),
+      admission: 'off',
+      check_policy: true,
+    },
+    // The job that takes it there keeps the room.
+    () => null,
+  );
+  const [first, second] = (answer.nodes ?? []).map(({ node }) => needNode(state, node));
+  if (first !== undefined && (second !== undefined || node_count === 1))
+    return second === undefined ? [first] : [first, second];
+  throw new OpError(
+    'OpPrereqError',
+    `no node will do: ${explainRefusals(answer.refused)}`,
+    'insufficient_resources',
+  );
+}
+
+/** A reservation is moved, and so is one that is down with disks that are its node's own; everything else as by an evacuation. */
+function opFor(how: HowItMoves, instance: Instance, target: Node): OpInput {
+  if (!instance.forthcoming && (how === 'migrates' || instance.disk_template !== 'file'))
+    return moveOp(instance, target, how, true);
+  const { name: instance_name, uuid: instance_uuid } = instance;
+  return {
+    ...{ OP_ID: 'OP_INSTANCE_MOVE', instance_name, instance_uuid },
+    ...{ target_node: target.name, target_node_uuid: target.uuid },
+  };
+}
+
+/** Its second copy goes to `target`, then the guest does, and then what is left behind is made anew on `second`. */
+function opsFor(how: HowItMoves, instance: Instance, target: Node, second: Node): readonly OpInput[] {
+  const { name: instance_name, uuid: instance_uuid } = instance;
+  const named = { instance_name, instance_uuid };
+  const copyTo = (node: Node): OpInput => ({
+    ...{ OP_ID: 'OP_INSTANCE_REPLACE_DISKS', ...named, mode: 'replace_new_secondary' },
+    ...{ remote_node: node.name, remote_node_uuid: node.uuid },
+  });
+  if (instance.forthcoming) return [opFor(how, instance, target), copyTo(second)];
+  return [
+    copyTo(target),
+    { OP_ID: 'OP_INSTANCE_AWAIT_SYNC', ...named },
+    moveOp(instance, target, how, true),
+    copyTo(second),
+  ];
+}

@@ -1,0 +1,303 @@
+/**
+ * Moves an instance's ownership to another node and starts it there. For disks that every node reaches, mirrored ones (to
+ * the node whose copy is in sync), or none. The target is asked first whether it could start the guest.
+ *
+ * Never: an owner change without evidence that the guest does not and will not run under the old epoch. Either the
+ * source has stopped it (evidence `stopped`, a recorded step), or its boot has ended (`boot`), or the source is lost, by
+ * the evidence of *this* leader at the moment of the proposal, while it grants that node no lease (docs/ha.md, rule 4).
+ * Evidence of an earlier leader does not count: the node may have come back to life under the new one.
+ */
+
+import { doubtedCopy } from '../../../config/apply/apply-mirror.ts';
+import { unseenNodes } from '../../../config/apply/apply-recover.ts';
+import type { Command } from '../../../config/commands.ts';
+import { horizonMs } from '../../../config/ha/failover-timeout.ts';
+import { loggedLease } from '../../../config/ha/fencing.ts';
+import { openChoice } from '../../../config/ha/good-replica.ts';
+import { outlivesItsHost } from '../../../config/ha/protected.ts';
+import { meta_key } from '../../../config/keys.ts';
+import type { Evidence, Node, Owner } from '../../../config/model.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
+import { built_in_allocator, pickCopy, pickTarget } from '../../planning/pick-node.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  chosenLocks,
+  clusterOf,
+  groupOfNode,
+  type InstanceFacts,
+  instance_ref,
+  instanceFacts,
+  moveLocks,
+  needInstance,
+  needNode,
+  refOf,
+} from '../common/lookup.ts';
+import { stopGuest } from '../instance/instance-steps.ts';
+import { repairMayMove, startSomewhere } from './failover-start.ts';
+import { cleanUp } from './migration-cleanup.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
+import { firstAble, type Needs, needsOn, type PassedOver, problemsOn } from './target-check.ts';
+
+const parse = parser({
+  ...instance_ref,
+  shutdown_timeout: optional(integer(0, 86_400), 120),
+  ignore_consistency: optional(flag, false),
+  target_node: nullable(name),
+  target_node_uuid: nullable(name),
+  ignore_ipolicy: optional(flag, false),
+  cleanup: optional(flag, false),
+  iallocator: { ...nullable(built_in_allocator), unused: true },
+  skein_repair: optional(flag, false),
+  // Ours: by default it does what its name says.
+  allow_restart: optional(flag, true),
+});
+
+export interface FailoverParams {
+  readonly instance: string;
+  readonly shutdown_timeout: number;
+  readonly target: string | null;
+  readonly ignore_ipolicy: boolean;
+  /** The word for a second copy that is doubted since a recovery; one that is known to be behind is never taken. */
+  readonly ignore_consistency: boolean;
+  readonly cleanup?: boolean;
+  /** Submitted by the repair decider, not by a person. */
+  readonly skein_repair: boolean;
+  /** false: refused for an instance that is to run, which would be stopped and started elsewhere. */
+  readonly allow_restart: boolean;
+}
+
+interface Plan {
+  readonly facts: InstanceFacts;
+  readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
+  readonly source: 'rebooted' | 'lost' | 'ask';
+  /** What placement has to say of it; '' or, in an older log, absent: nothing. */
+  readonly warning?: string;
+  /** What of the policy it breaks where it goes, and is not to be stopped by. */
+  readonly ignored: string | null;
+  /** It goes on from doubted copies. */
+  readonly doubted?: true;
+  /** What the target must have. Absent: the guest is not to run. */
+  readonly needs?: Needs;
+  /** Another node will do if the target lacks something. */
+  readonly may_choose?: boolean;
+}
+
+export const instanceFailover: Opcode<FailoverParams> = {
+  id: 'OP_INSTANCE_FAILOVER',
+  version: 3,
+  parse(input) {
+    const { instance_name, instance_uuid, target_node, target_node_uuid, ...rest } = parse(input);
+    return {
+      ...rest,
+      instance: refOf('instance_name', instance_name, instance_uuid),
+      target: target_node_uuid ?? target_node,
+    };
+  },
+  summary: (given) => summary('OP_INSTANCE_FAILOVER', given.instance),
+  locks: (given, state) => moveLocks(state, given.instance, given.target),
+  locksLeft: chosenLocks,
+  async run(ctx: RunContext, given) {
+    if (given.cleanup) return cleanUp(ctx, given.instance);
+    if (!given.skein_repair && isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
+    const first = await ctx.learn('plan', () => makePlan(ctx, given, []));
+    const { plan, passed } = await firstAble(
+      ctx,
+      first,
+      async ({ target, needs }, step) => (needs ? problemsOn(ctx, step, target.uuid, needs) : []),
+      first.may_choose ? (passed) => makePlan(ctx, { ...given, target: null }, passed) : null,
+    );
+    const { facts, target } = plan;
+    ctx.foretell({ target: target.uuid });
+    if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    const owner = await changeOwner(ctx, plan, given);
+    // The log says who owns it now; going back would be another failover.
+    ctx.pointOfNoReturn();
+    await ctx.log(`instance ${facts.name} is now owned by node ${target.name}, epoch ${owner.epoch}`);
+    if (facts.admin_state !== 'up') return null;
+    const by = given.skein_repair ? 'repair' : given.target === null ? 'placement' : 'named';
+    const was_stopped = plan.source === 'ask';
+    await startSomewhere(ctx, { facts, target, epoch: owner.epoch, passed, was_stopped, by });
+    return null;
+  },
+};
+
+async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOver): Promise<Plan> {
+  const { state } = ctx;
+  const facts = instanceFacts(state, given.instance);
+  if (!given.allow_restart && facts.admin_state === 'up') {
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} is up: expected it to be down, since restarts are not allowed (allow_restart)`,
+      'wrong_state',
+    );
+  }
+  const rebooted = facts.node_boot !== facts.owner.boot;
+  const instance = needInstance(state, facts.uuid);
+  const disks = facts.disks.map((disk) => ({ dev_type: disk.template }));
+  const named = given.target === null ? null : needNode(state, given.target).uuid;
+  const stays = rebooted && (named === null || named === facts.owner.node);
+  if (named !== facts.owner.node && !stays && !outlivesItsHost(facts, disks)) {
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} has disk template ${facts.disk_template}: expected sharedfile, mirror or diskless, whose data other nodes have`,
+      'wrong_state',
+    );
+  }
+  const doubted = doubtedCopy(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []));
+  const on_word = doubted !== null && (named ?? doubted) === doubted;
+  if (on_word && unseenNodes(state.get('meta', meta_key)?.recovery).has(facts.owner.node))
+    return planOnWord(ctx, given, facts, doubted);
+  // The owner is there, and its copy has failed.
+  const choice = openChoice(state, instance);
+  const chosen = choice !== null && on_word && given.ignore_consistency;
+  if (choice !== null && !chosen) throw new OpError('OpPrereqError', choice, 'wrong_state');
+  const { node: target, warning } = chosen
+    ? await pickCopy(ctx, instance, new Set([doubted]), needNode(state, doubted), false)
+    : await pickTarget(ctx, instance, given.target, rebooted, passed);
+  const source = rebooted
+    ? 'rebooted'
+    : ctx.ports.evidence(facts.owner.node, facts.uuid) === null
+      ? 'ask'
+      : 'lost';
+  // A guest that is down already is not kept down by a stricter count of memory than that of placement.
+  const held_mib = source === 'ask' ? 0 : Number.POSITIVE_INFINITY;
+  return {
+    facts,
+    target: { uuid: target.uuid, name: target.name, boot: target.boot },
+    source,
+    warning,
+    ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy || given.skein_repair),
+    ...(chosen && { doubted: true }),
+    ...(facts.admin_state === 'up' && { needs: needsOn(state, facts.uuid, target.uuid, held_mib) }),
+    may_choose: !chosen && (given.skein_repair ? repairMayMove(ctx, facts.uuid) : named === null),
+  };
+}
+
+/** After a recovery it takes two words: that the owner is off, and that the copy on node `holder` will do. */
+async function planOnWord(
+  ctx: RunContext,
+  given: FailoverParams,
+  facts: InstanceFacts,
+  holder: string,
+): Promise<Plan> {
+  const target = needNode(ctx.state, holder);
+  const risk = `the copy of ${facts.name} on node ${target.name} may lack what was written last on ${facts.node_name}, which was not seen since the cluster was recovered`;
+  const missing = [
+    ...(ctx.ports.evidence(facts.owner.node, facts.uuid) === null
+      ? [`skein cluster recover --off ${facts.node_name}`]
+      : []),
+    ...(given.ignore_consistency ? [] : ['--ignore-consistency']),
+  ];
+  if (missing.length > 0)
+    throw new OpError(
+      'OpPrereqError',
+      `${risk}: expected your word, by ${missing.join(' and ')}`,
+      'wrong_state',
+    );
+  await pickCopy(ctx, needInstance(ctx.state, facts.uuid), new Set([holder]), target, false);
+  return {
+    facts,
+    target: { uuid: target.uuid, name: target.name, boot: target.boot },
+    source: 'lost',
+    warning: risk,
+    ...(facts.admin_state === 'up' && {
+      needs: needsOn(ctx.state, facts.uuid, holder, Number.POSITIVE_INFINITY),
+    }),
+    ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy),
+    doubted: true,
+  };
+}
+
+/**
+ * In its own group an instance may stay as it is. Answers what of the policy of another group it breaks, if that is to
+ * be ignored (a repair is not held up by a policy), and throws otherwise.
+ */
+export function policyOfMove(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  target: Node,
+  ignore: boolean,
+): string | null {
+  const { state } = ctx;
+  if (target.group === state.get('nodes', facts.owner.node)?.group) return null;
+  const cluster = clusterOf(state);
+  const subject = policySubjectOf(state, cluster, needInstance(state, facts.uuid));
+  const violations = violationsIn(cluster, groupOfNode(state, target.uuid), subject);
+  return obeyPolicy(facts.name, violations, ignore);
+}
+
+async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): Promise<Owner> {
+  const { facts, target } = plan;
+  const source = facts.owner.node;
+  const change = (evidence: Evidence): Command => ({
+    type: 'instance-owner',
+    time: ctx.wall(),
+    uuid: facts.uuid,
+    if_epoch: facts.owner.epoch,
+    node: target.uuid,
+    boot: target.boot,
+    evidence,
+    ...(plan.doubted && {
+      doubted: true,
+      evidence: {
+        ...evidence,
+        text: `${evidence.text}; job ${ctx.job} vouched for the copy on ${target.name}`,
+      },
+    }),
+  }); // prettier-ignore
+  if (plan.source === 'rebooted') {
+    const text = `node ${facts.node_name} is in boot ${facts.node_boot}; the instance was owned in boot ${facts.owner.boot}`;
+    const [owner] = await ctx.commit('owner', [change({ kind: 'boot', text })]);
+    return owner as Owner;
+  }
+  if (plan.source === 'ask') {
+    const restart_epoch = facts.admin_state === 'up' ? facts.owner.epoch : null;
+    if (await stopGuest(ctx, facts, given.shutdown_timeout, restart_epoch)) {
+      const [owner] = await ctx.commit('owner', [
+        change({ kind: 'stopped', text: `stopped on node ${facts.node_name} by job ${ctx.job}` }),
+      ]);
+      return owner as Owner;
+    }
+  }
+  return commitOnLoss(ctx, source, facts, change);
+}
+
+/** Waits for this leader's own evidence, and proposes on it while the node is barred from leases. */
+export async function commitOnLoss(
+  ctx: RunContext,
+  source: string,
+  facts: InstanceFacts,
+  change: (evidence: Evidence) => Command,
+): Promise<Owner> {
+  const { ha } = clusterOf(ctx.state);
+  const patience_ms = 2 * horizonMs(ha, loggedLease(ha, ctx.state.get('nodes', source))) + 30_000;
+  const end_ms = ctx.now_ms() + patience_ms;
+  const isProven = () => ctx.ports.evidence(source, facts.uuid) !== null;
+  for (;;) {
+    let release: (() => void) | null = null;
+    try {
+      const done = await ctx.commitNow('owner', () => {
+        if (!isProven()) return null;
+        release = ctx.ports.barLease(source);
+        // A renewal may have been answered up to the bar; none can be from here on.
+        const evidence = ctx.ports.evidence(source, facts.uuid);
+        return evidence && [change(evidence)];
+      });
+      if (done) return done[0] as Owner;
+    } finally {
+      (release as (() => void) | null)?.();
+    }
+    const left_ms = end_ms - ctx.now_ms();
+    if (left_ms <= 0 || !(await ctx.until(isProven, left_ms, `proof that node ${facts.node_name} is down`))) {
+      throw new OpError(
+        'OpExecError',
+        `node ${facts.node_name} is not proven lost any more; instance ${facts.name} stays with it`,
+        'wrong_state',
+      );
+    }
+  }
+}

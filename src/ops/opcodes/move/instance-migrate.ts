@@ -1,0 +1,501 @@
+/**
+ * Moves a running guest to another node without stopping it (docs/migration.md). Disks that are files of its node go
+ * along; those that every node reaches stay where they are; with mirrored ones it goes to where the other copy is, and the
+ * two change their roles.
+ *
+ * The order is what keeps it from running twice. The log has the migration before anything is sent; the instance is
+ * given to the copy in the very entry that records that the guest stands still and all of its state is sent; the copy
+ * goes on under that entry only. What fails before is taken back in this order: the copy ends, the migration is over in
+ * the log, and only then does the guest go on where it was.
+ *
+ * With post-copy part of the memory follows (fetch-memory.ts): from that same entry on there is no way back.
+ */
+
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { isReachableEverywhere } from '../../../config/ha/protected.ts';
+import type { Migration, Owner, Params } from '../../../config/model.ts';
+import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { heldNics } from '../../../config/pool.ts';
+import type { GuestSpec, NicLink } from '../../../drivers/types.ts';
+import { type MigrationLimits, postcopy_capability } from '../../../drivers/types.ts';
+import { canMigrate } from '../../can-migrate.ts';
+import { copyBehind } from '../../maintenance/trouble.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
+import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
+import { neverCopied } from '../../second-copy.ts';
+import { summary } from '../../summary.ts';
+import { type NodeVerbs, type Opcode, OpError, type PlacedDisk } from '../../types.ts';
+import {
+  chosenLocks,
+  clusterOf,
+  groupOfNode,
+  type InstanceFacts,
+  instance_ref,
+  instanceFacts,
+  moveLocks,
+  needInstance,
+  refOf,
+} from '../common/lookup.ts';
+import { startGuest } from '../instance/instance-steps.ts';
+import { fetchMemory } from './fetch-memory.ts';
+import { instanceFailover, policyOfMove } from './instance-failover.ts';
+import { cleanUp } from './migration-cleanup.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
+import { firstAble, type Needs, type PassedOver, problemsOn } from './target-check.ts';
+
+const parse = parser({
+  ...instance_ref,
+  mode: nullable(oneOf('live', 'non-live')),
+  live: nullable(flag),
+  target_node: nullable(name),
+  target_node_uuid: nullable(name),
+  // Memory is not taken from a guest that moves.
+  allow_runtime_changes: { ...optional(flag, true), unused: true },
+  ignore_ipolicy: optional(flag, false),
+  cleanup: optional(flag, false),
+  iallocator: { ...nullable(built_in_allocator), unused: true },
+  allow_failover: optional(flag, false),
+  // Its job runs in a slot of repair.
+  skein_repair: { ...optional(flag, false), unused: true },
+  // The copy runs the very machine that the guest runs, or does not start.
+  ignore_hvversions: { ...optional(flag, false), unused: true },
+});
+
+/** Where little differs this takes a moment. */
+const second_timeout_ms = 30_000;
+/** By then a node's report has a guest that runs there. */
+const reported_ms = 5_000;
+const copied_timeout_ms = 10 * 60 * 1000;
+
+interface MigrateParams {
+  readonly instance: string;
+  readonly mode: 'live' | 'non-live' | null;
+  readonly target: string | null;
+  readonly ignore_ipolicy: boolean;
+  readonly cleanup: boolean;
+  /** Stopped and started elsewhere where it cannot be migrated. */
+  readonly allow_failover: boolean;
+}
+
+interface Plan {
+  readonly facts: InstanceFacts;
+  readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
+  /** They are its node's own, and go along. */
+  readonly with_disks: boolean;
+  /** They are on the other node already. */
+  readonly mirrored: boolean;
+  /** uuids of the disks that the target must see. */
+  readonly shared_disks?: readonly string[];
+  readonly memory_mib: number;
+  readonly nics: readonly NicLink[];
+  readonly limits: MigrationLimits;
+  readonly port: number;
+  readonly warning: string;
+  /** What of the policy it breaks where it goes, and is not to be stopped by. */
+  readonly ignored: string | null;
+}
+
+/** Instead of a plan: why it cannot be migrated, and a failover will do. */
+interface Instead {
+  readonly failover: string;
+  /** The instance is up: its guest boots again. */
+  readonly restarts?: boolean;
+}
+
+/** Instead of a plan: its node's last report lacks the guest. */
+interface Unreported {
+  readonly unreported: InstanceFacts;
+}
+
+export const instanceMigrate: Opcode<MigrateParams> = {
+  id: 'OP_INSTANCE_MIGRATE',
+  version: 2,
+  parse(input) {
+    const { instance_name, instance_uuid, target_node, target_node_uuid, live, mode, ...rest } = parse(input);
+    if (live !== null && mode !== null)
+      throw wrongInput(`live=${live} and mode=${mode}: expected one of the two`);
+    return {
+      ...rest,
+      instance: refOf('instance_name', instance_name, instance_uuid),
+      target: target_node_uuid ?? target_node,
+      mode: live === null ? mode : live ? 'live' : 'non-live',
+    };
+  },
+  summary: (given) => summary('OP_INSTANCE_MIGRATE', given.instance),
+  locks: (given, state) => moveLocks(state, given.instance, given.target),
+  locksLeft: chosenLocks,
+  async run(ctx: RunContext, given) {
+    if (given.cleanup) return cleanUp(ctx, given.instance);
+    if (isReserved(ctx, given.instance)) return moveReservation(ctx, given, 'primary');
+    const first = await learnPlan(ctx, given);
+    if ('failover' in first) return failOverInstead(ctx, given, first);
+    const { uuid, name: instance_name, hypervisor, owner } = first.facts;
+    const named = { instance: uuid, name: instance_name, hypervisor };
+    const stay = {
+      instance: uuid,
+      epoch: owner.epoch,
+      disks: first.with_disks ? heldDisks(first.facts) : [],
+    };
+    // Undone last: by then the copy is gone and the migration is over in the log.
+    const described = await ctx.step('describe', owner.node, 'instance.describe', named, {
+      undo: { verb: 'instance.stay', args: stay },
+    });
+    const { plan } = await firstAble(
+      ctx,
+      first,
+      (each, step) => problemsOn(ctx, step, each.target.uuid, needsOf(each, described)),
+      given.target === null ? (passed) => planMigration(ctx, given, first.facts, passed) : null,
+    );
+    ctx.foretell({ target: plan.target.uuid });
+    if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    await migrate(ctx, plan, described.guest);
+    return null;
+  },
+};
+
+/** The result tells whoever asked for a migration that the guest was restarted. */
+async function failOverInstead(
+  ctx: RunContext,
+  { instance, target, ignore_ipolicy }: MigrateParams,
+  { failover, restarts }: Instead,
+): Promise<{ readonly restarted: string } | null> {
+  await ctx.log(`${failover}: it fails over`, restarts ? 'warning' : 'message');
+  await instanceFailover.run(ctx, {
+    ...{ instance, target, ignore_ipolicy, shutdown_timeout: 120 },
+    ...{ skein_repair: false, allow_restart: true, ignore_consistency: false },
+  });
+  return restarts ? { restarted: failover } : null;
+}
+
+/** A report may be older than the job that has just brought the guest there: only the node can say that it does not run. */
+async function learnPlan(ctx: RunContext, given: MigrateParams): Promise<Plan | Instead> {
+  const first = await ctx.learn('plan', async (): Promise<Plan | Instead | Unreported> => {
+    await untilCopied(ctx, given.instance, 0);
+    const facts = instanceFacts(ctx.state, given.instance);
+    if (cannotMigrate(ctx, facts) === null && isUnreported(ctx, facts)) return { unreported: facts };
+    return makePlan(ctx, given, true);
+  });
+  if (!('unreported' in first)) return first;
+  const { uuid, hypervisor, owner } = first.unreported;
+  const asked = { instance: uuid, hypervisor };
+  const said = await ctx.step('runs', owner.node, 'instance.state', asked, { tolerate_lost: true });
+  const runs = said?.runs === true;
+  return ctx.learn('plan-again', async () => {
+    if (runs) await untilCopied(ctx, uuid, reported_ms);
+    return makePlan(ctx, given, runs);
+  });
+}
+
+async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): Promise<Plan | Instead> {
+  const facts = instanceFacts(ctx.state, given.instance);
+  const against =
+    cannotMigrate(ctx, facts) ??
+    (runs ? null : `instance ${facts.name} does not run on node ${facts.node_name}`);
+  if (against !== null) {
+    if (given.allow_failover || alwaysFailsOver(ctx, facts))
+      return { failover: against, restarts: facts.admin_state === 'up' };
+    throw new OpError('OpPrereqError', `${against}; use \`instance failover\``, 'wrong_state');
+  }
+  const never = neverCopied(ctx, facts.uuid);
+  if (never !== null)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} cannot be migrated: ${never}, so its second copy is never up to date; use the disk template sharedfile or diskless with this hypervisor`,
+      'wrong_state',
+    );
+  return planMigration(ctx, given, facts, []);
+}
+
+async function planMigration(
+  ctx: RunContext,
+  given: MigrateParams,
+  facts: InstanceFacts,
+  passed: PassedOver,
+): Promise<Plan> {
+  const { state } = ctx;
+  const mirrored = facts.disk_template === mirror_template;
+  const instance = needInstance(state, facts.uuid);
+  const cluster = clusterOf(state);
+  const disks = facts.disks.map((disk) => ({ dev_type: disk.template }));
+  const with_disks = !mirrored && !isReachableEverywhere(facts, disks);
+  if (with_disks && facts.disks.some(({ template }) => template !== 'file')) {
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, file, sharedfile or diskless`,
+      'wrong_state',
+    );
+  }
+  const { node: target, warning } = with_disks
+    ? await pickTargetWithDisks(ctx, instance, given.target, passed)
+    : await pickTarget(ctx, instance, given.target, false, passed);
+  const hvparams = fillHvParams(cluster, instance);
+  return {
+    facts,
+    target: { uuid: target.uuid, name: target.name, boot: target.boot },
+    with_disks,
+    mirrored,
+    ...(!with_disks && !mirrored && { shared_disks: instance.disks }),
+    memory_mib: Number(fillBeParams(cluster, instance).maxmem),
+    nics: heldNics(instance).map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
+    limits: limitsOf(hvparams, given.mode),
+    port: Number(hvparams['migration_port'] ?? 0),
+    warning,
+    ignored: policyOfMove(ctx, facts, target, given.ignore_ipolicy),
+  };
+}
+
+/**
+ * After a reboot of the other host what was written meanwhile is on its way there. Only while the guest runs: and the repair
+ * of one that has ended waits for this op's lock.
+ * @param trusted_ms for so long it is taken to run, whatever is reported
+ */
+async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number): Promise<void> {
+  const isOver = (by_reports: boolean): boolean => {
+    const facts = instanceFacts(ctx.state, instance);
+    const text = facts.disk_template === mirror_template ? copyBehind(ctx.state, facts.uuid) : null;
+    if (text === null || cannotMigrate(ctx, facts) !== null) return true;
+    if (by_reports && isUnreported(ctx, facts)) return true;
+    if (neverCopied(ctx, facts.uuid) !== null) return true;
+    ctx.progress({ text: `waits: ${text}`, done: 0, total: null, unit: '', eta_s: null });
+    return false;
+  };
+  if (!(await ctx.until(() => isOver(false), trusted_ms)))
+    await ctx.until(() => isOver(true), copied_timeout_ms, 'the second copy of its disks to be in sync');
+}
+
+function alwaysFailsOver({ state }: RunContext, { uuid }: InstanceFacts): boolean {
+  return fillBeParams(clusterOf(state), needInstance(state, uuid)).always_failover;
+}
+
+/** Why the guest cannot be sent, though it could be started elsewhere; null: it can, if it runs. */
+function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
+  const { name, owner, admin_state, hypervisor } = facts;
+  if (admin_state !== 'up') return `instance ${name} is ${admin_state}`;
+  if (alwaysFailsOver(ctx, facts)) return `instance ${name} is not to be migrated (always_failover)`;
+  if (!canMigrate(clusterOf(ctx.state), needInstance(ctx.state, facts.uuid)))
+    return `instance ${name} cannot be migrated under hypervisor ${hypervisor}`;
+  if (owner.boot !== facts.node_boot || ctx.ports.evidence(owner.node) !== null)
+    return `node ${facts.node_name} does not run instance ${name} any more`;
+  return null;
+}
+
+function isUnreported(ctx: RunContext, { uuid, owner }: InstanceFacts): boolean {
+  const live = ctx.ports.live(owner.node);
+  // A leader that has just begun knows nothing yet: the node itself has the last word.
+  return live !== undefined && !live.guests.some((guest) => guest.uuid === uuid);
+}
+
+function limitsOf(hvparams: Params, mode: MigrateParams['mode']): MigrationLimits {
+  const live = (mode ?? hvparams['migration_mode'] ?? 'live') === 'live';
+  return {
+    bandwidth_mib_s: Number(hvparams['migration_bandwidth'] ?? 0),
+    downtime_ms: Number(hvparams['migration_downtime'] ?? 30),
+    live,
+    capabilities: String(hvparams['migration_caps'] ?? '')
+      .split(':')
+      // One that is to stand still all the time does.
+      .filter((name) => name !== '' && (live || name !== postcopy_capability)),
+  };
+}
+
+/**
+ * Why all memory has to be there before the guest goes on, though post-copy is asked for; null: it has not, or is not. What
+ * `receive` answers comes on top.
+ */
+function whyNoPostcopy({ limits, mirrored, with_disks }: Plan): string | null {
+  if (!limits.capabilities.includes(postcopy_capability)) return null;
+  // Its former process would have to stay, and that host cannot follow as long as it has the copy open.
+  if (mirrored) return 'its disks are mirrored, and the former host has to take the other role at once';
+  if (with_disks) return 'its disks go along';
+  return null;
+}
+
+async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<void> {
+  const { facts, target, with_disks } = plan;
+  const own_disks = with_disks ? heldDisks(facts) : [];
+  const { uuid, hypervisor, owner } = facts;
+  const named = { instance: uuid, name: facts.name, hypervisor };
+
+  if (with_disks) await refuseUnsentData(ctx, facts, guest);
+  const begin = { type: 'migration-begin', time: ctx.wall(), uuid, if_epoch: owner.epoch } as const;
+  const [begun] = await ctx.commit(
+    'begin',
+    [{ ...begin, node: target.uuid, boot: target.boot, job: ctx.job }],
+    [{ type: 'migration-end', time: ctx.wall(), uuid, job: ctx.job }],
+  );
+  const { epoch, guarded } = begun as Migration;
+  const copy = { ...guest, epoch, protected: guarded };
+  const ended = { instance: uuid, name: facts.name, epoch, disks: own_disks };
+  const against = whyNoPostcopy(plan);
+  const postcopy = against === null && plan.limits.capabilities.includes(postcopy_capability);
+  const received = await ctx.step(
+    'receive',
+    target.uuid,
+    'instance.receive',
+    { guest: copy, with_disks, port: plan.port, ...(postcopy ? { postcopy } : {}) },
+    { undo: { verb: 'instance.unreceive', args: ended } },
+  );
+  const refusal = against ?? received?.no_postcopy ?? null;
+  if (refusal !== null)
+    await ctx.log(
+      `no post-copy for instance ${facts.name}: ${refusal}. It goes on when all of its memory is there`,
+      'warning',
+    );
+  const capabilities = plan.limits.capabilities.filter(
+    (name) => refusal === null || name !== postcopy_capability,
+  );
+  const limits = { ...plan.limits, capabilities };
+  await ctx.log(`sending instance ${facts.name} from node ${facts.node_name} to node ${target.name}`);
+  // Of this leader: one that takes over later does not know it.
+  let sent_at_s: number | null = null;
+  const sent = await ctx.step(
+    'send',
+    owner.node,
+    'instance.send',
+    { instance: uuid, epoch: owner.epoch, limits },
+    {
+      commit: ({ total_ms, differs, postcopy: follows }) => {
+        sent_at_s = ctx.wall();
+        return [
+          {
+            type: 'instance-owner',
+            time: ctx.wall(),
+            uuid,
+            if_epoch: owner.epoch,
+            node: target.uuid,
+            boot: target.boot,
+            evidence: {
+              kind: 'migrated',
+              text: `sent from node ${facts.node_name} in ${total_ms} ms by job ${ctx.job}${follows ? '; part of its memory follows' : ''}`,
+            },
+            ...(differs ? { alone: true } : {}),
+            ...(follows ? { postcopy: true } : {}),
+          },
+        ];
+      },
+    },
+  );
+  // The log says who owns it now; going back would be another migration.
+  ctx.pointOfNoReturn();
+  const arrived = await goOn(ctx, plan, { node: target.uuid, boot: target.boot, epoch });
+  const switch_ms = sent_at_s === null ? null : Math.round((ctx.wall() - sent_at_s) * 1000);
+  if (sent.postcopy && arrived instanceof OpError) {
+    // It was started anew: no memory is needed.
+    await ctx.commit('without', [{ type: 'migration-end', time: ctx.wall(), uuid, job: ctx.job }]);
+  } else if (sent.postcopy) {
+    await ctx.log(
+      `instance ${facts.name} has gone on on node ${target.name}, the rest of its memory follows`,
+    );
+    await fetchMemory(ctx, facts, {
+      from: { ...owner, name: facts.node_name },
+      to: { node: target.uuid, boot: target.boot, epoch, name: target.name },
+    });
+  }
+  await ctx.step('clear', owner.node, 'instance.cleanup', named, { tolerate_lost: true });
+  for (const [at, { template, spec }] of own_disks.entries()) {
+    const disk = { template, disk: spec };
+    await ctx.step(`clear-disk-${at}`, owner.node, 'disk.remove', disk, { tolerate_lost: true });
+  }
+  if (arrived instanceof OpError) {
+    const text = `instance ${facts.name} could not resume on node ${target.name} and was restarted there, so the contents of its memory are lost: ${arrived.message}`;
+    throw new OpError('OpExecError', text, 'environment_error');
+  }
+  const mib = Math.round(sent.sent_bytes / (1024 * 1024));
+  const then =
+    switch_ms === null
+      ? ''
+      : `, and ${switch_ms} ms more until it went on there, ${arrived} of them for its disks`;
+  await ctx.log(
+    `instance ${facts.name} runs on node ${target.name}, epoch ${epoch}: ${mib} MiB sent ${sent.postcopy ? 'ahead ' : ''}in ${sent.total_ms} ms, it stood still for ${sent.stood_ms} ms of them${then}`,
+  );
+  if (plan.mirrored) await awaitSecond(ctx, facts);
+}
+
+/** Its own disks, and those that its guest uses until its next start. */
+function heldDisks({ disks, retired }: InstanceFacts): readonly PlacedDisk[] {
+  return [...disks, ...(retired?.disks ?? []).map(({ template, spec }) => ({ template, spec }))];
+}
+
+/**
+ * The hypervisor sends only the disks that the guest has. One that it gets at its next start is made anew on the target, which
+ * will do if it was never changed since it was added; one that was attached has data.
+ */
+async function refuseUnsentData(ctx: RunContext, facts: InstanceFacts, guest: GuestSpec): Promise<void> {
+  const unsent = heldDisks(facts).filter(({ spec }) => !guest.disks.some(({ uuid }) => uuid === spec.uuid));
+  if (unsent.length === 0) return;
+  await ctx.learn('unsent', () => {
+    const used = unsent.find(({ spec }) => ctx.state.get('disks', spec.uuid)?.serial_no !== 1);
+    if (used === undefined) return null;
+    throw new OpError(
+      'OpPrereqError',
+      `the running guest of instance ${facts.name} does not have disk ${used.spec.uuid}, so a migration would not copy its data; restart it first: skein instance reboot ${facts.name}`,
+      'wrong_state',
+    );
+  });
+}
+
+/** The next one who moves it, or takes a host down, needs both copies. */
+async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceFacts): Promise<void> {
+  const alone_ms = await ctx.learn('second', async () => {
+    const begun_s = ctx.wall();
+    const hasBoth = () =>
+      (ctx.state.get('instances', uuid)?.disks ?? []).every(
+        (disk) => ctx.state.get('disks', disk)?.mirror?.in_sync.length !== 1,
+      );
+    // 0: they did all the time, or do again by now.
+    if (hasBoth()) return 0;
+    return (await ctx.until(hasBoth, second_timeout_ms, `the copy on node ${node_name} to be in sync`))
+      ? Math.round((ctx.wall() - begun_s) * 1000)
+      : null;
+  });
+  if (alone_ms === null)
+    await ctx.log(
+      `the copy of instance ${name} on node ${node_name} does not count yet (skein instance list -o name,mirror)`,
+      'warning',
+    );
+  else if (alone_ms > 0)
+    await ctx.log(`both copies of instance ${name} count again, ${alone_ms} ms after it went on`);
+}
+
+function needsOf(
+  { facts, memory_mib, nics, with_disks, shared_disks = [] }: Plan,
+  { guest, platform }: NodeVerbs['instance.describe']['result'],
+): Needs {
+  const check = {
+    ...{ hypervisor: facts.hypervisor, disk_template: facts.disk_template, os: '', memory_mib },
+    hvparams: { ...guest.hvparams },
+    ...(platform && { platform }),
+    nics,
+    new_disks: with_disks ? heldDisks(facts) : [],
+  };
+  return { check, disks: shared_disks };
+}
+
+/**
+ * The copy has the instance now. If its state is of no use after all it is started anew: it was stopped well. Answers for how
+ * long its disks held it up; or, if it was restarted, why.
+ */
+async function goOn(ctx: RunContext, { facts, target }: Plan, { epoch }: Owner): Promise<number | OpError> {
+  const { uuid, name: instance_name, hypervisor } = facts;
+  const arrived = await ctx
+    .step('arrive', target.uuid, 'instance.arrive', { instance: uuid, epoch })
+    .catch((error: unknown) => {
+      if (error instanceof OpError) return error;
+      throw error;
+    });
+  if (!(arrived instanceof OpError)) {
+    for (const text of arrived.warnings ?? []) await ctx.log(text, 'warning');
+    return arrived.disks_ms;
+  }
+  await ctx.log(
+    `instance ${instance_name} could not resume, and is being restarted: ${arrived.message}`,
+    'warning',
+  );
+  await ctx.step('restart-clear', target.uuid, 'instance.cleanup', {
+    ...{ instance: uuid, name: instance_name, hypervisor },
+  });
+  await startGuest(ctx, facts, target.uuid, epoch, { hvparams: {}, paused: false, undo: false });
+  return arrived;
+}

@@ -1,0 +1,178 @@
+/**
+ * Makes an instance anew whose data is lost for good with its node: empty disks on another one, its OS definition installed there,
+ * then one log entry gives it both (docs/ha.md, "Reinstall"). Until then nothing of the instance has changed. What the lost
+ * node has of its disks nobody touches.
+ */
+
+import type { Command } from '../../../config/commands.ts';
+import { remakeProblem, remakeView } from '../../../config/ha/recreate.ts';
+import type { Evidence, Instance, Owner, Params } from '../../../config/model.ts';
+import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import type { NicLink } from '../../../drivers/types.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, optional, parser } from '../../params.ts';
+import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  chosenLocks,
+  clusterOf,
+  groupOfNode,
+  type InstanceFacts,
+  instance_ref,
+  instanceFacts,
+  moveLocks,
+  needInstance,
+  needNode,
+  refOf,
+} from '../common/lookup.ts';
+import { makeNewDisks, type NewDisk, placed, planNewDisks } from '../disk/new-disks.ts';
+import { startGuest } from '../instance/instance-steps.ts';
+import { onlyAtCreation, osRefused } from '../instance/os-check.ts';
+import { osImageIn, writeOsImage } from '../instance/os-image.ts';
+import { commitOnLoss } from './instance-failover.ts';
+
+const parse = parser({ ...instance_ref, skein_repair: { ...optional(flag, true), unused: true } });
+
+/** What is to be an instance's on another node. */
+export interface NewPlace {
+  readonly facts: InstanceFacts;
+  readonly os: string;
+  /** For its first disk. Absent: none. */
+  readonly image?: string;
+  readonly target: { readonly uuid: string; readonly name: string; readonly boot: number };
+  /** uuid of the node of the second copies; null: there are none. */
+  readonly second: string | null;
+  /** What becomes of N+1; '' if it is no worse. */
+  readonly warning: string;
+  readonly disks: readonly NewDisk[];
+  readonly memory_mib: number;
+  readonly hvparams: Params;
+  readonly nics: readonly NicLink[];
+}
+
+export const instanceRemake: Opcode<{ readonly instance: string }> = {
+  id: 'OP_INSTANCE_REMAKE',
+  version: 2,
+  parse(input) {
+    const { instance_name, instance_uuid } = parse(input);
+    return { instance: refOf('instance_name', instance_name, instance_uuid) };
+  },
+  summary: (given) => summary('OP_INSTANCE_REMAKE', given.instance),
+  locks: (given, state) => moveLocks(state, given.instance, null),
+  locksLeft: chosenLocks,
+  async run(ctx: RunContext, given) {
+    const plan = await ctx.learn('plan', () => makePlan(ctx, given.instance));
+    const { facts, target, os } = plan;
+    const owner = await makeThere(ctx, plan, true);
+    await ctx.log(
+      `instance ${facts.name} was made anew from ${plan.image ?? os} on node ${target.name}, epoch ${owner.epoch}; what node ${facts.node_name} has of its former disks is left there`,
+      'warning',
+    );
+    if (facts.admin_state === 'up')
+      await startGuest(ctx, facts, target.uuid, owner.epoch, { hvparams: {}, paused: false, undo: false });
+    return null;
+  },
+};
+
+/** Makes its disks, empty or with its OS, and then gives it all of it. Its former node has to be proven lost. */
+export async function makeThere(ctx: RunContext, plan: NewPlace, install: boolean): Promise<Owner> {
+  const { facts, target, second, disks } = plan;
+  ctx.foretell({ target: target.uuid });
+  if (plan.warning) await ctx.log(plan.warning, 'warning');
+  await checkTarget(ctx, install ? plan : { ...plan, os: '' });
+  const made = placed(facts.name, disks);
+  await makeNewDisks(ctx, facts, made, target.uuid, second, null);
+  if (install && plan.image)
+    await writeOsImage(ctx, target.uuid, { instance: facts.uuid, image: plan.image, disk: made[0]! });
+  else if (install)
+    await ctx.step('install', target.uuid, 'os.create', {
+      instance: facts.uuid,
+      reinstall: true,
+      osparams: {},
+      disks: made,
+    });
+  const change = (evidence: Evidence): Command => ({
+    type: 'instance-disks',
+    time: ctx.wall(),
+    uuid: facts.uuid,
+    if_epoch: facts.owner.epoch,
+    disk_template: facts.disk_template,
+    disks,
+    owner: { node: target.uuid, boot: target.boot, evidence },
+  });
+  const owner = await commitOnLoss(ctx, facts.owner.node, facts, change);
+  ctx.pointOfNoReturn();
+  return owner;
+}
+
+async function makePlan(ctx: RunContext, ref: string): Promise<NewPlace> {
+  const { state } = ctx;
+  const instance = needInstance(state, ref);
+  const problem = remakeProblem(remakeView(clusterOf(state), state), instance, ctx.wall());
+  if (problem !== null)
+    throw new OpError('OpPrereqError', `instance ${instance.name} ${problem}`, 'wrong_state');
+  const image = osImageIn(instance.osparams);
+  return { ...(await planPlace(ctx, instance, [])), ...(image !== '' && { image }) };
+}
+
+/** For use inside `learn`. @param nodes names or uuids: where its disks are to be, the first ones first; none: they are chosen */
+export async function planPlace(
+  ctx: RunContext,
+  instance: Instance,
+  nodes: readonly string[],
+): Promise<NewPlace> {
+  const { state } = ctx;
+  const [first = null, other] = nodes;
+  const facts = instanceFacts(state, instance.uuid);
+  const mirrored = facts.disks.some(({ others }) => others !== undefined);
+  const { node: target, warning } = await pickTargetWithDisks(ctx, instance, first);
+  const taken = [facts.owner.node, target.uuid, ...facts.disks.flatMap(({ others = [] }) => others)];
+  const pick = () =>
+    other === undefined
+      ? pickSecond(ctx, instance, [...new Set(taken)])
+      : needUsableNode(needNode(state, other));
+  const second = mirrored ? (await pick()).uuid : null;
+  return {
+    facts,
+    os: instance.os,
+    target: { uuid: target.uuid, name: target.name, boot: target.boot },
+    second,
+    warning: second === null ? warning : await placeWarning(ctx, instance, { node: target.uuid, second }),
+    disks: planNewDisks(ctx, instance, instance.disk_template, target.uuid, second),
+    ...needsOf(ctx, instance, target.uuid),
+  };
+}
+
+function needsOf(
+  ctx: RunContext,
+  instance: Instance,
+  target: string,
+): Pick<NewPlace, 'memory_mib' | 'hvparams' | 'nics'> {
+  const cluster = clusterOf(ctx.state);
+  return {
+    memory_mib: instance.admin_state === 'up' ? fillBeParams(cluster, instance).maxmem : 0,
+    hvparams: fillHvParams(cluster, instance),
+    nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target))),
+  };
+}
+
+async function checkTarget(ctx: RunContext, { facts, target, os, ...needs }: NewPlace): Promise<void> {
+  const { memory_mib, nics } = needs;
+  const { problems, os_problem, os_untrusted } = await ctx.step('check', target.uuid, 'node.check', {
+    hypervisor: facts.hypervisor,
+    disk_template: facts.disk_template,
+    os,
+    memory_mib,
+    hvparams: { ...needs.hvparams },
+    nics,
+  });
+  if (os_problem) throw osRefused(target.name, os_problem);
+  if (os_untrusted) throw onlyAtCreation(os);
+  if (problems.length === 0) return;
+  throw new OpError(
+    'OpPrereqError',
+    `node ${target.name} cannot take instance ${facts.name}: ${problems.join('; ')}`,
+    'environment_error',
+  );
+}

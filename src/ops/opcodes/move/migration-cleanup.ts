@@ -1,0 +1,26 @@
+/** `cleanup` of a migration or a failover. A failover is one entry of the log: only migrations leave something. */
+import type { RunContext } from '../../op-context.ts';
+import { instanceFacts, needInstance } from '../common/lookup.ts';
+
+/** What a job left behind that could not take all of it back. */
+export async function cleanUp(ctx: RunContext, ref: string): Promise<null> {
+  const { facts, job } = await ctx.learn('plan', () => {
+    const instance = needInstance(ctx.state, ref);
+    return { facts: instanceFacts(ctx.state, ref), job: instance.migration?.job ?? null };
+  });
+  const { uuid, owner } = facts;
+  if (job === null) {
+    await ctx.log(
+      `no migration of instance ${facts.name} is recorded: it belongs to node ${facts.node_name}`,
+    );
+    return null;
+  }
+  await ctx.commit('end', [{ type: 'migration-end', time: ctx.wall(), uuid, job }]);
+  ctx.pointOfNoReturn();
+  const stays = { instance: uuid, epoch: owner.epoch, disks: [] };
+  await ctx.step('stay', owner.node, 'instance.stay', stays);
+  await ctx.log(
+    `the migration of instance ${facts.name} by job ${job} is over: it stays on node ${facts.node_name}`,
+  );
+  return null;
+}

@@ -1,0 +1,48 @@
+/**
+ * `modify --new-primary`. Ganeti only rewrites its configuration; here an owner changes on evidence alone, so this is the
+ * failover of an instance that is down, and no `force` makes it less.
+ */
+
+import type { RunContext } from '../../op-context.ts';
+import { OpError } from '../../types.ts';
+import { instanceFacts, needNode } from '../common/lookup.ts';
+import { instanceFailover } from './instance-failover.ts';
+import { isReserved, moveReservation } from './reservation-move.ts';
+
+/** @throws OpError if it is to run or runs, or `target` does not have its data */
+export async function changePrimary(
+  ctx: RunContext,
+  ref: string,
+  target: string,
+  ignore_ipolicy: boolean,
+): Promise<void> {
+  if (isReserved(ctx, ref)) {
+    await moveReservation(ctx, { instance: ref, target, ignore_ipolicy }, 'primary');
+    return;
+  }
+  const facts = await ctx.learn('facts', () => {
+    needNode(ctx.state, target);
+    return instanceFacts(ctx.state, ref);
+  });
+  const { uuid: instance, name, hypervisor, owner, node_name } = facts;
+  if (target === node_name || target === owner.node) return;
+  const refusal = (why: string, command: string) =>
+    new OpError(
+      'OpPrereqError',
+      `instance ${name} ${why}; instead: skein instance ${command} -n ${target} ${name}`,
+      'wrong_state',
+    );
+  if (facts.disk_template === 'file')
+    throw refusal(`has file disks, which would stay behind on node ${node_name}`, 'move');
+  if (facts.admin_state === 'up') throw refusal('is up: expected it to be down', 'failover');
+  const found = await ctx.step(
+    'is-down',
+    owner.node,
+    'instance.state',
+    { instance, hypervisor },
+    { tolerate_lost: true },
+  );
+  if (found?.runs) throw refusal(`runs on node ${node_name}: expected it to be down`, 'failover');
+  const op = { OP_ID: instanceFailover.id, instance_uuid: instance, target_node: target, ignore_ipolicy };
+  await instanceFailover.run(ctx, instanceFailover.parse(op));
+}

@@ -1,0 +1,122 @@
+/**
+ * Asks a node whether it could start a guest, before that guest is stopped or given to it, and finds another node if it
+ * could not. It uses only verbs that every agent has.
+ */
+import type { StateView } from '../../../config/api.ts';
+import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { replanStep } from '../../choices.ts';
+import type { RunContext } from '../../op-context.ts';
+import { type NodeVerbs, OpError } from '../../types.ts';
+import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
+
+export interface Target {
+  readonly uuid: string;
+  readonly name: string;
+  readonly boot: number;
+}
+
+/** What a guest needs of a node. Plain data: it is recorded with the plan. */
+export interface Needs {
+  readonly check: NodeVerbs['node.check']['args'];
+  /** uuids of the disks that must be there, in order. */
+  readonly disks: readonly string[];
+}
+
+/** Nodes that are not to be chosen: pairs of a uuid and the reason, which follows the node's name in a message. */
+export type PassedOver = readonly (readonly [string, string])[];
+
+/** One job asks no more nodes than this. */
+export const most_targets = 20;
+
+/** For use inside `learn`. @param held_mib memory that the node need not have free: the guest has it already, or placement answers for it */
+export function needsOn(state: StateView, instance_uuid: string, node: string, held_mib = 0): Needs {
+  const cluster = clusterOf(state);
+  const instance = needInstance(state, instance_uuid);
+  const { hypervisor, disk_template, disks } = instance;
+  const hvparams = fillHvParams(cluster, instance);
+  const memory_mib = Math.max(0, fillBeParams(cluster, instance).maxmem - held_mib);
+  const nics = instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(state, node)));
+  return {
+    check: { hypervisor, disk_template, os: '', memory_mib, hvparams, paths_of: hvparams, nics },
+    disks,
+  };
+}
+
+/** Why the node could not start the guest; empty if it could. A node that cannot answer could not. */
+export async function problemsOn(
+  ctx: RunContext,
+  step: string,
+  node: string,
+  { check, disks }: Needs,
+): Promise<readonly string[]> {
+  const answers = [
+    ctx.step(step, node, 'node.check', check).then(({ problems }) => problems),
+    ...disks.map((disk, index) =>
+      ctx
+        .step(`${step}-disk-${index}`, node, 'disk.info', { disk })
+        .then(({ exists, path }) => (exists ? [] : [`disk ${index} is missing: ${path}`])),
+    ),
+  ];
+  return (await Promise.all(answers.map((answer) => answer.catch(asProblem)))).flat();
+}
+
+export function asProblem(error: unknown): readonly string[] {
+  if (error instanceof OpError) return [error.message];
+  throw error;
+}
+
+export function cannotTake(node: string, instance: string, problems: readonly string[]): OpError {
+  const text = `node ${node} cannot take instance ${instance}: ${problems.join('; ')}`;
+  return new OpError('OpPrereqError', text, 'environment_error');
+}
+
+/** The last refusal, and what placement said when it was asked for another node. */
+export const noOtherNode = (refusal: OpError, { message }: OpError): OpError =>
+  new OpError(refusal.kind, `${refusal.message}; ${message}`, refusal.ecode);
+
+/** Whether a job's error is one of {@link cannotTake}: its guest was not touched. */
+export const isRefusal = (error: string): boolean => /^node \S+ cannot take instance /.test(error);
+
+/** For a guest that is to be stopped and started where it is. @throws OpError if it would not start again */
+export async function checkRestart(ctx: RunContext, facts: InstanceFacts): Promise<void> {
+  const { uuid, name, owner, node_name } = facts;
+  const needs = await ctx.learn('restart-needs', () => {
+    const guest = ctx.ports.live(owner.node)?.guests.find((one) => one.uuid === uuid);
+    // A report may be too old to have the guest, whose memory must not be counted twice.
+    return needsOn(ctx.state, uuid, owner.node, guest?.memory_mib || Number.POSITIVE_INFINITY);
+  });
+  const problems = await problemsOn(ctx, 'restart-check', owner.node, needs);
+  if (problems.length === 0) return;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${name} was not stopped, because node ${node_name} could not start it again: ${problems.join('; ')}`,
+    'environment_error',
+  );
+}
+
+/**
+ * The first plan whose target has no problems, and the nodes that were passed over.
+ * @param replan runs inside `learn`, and throws when no node is left; null: no other node will do
+ */
+export async function firstAble<P extends { readonly facts: InstanceFacts; readonly target: Target }>(
+  ctx: RunContext,
+  first: P,
+  problemsOf: (plan: P, step: string) => Promise<readonly string[]>,
+  replan: ((passed: PassedOver) => Promise<P>) | null,
+): Promise<{ readonly plan: P; readonly passed: PassedOver }> {
+  let plan = first;
+  let passed: PassedOver = [];
+  for (;;) {
+    const problems = await problemsOf(plan, passed.length === 0 ? 'check' : `check-${passed.length}`);
+    if (problems.length === 0) return { plan, passed };
+    const refusal = cannotTake(plan.target.name, plan.facts.name, problems);
+    if (replan === null || passed.length + 1 >= most_targets) throw refusal;
+    passed = [...passed, [plan.target.uuid, `cannot take it: ${problems.join('; ')}`]];
+    plan = await ctx.learn(replanStep(passed.length), () =>
+      replan(passed).catch((error: unknown) => {
+        throw error instanceof OpError ? noOtherNode(refusal, error) : error;
+      }),
+    );
+    await ctx.log(`${refusal.message}; trying node ${plan.target.name}`, 'warning');
+  }
+}

@@ -1,0 +1,82 @@
+/** Creates a network. Unlike Ganeti's it may have IPv6 alone, and an IPv4 prefix of any length. */
+
+import { parseRange } from '../../../config/addresses.ts';
+import type { Command } from '../../../config/commands.ts';
+import { limits } from '../../../config/limits.ts';
+import { checkNetwork, checkRanges, isInNetwork } from '../../../config/pool.ts';
+import { checkTag } from '../../../config/validate.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, listOf, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_shared, clusterOf, findNetwork } from '../common/lookup.ts';
+import { checkNetworkName, readMacPrefix } from './network-spec.ts';
+
+const parse = parser({
+  network_name: name,
+  network: nullable(text),
+  gateway: nullable(text),
+  network6: nullable(text),
+  gateway6: nullable(text),
+  mac_prefix: nullable(text),
+  add_reserved_ips: nullable(listOf(text, limits.reserved_ranges)),
+  conflicts_check: optional(flag, true),
+  tags: optional(listOf(text, limits.tags_per_object), []),
+});
+
+type NewNetwork = Extract<Command, { type: 'network-add' }>['network'];
+
+interface AddNetwork {
+  readonly network: Omit<NewNetwork, 'uuid'>;
+  /** Addresses of hosts are reserved as well. */
+  readonly conflicts_check: boolean;
+}
+
+export const networkAdd: Opcode<AddNetwork> = {
+  id: 'OP_NETWORK_ADD',
+  version: 1,
+  parse(input) {
+    const { network_name, conflicts_check, add_reserved_ips, mac_prefix, ...given } = parse(input);
+    const reserved = add_reserved_ips ?? [];
+    const network = { ...given, name: network_name, mac_prefix: readMacPrefix(mac_prefix), reserved };
+    const wrong =
+      checkNetworkName(network_name) ??
+      checkNetwork(network) ??
+      checkRanges(network, reserved) ??
+      given.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
+      null;
+    if (wrong !== null) throw wrongInput(`OP_NETWORK_ADD: ${wrong}`);
+    return { network, conflicts_check };
+  },
+  summary: ({ network }) => summary('OP_NETWORK_ADD', network.name),
+  locks: ({ network }) => [cluster_shared, { name: `network/${network.name}`, exclusive: true }],
+  async run(ctx: RunContext, { network, conflicts_check }) {
+    const { uuid, hosts } = await ctx.learn('plan', () => {
+      if (findNetwork(ctx.state, network.name))
+        throw new OpError('OpPrereqError', `there is a network ${network.name} already`, 'already_exists');
+      return { uuid: ctx.draw.uuid(), hosts: conflicts_check ? hostsIn(ctx, network) : [] };
+    });
+    const reserved = [...network.reserved, ...hosts.map(({ ip }) => ip)];
+    await ctx.commit('add', [
+      { type: 'network-add', time: ctx.wall(), network: { ...network, uuid, reserved } },
+    ]);
+    for (const { ip, whose } of hosts) await ctx.log(`reserved ${ip}, the address of ${whose}`);
+    return null;
+  },
+};
+
+/** Hosts of the cluster whose addresses are in the network: an instance with one of them would reach nobody. */
+function hostsIn(
+  { state }: RunContext,
+  network: Pick<NewNetwork, 'network' | 'network6'>,
+): readonly { readonly ip: string; readonly whose: string }[] {
+  const of_nodes = state
+    .list('nodes')
+    .flatMap((node) =>
+      [...new Set([node.primary_ip, node.secondary_ip])].map((ip) => ({ ip, whose: `node ${node.name}` })),
+    );
+  return [...of_nodes, { ip: clusterOf(state).master_ip, whose: 'the master' }].filter(({ ip }) => {
+    const range = parseRange(ip);
+    return range !== null && isInNetwork(network, range);
+  });
+}

@@ -1,0 +1,117 @@
+/** Connects a network to a node group, with the mode, link and VLAN that its NICs have there; and disconnects it. */
+
+import { parseRange } from '../../../config/addresses.ts';
+import type { StateView } from '../../../config/api.ts';
+import type { LockRequest, Network, NodeGroup } from '../../../config/model.ts';
+import { addressesOf, isInNetwork, prefixesOf } from '../../../config/pool.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, name, oneOf, optional, parser, text } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import {
+  cluster_shared,
+  findGroup,
+  groupLock,
+  needGroup,
+  needNetwork,
+  networkLock,
+} from '../common/lookup.ts';
+import { checkVlan, nic_modes } from '../common/param-check.ts';
+
+const both = { group_name: name, network_name: name };
+const parseConnect = parser({
+  ...both,
+  network_mode: oneOf(...nic_modes),
+  network_link: name,
+  network_vlan: optional(text, ''),
+  conflicts_check: optional(flag, true),
+});
+const parseDisconnect = parser(both);
+
+type Both = ReturnType<typeof parseDisconnect>;
+
+function locks({ group_name, network_name }: Both, state: StateView): readonly LockRequest[] {
+  return [
+    cluster_shared,
+    groupLock(findGroup(state, group_name)?.uuid ?? group_name, true),
+    networkLock(state, network_name, false),
+  ];
+}
+
+export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
+  id: 'OP_NETWORK_CONNECT',
+  version: 1,
+  parse(input) {
+    const given = parseConnect(input);
+    checkVlan(given.network_vlan);
+    return given;
+  },
+  summary: ({ network_name }) => summary('OP_NETWORK_CONNECT', network_name),
+  locks,
+  async run(ctx: RunContext, { group_name, network_name, conflicts_check, ...given }) {
+    const nicparams = { mode: given.network_mode, link: given.network_link, vlan: given.network_vlan };
+    const plan = await ctx.learn('plan', () => {
+      const group = needGroup(ctx.state, group_name);
+      const network = needNetwork(ctx.state, network_name);
+      const before = group.networks?.[network.uuid];
+      if (before === undefined && conflicts_check) refuseStrangers(ctx.state, network, group);
+      return { uuid: network.uuid, group: group.uuid, connected: before !== undefined };
+    });
+    const { uuid, group } = plan;
+    await ctx.commit('connect', [{ type: 'network-connect', time: ctx.wall(), uuid, group, nicparams }]);
+    if (plan.connected)
+      await ctx.log(`network ${network_name} was connected to group ${group_name} already`, 'warning');
+    return null;
+  },
+};
+
+export const networkDisconnect: Opcode<Both> = {
+  id: 'OP_NETWORK_DISCONNECT',
+  version: 1,
+  parse: parseDisconnect,
+  summary: ({ network_name }) => summary('OP_NETWORK_DISCONNECT', network_name),
+  locks,
+  async run(ctx: RunContext, { group_name, network_name }) {
+    const plan = await ctx.learn('plan', () => {
+      const group = needGroup(ctx.state, group_name);
+      const { uuid } = needNetwork(ctx.state, network_name);
+      return { uuid, group: group.uuid, connected: group.networks?.[uuid] !== undefined };
+    });
+    const { uuid, group } = plan;
+    await ctx.commit('disconnect', [{ type: 'network-disconnect', time: ctx.wall(), uuid, group }]);
+    if (!plan.connected)
+      await ctx.log(`network ${network_name} was not connected to group ${group_name}`, 'warning');
+    return null;
+  },
+};
+
+function overlap(one: Network, other: Network): boolean {
+  return prefixesOf(one).some((a) => prefixesOf(other).some((b) => a.first <= b.last && b.first <= a.last));
+}
+
+/** Instances of the group that have an address of the network without being in it: the pool would give it to another. */
+function refuseStrangers(state: StateView, network: Network, group: NodeGroup): void {
+  // A NIC in a network has addresses of that one only.
+  const overlapping = state
+    .list('networks')
+    .filter((other) => other.uuid !== network.uuid && overlap(network, other));
+  const suspects = new Set([
+    ...state.find('instances', 'unmanaged'),
+    ...overlapping.flatMap(({ uuid }) => state.find('instances', `network ${uuid}`)),
+  ]);
+  const found = [...suspects]
+    .filter(({ primary_node }) => state.get('nodes', primary_node)?.group === group.uuid)
+    .flatMap(({ name: instance, nics }) =>
+      nics
+        .filter((nic) => nic.network !== network.uuid)
+        .flatMap(addressesOf)
+        .filter((ip) => isInNetwork(network, parseRange(ip)!))
+        .map((ip) => `${ip} (instance ${instance})`),
+    );
+  if (found.length === 0) return;
+  throw new OpError(
+    'OpPrereqError',
+    `addresses of network ${network.name} are in use outside of it: ${found.slice(0, 10).join(', ')}; reserve them and connect without the check for conflicts, or change these NICs`,
+    'wrong_state',
+  );
+}

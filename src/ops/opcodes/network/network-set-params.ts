@@ -1,0 +1,82 @@
+/** Changes a network: gateways, its IPv6 prefix, its MAC prefix, reserved addresses. The IPv4 prefix stays. */
+
+import { canonical } from '../../../config/addresses.ts';
+import type { Command } from '../../../config/commands.ts';
+import { limits } from '../../../config/limits.ts';
+import type { Network } from '../../../config/model.ts';
+import { changedReserved, checkNetwork, checkRanges } from '../../../config/pool.ts';
+import type { RunContext } from '../../op-context.ts';
+import { listOf, name, nullable, parser, text, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared, needNetwork, networkLock } from '../common/lookup.ts';
+import { none, readMacPrefix } from './network-spec.ts';
+
+const ranges = nullable(listOf(text, limits.reserved_ranges));
+const parse = parser({
+  network_name: name,
+  gateway: nullable(text),
+  network6: nullable(text),
+  gateway6: nullable(text),
+  mac_prefix: nullable(text),
+  add_reserved_ips: ranges,
+  remove_reserved_ips: ranges,
+});
+
+type Changes = Extract<Command, { type: 'network-set' }>['changes'];
+
+interface SetNetwork {
+  readonly network: string;
+  readonly changes: Changes;
+  readonly reserve: readonly string[];
+  readonly release: readonly string[];
+}
+
+export const networkSetParams: Opcode<SetNetwork> = {
+  id: 'OP_NETWORK_SET_PARAMS',
+  version: 1,
+  parse(input) {
+    const { network_name, add_reserved_ips, remove_reserved_ips, ...given } = parse(input);
+    const changes: Record<string, string | null> = {};
+    for (const [key, value] of Object.entries(given)) {
+      if (value === null) continue;
+      changes[key] = value === none ? null : key === 'mac_prefix' ? readMacPrefix(value) : canonical(value);
+    }
+    const [reserve, release] = [add_reserved_ips ?? [], remove_reserved_ips ?? []];
+    if (Object.keys(changes).length + reserve.length + release.length === 0)
+      throw wrongInput(
+        'OP_NETWORK_SET_PARAMS: nothing to change: expected at least one of gateway, network6, gateway6, mac_prefix, add_reserved_ips, remove_reserved_ips',
+      );
+    return { network: network_name, changes, reserve, release };
+  },
+  summary: ({ network }) => summary('OP_NETWORK_SET_PARAMS', network),
+  locks: ({ network }, state) => [cluster_shared, networkLock(state, network, true)],
+  async run(ctx: RunContext, { network: ref, changes, reserve, release }) {
+    const { uuid, warnings } = await ctx.learn('plan', () => {
+      const network = needNetwork(ctx.state, ref);
+      const after = { ...network, ...changes };
+      const wrong = checkRanges(after, [...reserve, ...release]) ?? checkNetwork(after);
+      if (wrong !== null) throw wrongInput(`network ${network.name}: ${wrong}`);
+      return { uuid: network.uuid, warnings: withoutEffect(network, reserve, release) };
+    });
+    await ctx.commit('set', [{ type: 'network-set', time: ctx.wall(), uuid, changes, reserve, release }]);
+    for (const warning of warnings) await ctx.log(warning, 'warning');
+    return null;
+  },
+};
+
+function withoutEffect(
+  { reserved }: Network,
+  reserve: readonly string[],
+  release: readonly string[],
+): readonly string[] {
+  const same = (after: readonly string[]): boolean => after.join() === reserved.join();
+  return [
+    ...reserve
+      .filter((text) => same(changedReserved(reserved, [text], [])))
+      .map((text) => `${text} was reserved already`),
+    ...release
+      .filter((text) => same(changedReserved(reserved, [], [text])))
+      .map((text) => `${text} was not reserved`),
+  ];
+}

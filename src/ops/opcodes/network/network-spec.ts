@@ -1,0 +1,26 @@
+/** Parameters that several opcodes on networks take. */
+import { checkMacPrefix } from '../../../config/validate.ts';
+import { shorten, wrongInput } from '../../params.ts';
+
+/** What Ganeti's clients send to take a value away. */
+export const none = 'none';
+
+/** The remote API has it in its paths. */
+export function checkNetworkName(name: string): string | null {
+  return /^[\w.-]+$/.test(name)
+    ? null
+    : `${shorten(name)} is no name of a network: expected characters of A-Z, a-z, 0-9 and ._-`;
+}
+
+/** In lower case, its pairs with two digits each. */
+export function readMacPrefix(given: string | null): string | null {
+  if (given === null) return null;
+  const prefix = given
+    .toLowerCase()
+    .split(':')
+    .map((pair) => pair.padStart(2, '0'))
+    .join(':');
+  const wrong = checkMacPrefix(prefix);
+  if (wrong !== null) throw wrongInput(wrong);
+  return prefix;
+}

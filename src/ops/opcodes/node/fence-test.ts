@@ -1,0 +1,90 @@
+/**
+ * Proves once that a node's watchdog resets it (docs/ha.md, "Watchdog"): it is petted no more, and the node's next boot
+ * says how long the host has lived since. Never: a node that owns something, has a copy of somebody's disk, or leads.
+ */
+import type { WatchdogTest } from '../../../config/model.ts';
+import type { RunContext } from '../../op-context.ts';
+import { integer, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_shared, findNode, needNode, node_ref, nodeLock, refOf } from '../common/lookup.ts';
+
+const parse = parser({ ...node_ref, patience: optional(integer(60, 86_400), 900) });
+
+interface FenceTestParams {
+  readonly node: string;
+  /** How long the node may take to come back. */
+  readonly patience_s: number;
+}
+
+const poll_ms = 1_000;
+/** The node is heard in its new boot, and has this long to say what ended the last one. */
+const tell_ms = 30_000;
+
+export const fenceTest: Opcode<FenceTestParams> = {
+  id: 'OP_NODE_FENCE_TEST',
+  version: 1,
+  parse(input) {
+    const { node_name, node_uuid, patience } = parse(input);
+    return { node: refOf('node_name', node_name, node_uuid), patience_s: patience };
+  },
+  summary: (given) => summary('OP_NODE_FENCE_TEST', given.node),
+  locks: (given, state) => [cluster_shared, nodeLock(findNode(state, given.node)?.uuid ?? given.node, true)],
+  async run(ctx: RunContext, given) {
+    const { uuid, name, boot } = await ctx.learn('node', () => findTarget(ctx, given.node));
+    await ctx.log(`node ${name}: its watchdog is petted no more; it should be reset`);
+    await ctx.step('fence-test', uuid, 'node.fence-test', { boot }, { tolerate_lost: true });
+    const test = await ctx.learn('test', () => awaitTest(ctx, uuid, boot, given.patience_s * 1_000));
+    if (test === null)
+      throw new OpError(
+        'OpExecError',
+        `node ${name} did not come back within ${given.patience_s} s, or was not reset by its watchdog: it stays protected by time only`,
+        'environment_error',
+      );
+    await ctx.log(
+      `node ${name} lived for ${test.lived_ms} ms after the last pet, W is ${test.timeout_ms} ms`,
+    );
+    return test;
+  },
+};
+
+function findTarget(ctx: RunContext, ref: string): { uuid: string; name: string; boot: number } {
+  const { uuid, name, boot, watchdog } = needNode(ctx.state, ref);
+  const refuse = (message: string): never => {
+    throw new OpError('OpPrereqError', `node ${name} ${message}`, 'wrong_state');
+  };
+  if (watchdog === undefined || watchdog.identity === '')
+    refuse('has no watchdog that can be used; its log says why (journalctl -u skeind, "keeper started")');
+  const owned = ctx.state
+    .list('instances')
+    .filter(({ owner, migration }) => owner.node === uuid || migration?.node === uuid);
+  if (owned.length > 0)
+    refuse(
+      `owns ${owned[0]!.name}${owned.length > 1 ? ` and ${owned.length - 1} more` : ''}, and is about to be reset: skein node evacuate ${name} first`,
+    );
+  if (ctx.state.list('disks').some(({ mirror }) => mirror?.nodes.includes(uuid) === true))
+    refuse(
+      'has second copies of mirrored disks, and is about to be reset: skein instance replace-disks first',
+    );
+  if (ctx.ports.leader() === uuid) refuse('leads: skein raft transfer first');
+  if (ctx.ports.live(uuid) === undefined) refuse('is not heard');
+  return { uuid, name, boot };
+}
+
+/** null: it did not come back, or something else had ended that boot. */
+async function awaitTest(
+  ctx: RunContext,
+  uuid: string,
+  boot: number,
+  patience_ms: number,
+): Promise<WatchdogTest | null> {
+  let back_ms = 0;
+  for (let waited_ms = 0; waited_ms < patience_ms && back_ms < tell_ms; waited_ms += poll_ms) {
+    const node = ctx.state.get('nodes', uuid);
+    if (node === undefined) return null;
+    if (node.watchdog?.test?.boot === boot) return node.watchdog.test;
+    if (node.boot > boot) back_ms += poll_ms;
+    await ctx.pause(poll_ms);
+  }
+  return null;
+}

@@ -1,0 +1,240 @@
+/**
+ * Moves everything off a node, one instance after the other, each by a job of its own, after one plan for all of them
+ * that is made before anything begins and kept by whoever leads next.
+ *
+ * What was moved stays moved: it ends at the first job that fails, and when canceled between two moves. Nothing begins
+ * unless everything can go. The node is not drained by it.
+ */
+
+import type { CopyMove, EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
+import type { HowItMoves } from '../../../placement/model/cluster.ts';
+import { runChild } from '../../child-jobs.ts';
+import { plan_step } from '../../choices.ts';
+import {
+  type EvacuationMode,
+  evacuation_modes,
+  evacuationRefusal,
+  planEvacuation,
+  restartRefusal,
+} from '../../evacuation.ts';
+import { gaveWay, goesDown } from '../../going-down.ts';
+import { rememberHome, setDrained } from '../../home.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import { howItMoves, moveOp, runPlannedMove } from '../../move-op.ts';
+import type { RunContext } from '../../op-context.ts';
+import { OpCanceled } from '../../op-result.ts';
+import { flag, name, nullable, oneOf, optional, parser } from '../../params.ts';
+import { built_in_allocator } from '../../planning/pick-node.ts';
+import { awaitSecondCopy } from '../../second-copy.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { clusterOf, findNode, node_ref, refOf } from '../common/lookup.ts';
+
+export const evacuate_id = 'OP_NODE_EVACUATE';
+
+const parse = parser({
+  ...node_ref,
+  mode: oneOf(...evacuation_modes),
+  remote_node: nullable(name),
+  remote_node_uuid: nullable(name),
+  iallocator: { ...nullable(built_in_allocator), unused: true },
+  // A second copy is let go when the next one begins, and soft limits give way by themselves.
+  early_release: { ...optional(flag, false), unused: true },
+  ignore_soft_errors: { ...nullable(flag), unused: true },
+  allow_restart: optional(flag, false),
+  skein_drain: optional(flag, false),
+});
+
+interface EvacuateParams {
+  readonly node: string;
+  readonly mode: EvacuationMode;
+  readonly to: string | null;
+  /** Instances that run and cannot be migrated may be stopped and started elsewhere. */
+  readonly allow_restart: boolean;
+  /** The node is drained, and what leaves it goes back when that ends (node-undrain.ts). */
+  readonly drain: boolean;
+}
+
+interface Plan {
+  readonly node: { readonly name: string; readonly uuid: string };
+  readonly moves: readonly EvacuationMove[];
+  /** Absent in the log of an older version. */
+  readonly copies?: readonly CopyMove[];
+}
+
+export const nodeEvacuate: Opcode<EvacuateParams> = {
+  id: evacuate_id,
+  version: 2,
+  waits_for_jobs: true,
+  parse(input) {
+    const { node_name, node_uuid, remote_node, remote_node_uuid, mode, allow_restart, skein_drain } =
+      parse(input);
+    return {
+      node: refOf('node_name', node_name, node_uuid),
+      mode,
+      to: remote_node_uuid ?? remote_node,
+      allow_restart,
+      drain: skein_drain,
+    };
+  },
+  summary: (given) => summary(evacuate_id, given.node),
+  locks: (given, state) => [
+    // A second one of the same node waits, and finds what the first has left.
+    { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
+  ],
+  async run(ctx: RunContext, given) {
+    const {
+      node,
+      moves,
+      copies = [],
+    } = await ctx.learn(plan_step, async (): Promise<Plan> => {
+      const plan = await planEvacuation(ctx.state, ctx.ports.placement.report, given);
+      const refusal = evacuationRefusal(plan, given.allow_restart);
+      if (refusal !== null) throw refusal;
+      return { node: plan.node, moves: plan.moves, copies: plan.copies };
+    });
+    // A move that was made is not taken back.
+    ctx.pointOfNoReturn();
+    if (given.drain) await setDrained(ctx, node, true);
+    await ctx.log(beginning(node.name, given.mode, moves.length, copies.length));
+    const jobs: (readonly [boolean, number])[] = [];
+    const isEnough = () => goesDown(ctx.state, node);
+    for (const [at, move] of moves.entries()) {
+      const { instance, to } = move;
+      const what = `instance ${instance.name} from ${node.name} to ${to.name}`;
+      const so_far = `${jobs.length} of ${moves.length} instances were moved`;
+      const found = await ctx.learn(`move-${at}`, () => whatIsToDo(ctx, node, move));
+      if (found === 'gives-way') throw new OpError('OpExecError', gaveWay(node.name, so_far), 'wrong_state');
+      if (found === 'canceled') {
+        await ctx.log(`canceled: ${so_far}, and stay where they are now`, 'warning');
+        throw new OpCanceled();
+      }
+      if (found === 'gone') {
+        await ctx.log(`instance ${instance.name} is not on node ${node.name} any more`);
+        continue;
+      }
+      if (found === 'restarts' && !given.allow_restart) {
+        const { message } = restartRefusal([instance.name]);
+        throw new OpError('OpExecError', `started meanwhile: ${message}; ${so_far}`, 'wrong_state');
+      }
+      ctx.progress({ text: what, done: at, total: moves.length, unit: '', eta_s: null });
+      await ctx.log(`${at + 1} of ${moves.length}: moves ${what}, ${told[found]}`);
+      if (move.warning !== null) await ctx.log(move.warning, 'warning');
+      // Before it leaves: whoever undrains the node later must find it.
+      if (given.drain)
+        await ctx.commitNow(`home-${at}`, () =>
+          rememberHome(ctx.state, instance.uuid, node.uuid, ctx.wall()),
+        );
+      const { job, problem } = await (given.to === null ? runPlannedMove : runChild)(
+        ctx,
+        `move-${at}`,
+        moveOp(instance, to, found, given.allow_restart),
+        `evacuation ${ctx.job} of node ${node.name}`,
+        isEnough,
+      );
+      if (problem !== null)
+        throw new OpError('OpExecError', `job ${job}, moving ${what}, failed: ${problem}; ${so_far}`);
+      jobs.push([true, job]);
+    }
+    for (const [at, copy] of copies.entries()) {
+      const job = await replaceCopy(ctx, node, copy, at, copies.length);
+      if (job !== null) jobs.push([true, job]);
+    }
+    const left = await ctx.learn('left', () => ownedBy(ctx, node.uuid));
+    if (given.mode !== 'secondary-only' && left.length > 0)
+      await ctx.log(`came to node ${node.name} meanwhile: ${left.join(', ')}`, 'warning');
+    return { jobs, moved: jobs.length };
+  },
+};
+
+const told: { readonly [how in HowItMoves]: string } = {
+  migrates: 'while it runs',
+  restarts: 'by stopping it and starting it there',
+  'stays-down': 'which stays stopped',
+};
+
+function beginning(node: string, mode: EvacuationMode, moves: number, copies: number): string {
+  if (moves + copies === 0) {
+    const none = { all: 'no instances and no second copies', 'primary-only': 'no instances' } as const;
+    return `node ${node} has ${mode === 'secondary-only' ? 'no second copies' : none[mode]}`;
+  }
+  const leave = [
+    ...(mode === 'secondary-only' ? [] : [`${moves} instances`]),
+    ...(mode === 'primary-only' ? [] : [`${copies} second copies`]),
+  ];
+  return `${leave.join(' and ')} are to leave node ${node}`;
+}
+
+/**
+ * One at a time, and the next only when this one is up to date: meanwhile its instance has one copy. To the job that did
+ * it; null: there was nothing to do.
+ */
+async function replaceCopy(
+  ctx: RunContext,
+  node: Plan['node'],
+  { instance, to, warning }: CopyMove,
+  at: number,
+  total: number,
+): Promise<number | null> {
+  const so_far = `${at} of ${total} second copies were replaced`;
+  const found = await ctx.learn(`copy-${at}`, () => {
+    if (cancelWanted(ctx)) return 'canceled';
+    if (goesDown(ctx.state, node)) return 'gives-way';
+    const disks = ctx.state.get('instances', instance.uuid)?.disks ?? [];
+    const copies = ctx.state.get('disks', disks[0] ?? '')?.mirror?.nodes ?? [];
+    const owner = ctx.state.get('instances', instance.uuid)?.owner.node;
+    return copies.includes(node.uuid) && owner !== node.uuid ? 'there' : 'gone';
+  });
+  if (found === 'canceled') {
+    await ctx.log(`canceled: ${so_far}`, 'warning');
+    throw new OpCanceled();
+  }
+  if (found === 'gives-way') throw new OpError('OpExecError', gaveWay(node.name, so_far), 'wrong_state');
+  if (found === 'gone') {
+    await ctx.log(`instance ${instance.name} has no second copy on node ${node.name} any more`);
+    return null;
+  }
+  const what = `the second copy of instance ${instance.name} from node ${node.name} to node ${to.name}`;
+  ctx.progress({ text: what, done: at, total, unit: '', eta_s: null });
+  await ctx.log(`${at + 1} of ${total}: replaces ${what}`);
+  if (warning !== null) await ctx.log(warning, 'warning');
+  const { job, problem } = await runChild(
+    ctx,
+    `copy-${at}`,
+    {
+      OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
+      instance_name: instance.name,
+      instance_uuid: instance.uuid,
+      mode: 'replace_new_secondary',
+      remote_node: to.name,
+      remote_node_uuid: to.uuid,
+    },
+    `evacuation ${ctx.job} of node ${node.name}`,
+  );
+  if (problem !== null)
+    throw new OpError('OpExecError', `job ${job}, replacing ${what}, failed: ${problem}; ${so_far}`);
+  const behind = await awaitSecondCopy(ctx, `copy-${at}`, instance.uuid, () => goesDown(ctx.state, node));
+  // One more that has one copy only would be too many.
+  if (behind?.late) throw new OpError('OpExecError', `instance ${instance.name}: ${behind.text}; ${so_far}`);
+  if (behind !== null) await ctx.log(`instance ${instance.name}: ${behind.text}`, 'warning');
+  return job;
+}
+
+/** The plan may be hours old when an instance's turn comes. */
+function whatIsToDo(
+  ctx: RunContext,
+  node: Plan['node'],
+  { instance: { uuid } }: EvacuationMove,
+): 'canceled' | 'gives-way' | 'gone' | HowItMoves {
+  if (cancelWanted(ctx)) return 'canceled';
+  if (goesDown(ctx.state, node)) return 'gives-way';
+  const instance = ctx.state.get('instances', uuid);
+  if (instance?.owner.node !== node.uuid) return 'gone';
+  return howItMoves(clusterOf(ctx.state), instance);
+}
+
+function ownedBy({ state }: RunContext, node: string): readonly string[] {
+  return state
+    .find('instances', `owner ${node}`)
+    .flatMap(({ name: own, forthcoming }) => (forthcoming ? [] : [own]));
+}

@@ -1,0 +1,192 @@
+/**
+ * A host is about to be shut down in order: its guests leave, or are shut down, as the cluster's parameter `host_shutdown`
+ * says (docs/maintenance.md). What leaves comes back, and what was shut down is started again, when the host is back
+ * (node/ha/back-home.ts).
+ *
+ * It has a time limit, since the host goes down whatever becomes of this job: after that nothing more leaves, and what is
+ * left is shut down. It never fails because of one instance.
+ */
+import type { HostShutdown, Node } from '../../../config/model.ts';
+import { hasEnded, submitChildren } from '../../child-jobs.ts';
+import { planEvacuation } from '../../evacuation.ts';
+import { go_down_id } from '../../going-down.ts';
+import { rememberHome } from '../../home.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import { howItMoves, moveOp, runPlannedMove } from '../../move-op.ts';
+import type { RunContext } from '../../op-context.ts';
+import { OpCanceled } from '../../op-result.ts';
+import { integer, nullable, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';
+
+const parse = parser({
+  ...node_ref,
+  /** Seconds; null: as the cluster says. */
+  time_limit: nullable(integer(0, 86_400)),
+  /** Seconds, given to a guest to shut down. */
+  shutdown_timeout: optional(integer(0, 86_400), 120),
+});
+
+interface GoDownParams {
+  readonly node: string;
+  readonly time_limit: number | null;
+  readonly shutdown_timeout: number;
+}
+
+/** So many may go down at once, and have their guests move: a whole room that is shut down shall not carry them around. */
+const most_leave = (nodes: number): number => Math.max(1, nodes / 10);
+
+export const nodeGoDown: Opcode<GoDownParams> = {
+  id: go_down_id,
+  version: 2,
+  waits_for_jobs: true,
+  parse(input) {
+    const { node_name, node_uuid, ...rest } = parse(input);
+    return { ...rest, node: refOf('node_name', node_name, node_uuid) };
+  },
+  summary: (given) => summary(go_down_id, given.node),
+  locks: (given, state) => [
+    { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
+  ],
+  async run(ctx: RunContext, given) {
+    // What was begun is of use as it is.
+    ctx.pointOfNoReturn();
+    const { node, drained, may_drain, how, until_s } = await ctx.learn('plan', () => {
+      const found = needNode(ctx.state, given.node);
+      const { host_shutdown = 'migrate', host_shutdown_ms = 300_000 } = clusterOf(ctx.state).ha;
+      return {
+        node: { name: found.name, uuid: found.uuid, boot: found.boot },
+        // The last one that may vote cannot be, and goes down all the same.
+        may_drain: ctx.state
+          .list('nodes')
+          .some(({ uuid, master_candidate }) => master_candidate && uuid !== found.uuid)
+          ? { drained: true }
+          : {},
+        drained: found.drained && found.returns !== 'undrained',
+        how: tooManyGoDown(ctx.state.list('nodes'), found) ? ('stop' as const) : host_shutdown,
+        until_s: ctx.wall() + (given.time_limit ?? host_shutdown_ms / 1000),
+      };
+    });
+    // Whom somebody drained stays so.
+    const changes = { ...may_drain, returns: drained ? 'drained' : 'undrained' } as const;
+    await ctx.commit('drain', [{ type: 'node-set', time: ctx.wall(), uuid: node.uuid, changes }]);
+    await ctx.log(`node ${node.name} goes down; its instances: ${told[how]}`);
+    const moved = how === 'stop' ? 0 : await letLeave(ctx, node, how, until_s);
+    if (await ctx.learn('canceled', () => cancelWanted(ctx))) {
+      await ctx.log('canceled: what has left comes back when the host is seen to stay up', 'warning');
+      throw new OpCanceled();
+    }
+    const stopped = await shutDownRest(ctx, node, given.shutdown_timeout);
+    return { moved, stopped };
+  },
+};
+
+const told: { readonly [how in HostShutdown]: string } = {
+  migrate: 'what can be migrated leaves, the rest is stopped',
+  failover: 'all that can leaves, by a restart where it cannot be migrated',
+  stop: 'all are stopped, and started when it is back',
+};
+
+type Name = Pick<Node, 'name' | 'uuid' | 'boot'>;
+
+function tooManyGoDown(nodes: readonly Node[], self: Node): boolean {
+  const down = nodes.filter(({ uuid, returns }) => uuid === self.uuid || returns !== undefined);
+  return down.length > most_leave(nodes.length);
+}
+
+/** One after the other, until the time is up. To how many have left. */
+async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s: number): Promise<number> {
+  const { moves } = await ctx.learn('moves', async () => {
+    const plan = await planEvacuation(ctx.state, ctx.ports.placement.report, {
+      node: node.uuid,
+      to: null,
+      mode: 'primary-only',
+    });
+    return { moves: plan.moves };
+  });
+  const may_restart = how === 'failover';
+  let moved = 0;
+  for (const [at, { instance, to }] of moves.entries()) {
+    const found = await ctx.learn(`move-${at}`, () => {
+      // Never longer than it was given, whatever became of the wall clock between two leaders.
+      if (ctx.wall() >= until_s || cancelWanted(ctx)) return 'late';
+      const now = ctx.state.get('instances', instance.uuid);
+      if (now?.owner.node !== node.uuid) return 'gone';
+      const way = howItMoves(clusterOf(ctx.state), now);
+      return way === 'stays-down' || (way === 'restarts' && !may_restart) ? 'stays' : way;
+    });
+    if (found === 'late') {
+      await ctx.log(`the time is up: ${moves.length - at} instances have not left`, 'warning');
+      break;
+    }
+    if (found === 'gone' || found === 'stays') continue;
+    ctx.progress({ text: instance.name, done: at, total: moves.length, unit: '', eta_s: null });
+    const op = moveOp(instance, to, found, may_restart);
+    const is_late = () => ctx.wall() >= until_s;
+    const left_ms = (until_s - ctx.wall()) * 1000;
+    const { job, problem } = await runPlannedMove(
+      ctx,
+      `move-${at}`,
+      op,
+      `node ${node.name} goes down`,
+      is_late,
+      left_ms,
+    );
+    if (problem !== null) {
+      await ctx.log(`instance ${instance.name} has not left (job ${job}): ${problem}`, 'warning');
+      continue;
+    }
+    await ctx.commitNow(`home-${at}`, () => rememberHome(ctx.state, instance.uuid, node.uuid, ctx.wall()));
+    moved += 1;
+  }
+  return moved;
+}
+
+/** All at once. They are still to run: the node starts them when it is back. To their number. */
+async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Promise<number> {
+  const rest = await ctx.learn('rest', () =>
+    // It went down, and is back already: what runs there now is not to be stopped.
+    ctx.state.get('nodes', node.uuid)?.boot !== node.boot
+      ? []
+      : ctx.state
+          .find('instances', `owner ${node.uuid}`)
+          .filter(({ admin_state }) => admin_state === 'up')
+          .map(({ name, uuid }) => ({ name, uuid })),
+  );
+  if (rest.length === 0) return 0;
+  // First: from here on nobody starts them again before the host is back.
+  await ctx.commitNow('wait', () =>
+    rest.flatMap(({ uuid }) => {
+      const now = ctx.state.get('instances', uuid);
+      const is_new = now?.owner.node === node.uuid && now.home === undefined;
+      const home = {
+        type: 'instance-set',
+        time: ctx.wall(),
+        uuid,
+        if_epoch: null,
+        changes: { home: node.uuid },
+      } as const;
+      return is_new ? [home] : [];
+    }),
+  );
+  const jobs = await submitChildren(
+    ctx,
+    'stop',
+    rest.map(({ name, uuid }) => ({
+      OP_ID: 'OP_INSTANCE_SHUTDOWN',
+      instance_name: name,
+      instance_uuid: uuid,
+      timeout: timeout_s,
+      no_remember: true,
+    })),
+    `node ${node.name} goes down`,
+  );
+  await ctx.until(
+    () => jobs.every((job) => hasEnded(ctx, job)),
+    undefined,
+    `its guests to shut down, which have ${timeout_s} s`,
+  );
+  await ctx.log(`stopped, until node ${node.name} is back: ${rest.map(({ name }) => name).join(', ')}`);
+  return rest.length;
+}

@@ -1,0 +1,82 @@
+/**
+ * Migrates whatever runs on a node, as Ganeti does it: one job for each instance, submitted together and not waited for.
+ * Each finds its own node when its turn comes, so that one may find no room that another has taken; `node-evacuate.ts`
+ * has one plan for all.
+ */
+import type { OpInput } from '../../../config/model.ts';
+import { submitChildren } from '../../child-jobs.ts';
+import type { RunContext } from '../../op-context.ts';
+import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
+import { built_in_allocator } from '../../planning/pick-node.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared, findNode, needNode, node_ref, nodeLock, refOf } from '../common/lookup.ts';
+
+const parse = parser({
+  ...node_ref,
+  mode: nullable(oneOf('live', 'non-live')),
+  live: nullable(flag),
+  target_node: nullable(name),
+  target_node_uuid: nullable(name),
+  // Memory is not taken from a guest that moves.
+  allow_runtime_changes: { ...optional(flag, true), unused: true },
+  ignore_ipolicy: optional(flag, false),
+  iallocator: { ...nullable(built_in_allocator), unused: true },
+});
+
+interface NodeMigrateParams {
+  readonly node: string;
+  readonly target: string | null;
+  /** Handed on to every job as they are. */
+  readonly options: Pick<ReturnType<typeof parse>, 'mode' | 'live' | 'ignore_ipolicy'>;
+}
+
+export const nodeMigrate: Opcode<NodeMigrateParams> = {
+  id: 'OP_NODE_MIGRATE',
+  version: 1,
+  parse(input) {
+    const { node_name, node_uuid, target_node, target_node_uuid, ...options } = parse(input);
+    const { live, mode } = options;
+    if (live !== null && mode !== null)
+      throw wrongInput(`live=${live} and mode=${mode}: expected one of the two`);
+    return {
+      node: refOf('node_name', node_name, node_uuid),
+      target: target_node_uuid ?? target_node,
+      options,
+    };
+  },
+  summary: (given) => summary('OP_NODE_MIGRATE', given.node),
+  locks: (given, state) => [cluster_shared, nodeLock(findNode(state, given.node)?.uuid ?? given.node, false)],
+  async run(ctx: RunContext, given) {
+    const { node, ops } = await ctx.learn('plan', () => makePlan(ctx, given));
+    if (ops.length === 0) {
+      await ctx.log(`no instance of node ${node} is up`);
+      return { jobs: [] };
+    }
+    // What was submitted is not taken back.
+    ctx.pointOfNoReturn();
+    const jobs = await submitChildren(ctx, 'migrations', ops, `migration ${ctx.job} of node ${node}`);
+    return { jobs: jobs.map((id) => [true, id] as const) };
+  },
+};
+
+function makePlan(
+  { state }: RunContext,
+  given: NodeMigrateParams,
+): { readonly node: string; readonly ops: readonly OpInput[] } {
+  const node = needNode(state, given.node);
+  const target = given.target === null ? null : needNode(state, given.target);
+  if (target?.uuid === node.uuid)
+    throw wrongInput(`node ${node.name} is the one to be left: expected another`);
+  const up = state.find('instances', `owner ${node.uuid}`).filter(({ admin_state }) => admin_state === 'up');
+  const to = target === null ? {} : { target_node: target.name, target_node_uuid: target.uuid };
+  const ops = up.map(
+    ({ name: instance_name, uuid: instance_uuid }): OpInput => ({
+      OP_ID: 'OP_INSTANCE_MIGRATE',
+      ...{ instance_name, instance_uuid },
+      ...to,
+      ...given.options,
+    }),
+  );
+  return { node: node.name, ops };
+}

@@ -1,0 +1,136 @@
+/**
+ * Ends the draining of a node, and brings back what left it because of that, one instance after the other: what runs is
+ * migrated. One that cannot come stays where it is, and is named; the next undraining tries it again.
+ */
+import type { Instance } from '../../../config/model.ts';
+import type { Named } from '../../../placement/maintenance/maintenance-plan.ts';
+import { runChild } from '../../child-jobs.ts';
+import { gaveWay, goesDown } from '../../going-down.ts';
+import { forgetHome, setDrained } from '../../home.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import { copyBehind } from '../../maintenance/trouble.ts';
+import { howItMoves, moveOp } from '../../move-op.ts';
+import type { RunContext } from '../../op-context.ts';
+import { OpCanceled } from '../../op-result.ts';
+import { flag, optional, parser } from '../../params.ts';
+import { awaitSecondCopy } from '../../second-copy.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';
+
+const undrain_id = 'OP_NODE_UNDRAIN';
+
+const parse = parser({
+  ...node_ref,
+  move_back: optional(flag, true),
+  allow_restart: optional(flag, false),
+});
+
+interface UndrainParams {
+  readonly node: string;
+  /** false: what left belongs where it is now. */
+  readonly move_back: boolean;
+  /** What runs and cannot be migrated may be stopped, and started on the node. */
+  readonly allow_restart: boolean;
+}
+
+export const nodeUndrain: Opcode<UndrainParams> = {
+  id: undrain_id,
+  version: 2,
+  waits_for_jobs: true,
+  parse(input) {
+    const { node_name, node_uuid, ...rest } = parse(input);
+    return { ...rest, node: refOf('node_name', node_name, node_uuid) };
+  },
+  summary: (given) => summary(undrain_id, given.node),
+  locks: (given, state) => [
+    // It waits for who empties the node, and the other way round.
+    { name: `evacuation/${findNode(state, given.node)?.uuid ?? given.node}`, exclusive: true },
+  ],
+  async run(ctx: RunContext, given) {
+    // A move that was made is not taken back.
+    ctx.pointOfNoReturn();
+    const { node, away } = await ctx.learn('plan', () => {
+      const { name, uuid } = needNode(ctx.state, given.node);
+      const belong = ctx.state.find('instances', `home ${uuid}`);
+      return {
+        node: { name, uuid },
+        away: belong.toSorted(byName).map(({ name: own, uuid: id }) => ({ name: own, uuid: id })),
+      };
+    });
+    await setDrained(ctx, node, false);
+    if (!given.move_back) {
+      await ctx.commitNow('forget', () =>
+        forgetHome(
+          ctx.state,
+          away.map(({ uuid }) => uuid),
+          ctx.wall(),
+        ),
+      );
+      return { moved: 0 };
+    }
+    const left: string[] = [];
+    let moved = 0;
+    const isEnough = () => goesDown(ctx.state, node);
+    for (const [at, instance] of away.entries()) {
+      const found = await ctx.learn(`back-${at}`, () => whatIsToDo(ctx, node, instance.uuid));
+      if (found === 'gives-way') {
+        const so_far = `${moved} of ${away.length} instances came back`;
+        throw new OpError('OpExecError', gaveWay(node.name, so_far), 'wrong_state');
+      }
+      if (found === 'canceled') {
+        await ctx.log(`canceled: ${moved} of ${away.length} instances came back`, 'warning');
+        throw new OpCanceled();
+      }
+      if (found === 'restarts' && !given.allow_restart) {
+        left.push(`${instance.name} (it runs and cannot be migrated: --allow-restart)`);
+        continue;
+      }
+      if (found !== 'there') {
+        const what = `instance ${instance.name} back to ${node.name}`;
+        ctx.progress({ text: what, done: at, total: away.length, unit: '', eta_s: null });
+        await ctx.log(`${at + 1} of ${away.length}: moves ${what}`);
+        // A host that was away is not up to date at once. Here that holds up nobody who needs the instance.
+        if (await ctx.learn(`behind-${at}`, () => copyBehind(ctx.state, instance.uuid) !== null))
+          await awaitSecondCopy(ctx, `back-${at}`, instance.uuid, isEnough);
+        const op = moveOp(instance, node, found, given.allow_restart);
+        const { job, problem } = await runChild(
+          ctx,
+          `back-${at}`,
+          op,
+          `undraining ${ctx.job} of node ${node.name}`,
+          isEnough,
+        );
+        if (problem !== null) {
+          left.push(`${instance.name} (job ${job}: ${problem})`);
+          continue;
+        }
+        moved += 1;
+      }
+      await ctx.commitNow(`forget-${at}`, () => forgetHome(ctx.state, [instance.uuid], ctx.wall()));
+    }
+    if (left.length === 0) return { moved };
+    throw new OpError(
+      'OpExecError',
+      `${left.length} of ${away.length} instances did not come back to node ${node.name}: ${left.slice(0, most_named).join('; ')}${left.length > most_named ? '; …' : ''}; to try again: skein node undrain ${node.name}`,
+      'wrong_state',
+    );
+  },
+};
+
+const most_named = 10;
+const byName = (a: Instance, b: Instance) => (a.name < b.name ? -1 : 1);
+
+/** `there`: nothing, it has come back or is gone. */
+function whatIsToDo(
+  ctx: RunContext,
+  node: Named,
+  uuid: string,
+): 'canceled' | 'gives-way' | 'there' | ReturnType<typeof howItMoves> {
+  if (cancelWanted(ctx)) return 'canceled';
+  if (goesDown(ctx.state, node)) return 'gives-way';
+  const instance = ctx.state.get('instances', uuid);
+  return instance === undefined || instance.owner.node === node.uuid
+    ? 'there'
+    : howItMoves(clusterOf(ctx.state), instance);
+}

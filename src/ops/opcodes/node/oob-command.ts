@@ -1,0 +1,173 @@
+/**
+ * Ganeti's OP_OOB_COMMAND: runs the nodes' out-of-band program, one node after the other, on the host that leads when
+ * its turn comes. What the last command to switch a node made of it is recorded with the step; no instance's owner
+ * changes by it (docs/ha.md, "Power").
+ *
+ * Never: the host that leads switched off or cycled by itself. A node that fails is a status in the result, no failure
+ * of the job.
+ */
+import type { StateView } from '../../../config/api.ts';
+import type { Node } from '../../../config/model.ts';
+import { fillNdParams, oobProgram } from '../../../config/params.ts';
+import type { OobCommand, OobPayload } from '../../../drivers/types.ts';
+import type { RunContext } from '../../op-context.ts';
+import {
+  flag,
+  integer,
+  listOf,
+  name,
+  nullable,
+  number,
+  oneOf,
+  optional,
+  parser,
+  wrongInput,
+} from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_shared, clusterOf, findNode, groupOfNode, needNode, nodeLock } from '../common/lookup.ts';
+
+const commands = ['health', 'power-cycle', 'power-off', 'power-on', 'power-status'] as const;
+const most_nodes = 1_000;
+
+const parse = parser({
+  node_names: optional(listOf(name, most_nodes), []),
+  node_uuids: nullable(listOf(name, most_nodes)),
+  command: oneOf(...commands),
+  timeout: optional(integer(1, 600), 60),
+  ignore_status: optional(flag, false),
+  power_delay: optional(number(0, 600), 2),
+});
+
+interface OobParams {
+  /** Empty: all. */
+  readonly nodes: readonly string[];
+  readonly command: OobCommand;
+  readonly timeout_ms: number;
+  readonly ignore_status: boolean;
+  readonly power_delay_ms: number;
+}
+
+interface Target {
+  readonly uuid: string;
+  readonly name: string;
+  readonly boot: number;
+  readonly program: string;
+  readonly powered: boolean;
+}
+
+/** Ganeti's statuses of a value: there is one, it could not be had, the node has no such program. */
+const status = { normal: 0, no_data: 2, unavailable: 3 } as const;
+type NodeResult = readonly [readonly [number, string], readonly [number, OobPayload]];
+
+const ends: ReadonlySet<OobCommand> = new Set(['power-off', 'power-cycle']);
+const only_asks: ReadonlySet<OobCommand> = new Set(['power-status', 'health']);
+
+export const oobCommand: Opcode<OobParams> = {
+  id: 'OP_OOB_COMMAND',
+  version: 1,
+  parse(input) {
+    const { node_names, node_uuids, command, timeout, ignore_status, power_delay } = parse(input);
+    return {
+      // Names first, as in Ganeti: no UUIDs beside them must not come to mean all nodes.
+      nodes: node_names.length > 0 ? node_names : (node_uuids ?? []),
+      command,
+      timeout_ms: timeout * 1_000,
+      ignore_status,
+      power_delay_ms: power_delay * 1_000,
+    };
+  },
+  summary: ({ command, nodes }) => summary('OP_OOB_COMMAND', [command, ...nodes].join(',')),
+  locks: (given, state) => [
+    cluster_shared,
+    ...(only_asks.has(given.command) ? [] : wanted(state, given.nodes)).map((uuid) => nodeLock(uuid, true)),
+  ],
+  async run(ctx: RunContext, given) {
+    const targets = await ctx.learn('targets', () => findTargets(ctx, given));
+    const results: NodeResult[] = [];
+    for (const [at, target] of targets.entries()) {
+      if (at > 0 && given.command === 'power-on') await ctx.sleep(`delay-${at}`, given.power_delay_ms);
+      results.push([[status.normal, target.name], await runFor(ctx, at, target, given)]);
+    }
+    return results;
+  },
+};
+
+function wanted(state: StateView, refs: readonly string[]): readonly string[] {
+  if (refs.length === 0) return state.list('nodes').map(({ uuid }) => uuid);
+  return [...new Set(refs.map((ref) => findNode(state, ref)?.uuid ?? ref))];
+}
+
+function findTargets(ctx: RunContext, { nodes, command, ignore_status }: OobParams): readonly Target[] {
+  const leader = ctx.ports.leader();
+  const found = wanted(ctx.state, nodes).map((ref) => needNode(ctx.state, ref));
+  const named = found.find(({ uuid }) => uuid === leader);
+  if (nodes.length > 0 && named !== undefined && ends.has(command))
+    throw wrongInput(
+      `node ${named.name} leads, and cannot ${command} itself: skein raft transfer first, or run its out-of-band program by hand`,
+    );
+  const meant = ends.has(command) ? found.filter(({ uuid }) => uuid !== leader) : found;
+  const online = meant.find(({ offline }) => !offline);
+  if (command === 'power-off' && !ignore_status && online !== undefined)
+    throw new OpError(
+      'OpPrereqError',
+      `node ${online.name} is not marked offline, and is not powered off: skein node modify ${online.name} --offline yes first, or --ignore-status`,
+      'wrong_state',
+    );
+  return [...meant].sort(byName).map((node) => {
+    const group = groupOfNode(ctx.state, node.uuid);
+    const filled = group === null ? {} : fillNdParams(clusterOf(ctx.state), group, node);
+    const { uuid, boot, powered = true } = node;
+    return { uuid, name: node.name, boot, powered, program: oobProgram(filled) };
+  });
+}
+
+/** n2 before n10, as Ganeti sorts. */
+const byName = (a: Node, b: Node): number => a.name.localeCompare(b.name, 'en', { numeric: true });
+
+async function runFor(
+  ctx: RunContext,
+  at: number,
+  { uuid, name: node_name, boot, program, powered }: Target,
+  { command, timeout_ms }: OobParams,
+): Promise<NodeResult[1]> {
+  if (program === '') return [status.unavailable, null];
+  const leader = await ctx.learn(`leader-${at}`, () => ctx.ports.leader());
+  const failed = async (why: string): Promise<NodeResult[1]> => {
+    await ctx.log(`${command} of node ${node_name}: ${why}`, 'warning');
+    return [status.no_data, null];
+  };
+  if (leader === '' || (leader === uuid && ends.has(command)))
+    return failed('it leads now, and is left alone');
+  const args = { program, command, node: uuid, boot: ends.has(command) ? boot : null, timeout_ms };
+  try {
+    const { ran, payload } = await ctx.step(`${command}-${at}`, leader, 'node.oob', args, {
+      commit: ({ ran }) =>
+        ran && (command === 'power-on' || command === 'power-off')
+          ? [{ type: 'node-set', time: ctx.wall(), uuid, changes: { powered: command === 'power-on' } }]
+          : [],
+    });
+    if (!ran && command === 'power-off') return failed('it was started anew meanwhile, and is left alone');
+    await report(ctx, node_name, powered, payload);
+    return [status.normal, payload];
+  } catch (error) {
+    if (error instanceof OpError) return failed(error.message);
+    throw error;
+  }
+}
+
+/** What a person should see of an answer. */
+async function report(ctx: RunContext, name: string, powered: boolean, payload: OobPayload): Promise<void> {
+  if (payload === null) return;
+  if (!('powered' in payload)) {
+    for (const [item, state] of payload)
+      if (state === 'WARNING' || state === 'CRITICAL')
+        await ctx.log(`${item} of node ${name} has the status ${state}`, 'warning');
+  } else if (payload.powered !== powered) {
+    const words = (on: boolean) => (on ? 'powered' : 'not powered');
+    await ctx.log(
+      `node ${name} is ${words(payload.powered)}, and recorded as ${words(powered)}: skein node modify ${name} --node-powered ${payload.powered ? 'yes' : 'no'}`,
+      'warning',
+    );
+  }
+}

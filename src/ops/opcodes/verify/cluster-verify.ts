@@ -1,0 +1,99 @@
+/**
+ * Looks at everything and changes nothing: configuration, nodes, guests, disks, spare memory, clocks. Findings are in
+ * the job's log as they are made, and in its result: `[success, findings]`, each finding Ganeti's
+ * `[type, error code, object type, object name, text]`. Only findings of type ERROR make it fail.
+ *
+ * One job does it all. Ganeti's has others do the parts, which are here for whoever submits them: the configuration, and
+ * the nodes of a group. Their result is whether all is well.
+ */
+import type { RunContext } from '../../op-context.ts';
+import { name, nullable, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_shared, clusterOf, needGroup } from '../common/lookup.ts';
+import { verifyCertificates } from './verify-certificates.ts';
+import {
+  type Finding,
+  type NodeReport,
+  strandedFinding,
+  verifyConfiguration,
+  verifyDisks,
+  verifyNodes,
+  verifyPolicies,
+} from './verify-checks.ts';
+import { askNodes, finding_params, node_check_params, tellFindings } from './verify-run.ts';
+
+const parse = parser({ ...finding_params, ...node_check_params, group_name: nullable(name) });
+const parseConfig = parser(finding_params);
+const parseGroup = parser({ ...finding_params, ...node_check_params, group_name: name });
+
+export const clusterVerify: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_CLUSTER_VERIFY',
+  version: 1,
+  parse,
+  summary: (given) => summary('OP_CLUSTER_VERIFY', given.group_name),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, given) {
+    const reports = await askNodes(ctx, () => {
+      clusterOf(ctx.state);
+      return given.group_name === null ? null : needGroup(ctx.state, given.group_name).uuid;
+    });
+    const { good, findings } = await tellFindings(ctx, given, async () => [
+      ...verifyConfiguration(ctx.state),
+      ...verifyPolicies(ctx.state),
+      ...(await nodeFindings(ctx, reports, given.skip_checks)),
+    ]);
+    return [good, findings];
+  },
+};
+
+export const clusterVerifyConfig: Opcode<ReturnType<typeof parseConfig>> = {
+  id: 'OP_CLUSTER_VERIFY_CONFIG',
+  version: 1,
+  parse: parseConfig,
+  summary: () => summary('OP_CLUSTER_VERIFY_CONFIG', null),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, given) {
+    const { good } = await tellFindings(ctx, given, () => [
+      ...verifyConfiguration(ctx.state),
+      ...verifyPolicies(ctx.state),
+    ]);
+    return good;
+  },
+};
+
+export const clusterVerifyGroup: Opcode<ReturnType<typeof parseGroup>> = {
+  id: 'OP_CLUSTER_VERIFY_GROUP',
+  version: 1,
+  parse: parseGroup,
+  summary: (given) => summary('OP_CLUSTER_VERIFY_GROUP', given.group_name),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, given) {
+    const reports = await askNodes(ctx, () => needGroup(ctx.state, given.group_name).uuid);
+    const { good } = await tellFindings(ctx, given, () => nodeFindings(ctx, reports, given.skip_checks));
+    return good;
+  },
+};
+
+async function nodeFindings(
+  ctx: RunContext,
+  reports: readonly NodeReport[],
+  skipped: readonly string[],
+): Promise<readonly Finding[]> {
+  // At once: reports are compared with the state and the clock of now.
+  const found = [
+    ...verifyCertificates(reports, ctx.wall()),
+    ...verifyNodes(ctx.state, reports, ctx.wall()),
+    ...verifyDisks(ctx.state, reports, (node) => ctx.ports.live(node), ctx.wall()),
+  ];
+  if (skipped.includes('nplusone_mem')) return found;
+  const nodes = reports.map(({ uuid }) => uuid);
+  try {
+    const stranded = await ctx.ports.placement.report({ type: 'stranded', nodes });
+    return [...found, ...stranded.map(strandedFinding)];
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    const { cluster_name } = clusterOf(ctx.state);
+    return [...found, ['WARNING', 'ENODEN1', 'cluster', cluster_name, `N+1 is not known: ${error.message}`]];
+  }
+}

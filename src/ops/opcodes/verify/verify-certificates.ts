@@ -1,0 +1,27 @@
+/** What `cluster verify` calls wrong with certificates of the remote API. Pure. */
+import type { CertificateReport } from '../../types.ts';
+import type { Finding, NodeReport } from './verify-checks.ts';
+
+/** Ganeti's. What the cluster makes is renewed before either, and so is its authority. */
+const warning_days = 30;
+const error_days = 7;
+
+function judge(certificate: CertificateReport, wall_s: number): readonly [Finding[0], string] | null {
+  if (certificate.state === 'none') return null;
+  const what = 'path' in certificate ? certificate.path : 'the certificate of its remote API';
+  if (certificate.state === 'unusable')
+    return ['ERROR', `${what} is no certificate with its key: ${certificate.problem}`];
+  const days = Math.floor((certificate.ends - wall_s) / 86_400);
+  if (days < 0) return ['ERROR', `${what} has expired`];
+  if (days < warning_days)
+    return [days < error_days ? 'ERROR' : 'WARNING', `${what} expires in ${days} days`];
+  return certificate.state === 'former' ? ['WARNING', `${what} is not by the present authority`] : null;
+}
+
+/** One finding at most for each node that answered. */
+export function verifyCertificates(reports: readonly NodeReport[], wall_s: number): readonly Finding[] {
+  return reports.flatMap(({ name, report }): Finding[] => {
+    const wrong = report?.certificate && judge(report.certificate, wall_s);
+    return wrong ? [[wrong[0], 'ECLUSTERCERT', 'node', name, wrong[1]]] : [];
+  });
+}

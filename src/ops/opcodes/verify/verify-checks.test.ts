@@ -1,0 +1,182 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  accept,
+  init,
+  instanceAdd,
+  nodeJoin,
+  now,
+  stateWith,
+  three_nodes,
+  tokenAdd,
+} from '../../../config/testing/fixtures.ts';
+import type { NodeVerifyReport } from '../../types.ts';
+import { type Finding, verifyConfiguration, verifyNodes } from './verify-checks.ts';
+
+const up = {
+  type: 'instance-set',
+  time: now,
+  uuid: 'instance-web1',
+  if_epoch: null,
+  changes: { admin_state: 'up' },
+} as const;
+
+const idle = { ...up, uuid: 'instance-idle', changes: { admin_state: 'down' } } as const;
+
+/** What is said of node-1, which runs web1 under `epoch`. */
+function said(state: ReturnType<typeof stateWith>, epoch = 1): readonly Finding[] {
+  const report: NodeVerifyReport = {
+    guests: [{ name: 'web1', uuid: 'instance-web1', epoch, state: 'running' }],
+    orphan_files: [],
+    missing_disks: [],
+    applied_index: state.index,
+    state_hash_at: { index: state.index, hash: state.hash() },
+    version: '1',
+    wall_time: now,
+    hypervisors: {},
+    free_mib: {},
+  };
+  return verifyNodes(state, [{ uuid: 'node-1', name: 'node1', report, problem: '' }], now);
+}
+
+test('two hosts are told what they cannot do', () => {
+  const found = verifyConfiguration(stateWith(init, tokenAdd('t2'), nodeJoin(2, 't2')));
+  assert.match(found.join('\n'), /^WARNING,.*fewer than three hosts may vote.*witness.*$/);
+  assert.deepEqual(verifyConfiguration(stateWith(init)), []);
+});
+
+test('an instance that should run on a lost node is named', () => {
+  const state = stateWith(...three_nodes, instanceAdd('web1'), instanceAdd('idle'), idle);
+  assert.deepEqual(verifyConfiguration(state), []);
+  const { node } = state.get('instances', 'instance-web1')!.owner;
+  accept(state, { type: 'node-health', time: now, uuid: node, health: 'lost', reason: 'silent', if_boot: 1 });
+  assert.deepEqual(
+    verifyConfiguration(state).map(([, code, kind, name]) => [code, kind, name]),
+    [
+      ['ENODERPC', 'node', 'node1'],
+      ['EINSTANCEBADNODE', 'instance', 'web1'],
+    ],
+  );
+});
+
+test('a full disk is named, and a guest that stands still for it, with what lets it go on', () => {
+  const state = stateWith(init, instanceAdd('web1'), up);
+  const report: NodeVerifyReport = {
+    guests: [{ name: 'web1', uuid: 'instance-web1', epoch: 1, state: 'paused' }],
+    orphan_files: [],
+    missing_disks: [],
+    applied_index: state.index,
+    state_hash_at: { index: state.index, hash: state.hash() },
+    version: '1',
+    wall_time: now,
+    hypervisors: {},
+    free_mib: { memory: 50, '/srv/skein/file': 3, '/srv/shared': 20_000 },
+  };
+  const found = verifyNodes(state, [{ uuid: 'node-1', name: 'node1', report, problem: '' }], now);
+  assert.equal(found.length, 2);
+  assert.match(String(found[0]), /^ERROR,.*,node1,has 3 MiB free in \/srv\/skein\/file/);
+  assert.match(
+    String(found[1]),
+    /^ERROR,EINSTANCEDOWN,instance,web1,stands still .*skein instance startup web1$/,
+  );
+});
+
+test('a running instance that was started while it needed no guard is named, until it is started anew', () => {
+  const state = stateWith(init, instanceAdd('web1'), up);
+  assert.equal(state.get('instances', 'instance-web1')?.guarded, false);
+  assert.deepEqual(said(state), [], 'on one host there is nothing to guard it from');
+  for (const n of [2, 3]) {
+    accept(state, tokenAdd(`t${n}`));
+    accept(state, nodeJoin(n, `t${n}`));
+  }
+  const [finding, ...rest] = said(state);
+  assert.deepEqual(rest, []);
+  assert.deepEqual(finding?.slice(0, 4), ['WARNING', 'EINSTANCEPOLICY', 'instance', 'web1']);
+  assert.match(
+    finding?.[4] ?? '',
+    /is not guarded.*started while it needed no guard; .*skein instance reboot web1$/,
+  );
+
+  const { node, boot } = state.get('instances', 'instance-web1')!.owner;
+  const evidence = { kind: 'stopped', text: 'it was stopped' } as const;
+  accept(state, {
+    type: 'instance-owner',
+    time: now,
+    uuid: 'instance-web1',
+    if_epoch: 1,
+    node,
+    boot,
+    evidence,
+  });
+  assert.equal(state.get('instances', 'instance-web1')?.guarded, true);
+  assert.deepEqual(said(state, 2), []);
+  const add = ['ganeti:watcher:autorepair:suspend'];
+  accept(state, { type: 'tags', time: now, kind: 'instance', uuid: 'instance-web1', add, remove: [] });
+  assert.deepEqual(said(state, 2), [], 'guarded for nothing does no harm');
+});
+
+test('an autorepair tag without effect is named, with the one that switches repair off', () => {
+  const state = stateWith(...three_nodes);
+  const add = ['off', 'failover', 'suspend', 'suspend:5', 'result:failover:1:2:success:3'].map(
+    (word) => `ganeti:watcher:autorepair:${word}`,
+  );
+  accept(state, { type: 'tags', time: now, kind: 'node', uuid: 'node-1', add, remove: [] });
+  const found = verifyConfiguration(state).filter(([, , , , text]) => text.includes('autorepair'));
+  assert.equal(found.length, 1);
+  assert.match(
+    found.join(),
+    /^WARNING,.*autorepair:off has no effect.*use ganeti:watcher:autorepair:suspend$/,
+  );
+});
+
+test('ailing nodes are named; so is that nobody acts on them when there are many', () => {
+  const state = stateWith(...three_nodes);
+  const found = () =>
+    verifyConfiguration(state).flatMap(([type, code, , name, text]) =>
+      code === 'ENODEHEALTH' ? [`${type} ${name} ${text}`] : [],
+    );
+  accept(state, { type: 'node-ailing', time: now, uuid: 'node-2', text: 'smoke' });
+  assert.deepEqual(found(), ['ERROR node2 is ailing: smoke']);
+  accept(state, { type: 'node-ailing', time: now, uuid: 'node-3', text: 'smoke' });
+  assert.equal(found().length, 3);
+  assert.match(found()[0]!, /^WARNING cluster.example 2 nodes are ailing at once: too many to be believed/);
+});
+
+test('a file that is left over on shared storage is named once, one of a host for each host', () => {
+  const state = stateWith(...three_nodes);
+  const { file_storage_dir, shared_file_storage_dir } = state.list('cluster')[0]!;
+  const report: NodeVerifyReport = {
+    ...{ guests: [], missing_disks: [], hypervisors: {}, free_mib: {}, version: '1', wall_time: now },
+    ...{ applied_index: 1, state_hash_at: { index: 1, hash: '' } },
+    orphan_files: [`${file_storage_dir}/own`, `${shared_file_storage_dir}/common`],
+  };
+  const reports = [1, 2].map((n) => ({ uuid: `node-${n}`, name: `node${n}`, report, problem: '' }));
+  assert.deepEqual(
+    verifyNodes(state, reports, now).map(([, , , name, text]) => `${name} ${text.match(/own|common/)}`),
+    ['node1 own', 'node1 common', 'node2 own'],
+  );
+});
+
+test('a wrong clock, another version, another state and guests that do not belong there are named', () => {
+  const state = stateWith(...three_nodes, instanceAdd('web1'), up);
+  const web1 = { name: 'web1', uuid: 'instance-web1', epoch: 1, state: 'running' };
+  const well: NodeVerifyReport = {
+    ...{ guests: [], missing_disks: [], orphan_files: [], hypervisors: {}, free_mib: {} },
+    ...{ version: '1', wall_time: now + 150, applied_index: 1, state_hash_at: { index: 1, hash: 'a' } },
+  };
+  const found = (second: Partial<NodeVerifyReport>) => {
+    const reports = [{ guests: [web1] }, second].map((own, at) => ({
+      ...{ uuid: `node-${at + 1}`, name: `node${at + 1}`, problem: '' },
+      report: { ...well, ...own },
+    }));
+    return verifyNodes(state, reports, now).flatMap(([, code, , name]) =>
+      code === 'EINSTANCEPOLICY' ? [] : `${code} ${name}`,
+    );
+  };
+  assert.deepEqual(found({}), []);
+  assert.deepEqual(found({ wall_time: now - 151 }), ['ENODETIME node2']);
+  assert.deepEqual(found({ version: '2' }), ['ENODEVERSION node1', 'ENODEVERSION node2']);
+  assert.deepEqual(found({ state_hash_at: { index: 1, hash: 'b' } }), ['ECLUSTERCFG node2']);
+  assert.deepEqual(found({ guests: [web1] }), ['EINSTANCEWRONGNODE web1']);
+  assert.deepEqual(found({ guests: [{ ...web1, uuid: 'gone' }] }), ['ENODEORPHANINSTANCE node2']);
+});

@@ -1,0 +1,340 @@
+/**
+ * What `cluster verify` calls wrong. Pure: a state and the nodes' reports in, findings out. Codes are Ganeti's where
+ * it has one.
+ */
+
+import type { StateView } from '../../../config/api.ts';
+import { ailingNodes, reportedAiling } from '../../../config/ha/degraded.ts';
+import { ignoredRepairTags, tooFewHosts } from '../../../config/ha/protected.ts';
+import { first_level } from '../../../config/levels.ts';
+import type { Instance } from '../../../config/model.ts';
+import type { Stranded } from '../../../placement/redundancy/stranded.ts';
+import { diskTroubles } from '../../disk-troubles.ts';
+import { violators } from '../../policy-check.ts';
+import type { LiveNode, NodeVerifyReport } from '../../types.ts';
+import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
+import { verifyAccelerator } from './verify-accelerator.ts';
+import { verifyMirrors, verifyStorage } from './verify-storage.ts';
+
+/** [type, error code, object type, object name, text] */
+export type Finding = readonly ['ERROR' | 'WARNING', string, string, string, string];
+
+export interface NodeReport {
+  readonly uuid: string;
+  readonly name: string;
+  readonly report: NodeVerifyReport | null;
+  /** Why there is no report. */
+  readonly problem: string;
+}
+
+/** Ganeti's limit for the difference of wall clocks. */
+const clock_skew_s = 150;
+
+export function verifyConfiguration(state: StateView): readonly Finding[] {
+  const cluster = clusterOf(state);
+  const found: Finding[] = [];
+  const ailing = reportedAiling(state.list('nodes'));
+  if (ailing.length > 0 && ailingNodes(state.list('nodes')).size === 0)
+    found.push([
+      'WARNING',
+      'ENODEHEALTH',
+      'cluster',
+      cluster.cluster_name,
+      `${ailing.length} nodes are ailing at once: too many to be believed, so nothing is moved off them`,
+    ]);
+  if (cluster.master_ip !== '' && cluster.master_ip_down === true)
+    found.push([
+      'ERROR',
+      'ENODENET',
+      'cluster',
+      cluster.cluster_name,
+      `the master IP ${cluster.master_ip} is deactivated: run skein cluster activate-master-ip`,
+    ]);
+  // Nobody takes a single host for more than it is.
+  const too_few = state.list('nodes').length > 1 ? tooFewHosts(state.list('nodes')) : '';
+  if (too_few !== '') found.push(['WARNING', 'ECLUSTERCFG', 'cluster', cluster.cluster_name, too_few]);
+  const groups = new Set(state.list('groups').map((group) => group.uuid));
+  for (const node of state.list('nodes')) {
+    if (!groups.has(node.group))
+      found.push([
+        'ERROR',
+        'ECLUSTERCFG',
+        'node',
+        node.name,
+        `is in node group ${node.group}, which does not exist`,
+      ]);
+    if (node.health !== 'member')
+      found.push(['ERROR', 'ENODERPC', 'node', node.name, `is ${node.health}: ${node.health_reason}`]);
+    if (node.ailing !== undefined)
+      found.push(['ERROR', 'ENODEHEALTH', 'node', node.name, `is ailing: ${node.ailing.text}`]);
+  }
+  const tagged = [
+    ['cluster', [{ name: cluster.cluster_name, tags: cluster.tags }]],
+    ['group', state.list('groups')],
+    ['node', state.list('nodes')],
+    ['instance', state.list('instances')],
+  ] as const;
+  for (const [kind, objects] of tagged)
+    for (const { name, tags } of objects)
+      for (const text of ignoredRepairTags(tags)) found.push(['WARNING', 'ECLUSTERCFG', kind, name, text]);
+  const macs = new Map<string, string>();
+  const disks = new Set<string>();
+  for (const instance of state.list('instances')) {
+    const say = (code: string, what: string) => found.push(['ERROR', code, 'instance', instance.name, what]);
+    const node = state.get('nodes', instance.owner.node);
+    if (!node) say('EINSTANCEBADNODE', `is owned by ${instance.owner.node}, which is no node`);
+    else if (node.offline && instance.admin_state === 'up')
+      say('EINSTANCEBADNODE', `should run on node ${node.name}, which is marked offline`);
+    else if (isLost(node) && instance.admin_state === 'up')
+      say('EINSTANCEBADNODE', `should run on node ${node.name}, which is ${node.health}`);
+    if (!cluster.enabled_hypervisors.includes(instance.hypervisor))
+      say('EINSTANCEUNSUITABLENODE', `has hypervisor ${instance.hypervisor}, which is not enabled`);
+    if (!cluster.enabled_disk_templates.includes(instance.disk_template))
+      say('EINSTANCEUNSUITABLENODE', `has disk template ${instance.disk_template}, which is not enabled`);
+    for (const uuid of instance.disks) {
+      disks.add(uuid);
+      if (!state.get('disks', uuid))
+        say('EINSTANCEMISSINGDISK', `has disk ${uuid}, which is not in the configuration`);
+    }
+    for (const { uuid } of instance.retired?.disks ?? []) disks.add(uuid);
+    for (const { mac } of instance.nics) {
+      const other = macs.get(mac);
+      if (other !== undefined) say('ECLUSTERCFG', `has MAC address ${mac}, which instance ${other} has too`);
+      macs.set(mac, instance.name);
+    }
+  }
+  for (const disk of state.list('disks')) {
+    if (!disks.has(disk.uuid) && disk.detached === undefined)
+      found.push([
+        'ERROR',
+        'ECLUSTERDANGLINGDISKS',
+        'cluster',
+        cluster.cluster_name,
+        `disk ${disk.uuid} belongs to no instance`,
+      ]);
+  }
+  return found;
+}
+
+export function verifyNodes(
+  state: StateView,
+  reports: readonly NodeReport[],
+  now_s: number,
+): readonly Finding[] {
+  const found: Finding[] = [];
+  const answered = reports.filter(
+    (each): each is NodeReport & { report: NodeVerifyReport } => each.report !== null,
+  );
+  for (const { uuid, name, report, problem } of reports) {
+    const offline = state.get('nodes', uuid)?.offline ?? false;
+    if (report === null && !offline)
+      found.push(['ERROR', 'ENODERPC', 'node', name, `could not be asked: ${problem}`]);
+  }
+  const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
+  const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
+  /** Every node sees these: once is enough. */
+  const told = new Set<string>();
+  for (const { uuid, name, report } of answered) {
+    const say = (code: string, what: string, type: Finding[0] = 'ERROR') =>
+      found.push([type, code, 'node', name, what]);
+    for (const file of report.orphan_files.filter((path) => !told.has(path))) {
+      if (shared_dir !== '/' && file.startsWith(shared_dir)) told.add(file);
+      say(
+        'ENODEFILESTORAGEPATHS',
+        `has the file ${file}, which belongs to no disk of the configuration`,
+        'WARNING',
+      );
+    }
+    for (const { instance, disk, path } of report.missing_disks)
+      say('EINSTANCEMISSINGDISK', `does not have the disk ${instance} ${disk}: ${path}`);
+    for (const { disk, path } of report.missing_detached ?? [])
+      say('EINSTANCEMISSINGDISK', `does not have the detached disk ${disk}: ${path}`);
+    for (const [hypervisor, { available, reason }] of Object.entries(report.hypervisors)) {
+      const enabled = clusterOf(state).enabled_hypervisors.includes(hypervisor);
+      if (enabled && !available) say('ENODEHV', `cannot run hypervisor ${hypervisor}: ${reason}`);
+    }
+    found.push(...verifyStorage(state, { uuid, name }, report));
+    if (report.master_ip_problem !== undefined)
+      say(
+        'ENODENET',
+        `leads but does not hold the master IP ${clusterOf(state).master_ip}: ${report.master_ip_problem}`,
+      );
+    for (const text of report.lacks?.links ?? []) say('ENODENET', text);
+    // Guests run without it; they cannot be installed anew.
+    for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');
+    for (const path of report.lacks?.oob_programs ?? [])
+      say('ENODEOOBPATH', `does not have the out-of-band program ${path}: expected an executable file`);
+    if (report.outdated_keeper)
+      say(
+        'ENODEVERSION',
+        'runs the keeper of an earlier release, which cannot use an IPMI watchdog and keeps guests outside the systemd unit; ' +
+          `to replace it: skein node drain ${name}, systemctl restart skeind on that host, skein node undrain ${name}`,
+        'WARNING',
+      );
+    const skew_s = Math.abs(report.wall_time - now_s);
+    if (skew_s > clock_skew_s)
+      say('ENODETIME', `has a clock that is ${Math.round(skew_s)} s off: expected at most ${clock_skew_s} s`);
+    found.push(...verifyAccelerator(state, { uuid, name }, report));
+    found.push(...verifyGuests(state, uuid, name, owned.get(uuid) ?? [], report, now_s));
+  }
+  found.push(...verifyEqual(answered), ...verifyLevel(state, reports));
+  return found;
+}
+
+/** Disks that cannot be written, and what becomes of their guests. */
+export function verifyDisks(
+  state: StateView,
+  reports: readonly NodeReport[],
+  live: (node_uuid: string) => LiveNode | undefined,
+  now_s = 0,
+): readonly Finding[] {
+  const nodes = new Set(reports.map(({ uuid }) => uuid));
+  return state
+    .list('instances')
+    .filter(({ owner }) => nodes.has(owner.node))
+    .flatMap((instance) => [
+      ...diskTroubles(state, instance, live(instance.owner.node)).map(
+        (text): Finding => ['ERROR', 'EINSTANCEFAULTYDISK', 'instance', instance.name, text],
+      ),
+      ...verifyMirrors(state, instance, live(instance.owner.node), now_s),
+    ]);
+}
+
+/** Whether everybody knows more than is used: only then is there anything to do. */
+function verifyLevel(state: StateView, reports: readonly NodeReport[]): readonly Finding[] {
+  const { cluster_name, feature_level } = clusterOf(state);
+  const newest = reports.map(({ report }) => (report === null ? 0 : (report.levels ?? first_level).newest));
+  const known = Math.min(...newest);
+  if (known <= feature_level) return [];
+  const what = `is at feature level ${feature_level}, and every node knows ${known}: skein cluster upgrade`;
+  return [['WARNING', 'ECLUSTERCFG', 'cluster', cluster_name, what]];
+}
+
+function verifyGuests(
+  state: StateView,
+  node: string,
+  node_name: string,
+  owned: readonly Instance[],
+  report: NodeVerifyReport,
+  now_s: number,
+): readonly Finding[] {
+  const found: Finding[] = [];
+  const running = new Map(
+    report.guests.filter((guest) => guest.state !== 'shutdown').map((guest) => [guest.uuid, guest]),
+  );
+  for (const guest of running.values()) {
+    const instance = state.get('instances', guest.uuid);
+    if (!instance)
+      found.push([
+        'ERROR',
+        'ENODEORPHANINSTANCE',
+        'node',
+        node_name,
+        `runs ${guest.name}, which is no instance of the cluster`,
+      ]);
+    // A copy that waits for its state, or a process whose memory is needed still.
+    else if ([instance.migration, instance.memory_from].some((there) => there?.node === node)) continue;
+    else if (instance.owner.node !== node)
+      found.push([
+        'ERROR',
+        'EINSTANCEWRONGNODE',
+        'instance',
+        instance.name,
+        `runs on node ${node_name}, which does not own it`,
+      ]);
+    else if (instance.owner.epoch !== guest.epoch)
+      found.push([
+        'ERROR',
+        'EINSTANCEWRONGNODE',
+        'instance',
+        instance.name,
+        `runs on node ${node_name} under epoch ${guest.epoch}: expected ${instance.owner.epoch}`,
+      ]);
+    else if (instance.admin_state !== 'up')
+      found.push([
+        'ERROR',
+        'EINSTANCEDOWN',
+        'instance',
+        instance.name,
+        `runs although it should be ${instance.admin_state}`,
+      ]);
+    else if (guest.state === 'paused' && guest.full_disks === undefined)
+      found.push([
+        'ERROR',
+        'EINSTANCEDOWN',
+        'instance',
+        instance.name,
+        `stands still on node ${node_name}; to let it go on: skein instance startup ${instance.name}`,
+      ]);
+    else if (!instance.guarded && guardWouldChange(state, instance.uuid, now_s))
+      found.push([
+        'WARNING',
+        'EINSTANCEPOLICY',
+        'instance',
+        instance.name,
+        `is not guarded, so that it would wait for node ${node_name} if that were lost: it was started while it ` +
+          `needed no guard; start it anew with skein instance reboot ${instance.name}`,
+      ]);
+  }
+  for (const instance of owned) {
+    if (instance.admin_state === 'up' && !running.has(instance.uuid))
+      found.push([
+        'ERROR',
+        'EINSTANCEDOWN',
+        'instance',
+        instance.name,
+        `should run on node ${node_name} and does not`,
+      ]);
+  }
+  return found;
+}
+
+/** The same index must give the same state; and all should run the same version. */
+function verifyEqual(answered: readonly { name: string; report: NodeVerifyReport }[]): readonly Finding[] {
+  const found: Finding[] = [];
+  const first_at = new Map<number, { name: string; hash: string }>();
+  for (const { name, report } of answered) {
+    const { index, hash } = report.state_hash_at;
+    const first = first_at.get(index);
+    if (!first) first_at.set(index, { name, hash });
+    else if (first.hash !== hash)
+      found.push([
+        'ERROR',
+        'ECLUSTERCFG',
+        'node',
+        name,
+        `has another state than node ${first.name} at index ${index}: ${hash.slice(0, 12)}, ${first.hash.slice(0, 12)}`,
+      ]);
+  }
+  const versions = new Set(answered.map(({ report }) => report.version));
+  if (versions.size > 1) {
+    for (const { name, report } of answered)
+      found.push([
+        'WARNING',
+        'ENODEVERSION',
+        'node',
+        name,
+        `runs version ${report.version}; the cluster has ${[...versions].sort().join(', ')}`,
+      ]);
+  }
+  return found;
+}
+
+/** Whether instances keep to the instance policies of their groups. They run on if they do not. */
+export function verifyPolicies(state: StateView): readonly Finding[] {
+  return [...violators(state, clusterOf(state))].map(
+    ([name, violations]): Finding => [
+      'WARNING',
+      'EINSTANCEPOLICY',
+      'instance',
+      name,
+      `violates its instance policy: ${violations.join('; ')}`,
+    ],
+  );
+}
+
+/** N+1: a node whose instances, if it failed, would not all find a place on the others. */
+export function strandedFinding({ node_name, reasons }: Stranded): Finding {
+  const what = `if it failed, ${reasons.length} of its instances would find no place: ${reasons[0]}`;
+  return ['ERROR', 'ENODEN1', 'node', node_name, what];
+}

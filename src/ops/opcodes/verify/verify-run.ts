@@ -1,0 +1,93 @@
+/** What the opcodes that verify have in common: asking nodes, and telling findings. */
+
+import type { RunContext } from '../../op-context.ts';
+import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
+import { awaitFirstWords } from '../../planning/await-node-reports.ts';
+import { type NodeVerifyReport, OpError } from '../../types.ts';
+import type { Finding, NodeReport } from './verify-checks.ts';
+
+/** Of every opcode that tells findings. */
+export const finding_params = {
+  debug_simulate_errors: only(false),
+  error_codes: optional(flag, false),
+  /** Error codes that are reported as warnings. */
+  ignore_errors: optional(listOf(text, 100), []),
+  verbose: { ...optional(flag, false), unused: true },
+} as const;
+
+export const node_check_params = {
+  skip_checks: optional(listOf(oneOf('nplusone_mem', 'hvparam_assessment'), 2), []),
+  verify_clutter: { ...optional(flag, false), unused: true },
+} as const;
+
+/** What every node says of itself; of a group if one is named by its uuid. */
+export async function askNodes(
+  ctx: RunContext,
+  groupOf: () => string | null,
+): Promise<readonly NodeReport[]> {
+  await awaitFirstWords(ctx, () =>
+    ctx.state.list('nodes').flatMap((node) => (node.offline || node.health !== 'member' ? [] : [node.uuid])),
+  );
+  const nodes = await ctx.learn('nodes', () => {
+    const group = groupOf();
+    return ctx.state
+      .list('nodes')
+      .filter((node) => group === null || node.group === group)
+      .map((node) => ({
+        uuid: node.uuid,
+        name: node.name,
+        ask: !node.offline && ctx.ports.live(node.uuid) !== undefined,
+      }));
+  });
+  return Promise.all(
+    nodes.map(async ({ uuid, name, ask }): Promise<NodeReport> => {
+      if (!ask) return { uuid, name, report: null, problem: 'it has not been heard of lately' };
+      return { uuid, name, ...(await askNode(ctx, name, uuid)) };
+    }),
+  );
+}
+
+/** A node that cannot answer is a finding, not the end of the check. */
+async function askNode(
+  ctx: RunContext,
+  node_name: string,
+  uuid: string,
+): Promise<{ report: NodeVerifyReport | null; problem: string }> {
+  try {
+    const report: NodeVerifyReport | null = await ctx.step(
+      `verify-${node_name}`,
+      uuid,
+      'node.verify',
+      {},
+      { tolerate_lost: true },
+    );
+    return { report, problem: report === null ? 'it is lost' : '' };
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    return { report: null, problem: error.message };
+  }
+}
+
+/** Records what `find` finds, and tells it in the job's log. */
+export async function tellFindings(
+  ctx: RunContext,
+  given: { readonly error_codes: boolean; readonly ignore_errors: readonly string[] },
+  find: () => readonly Finding[] | Promise<readonly Finding[]>,
+): Promise<{ readonly good: boolean; readonly findings: readonly Finding[] }> {
+  const findings = await ctx.learn('findings', async () =>
+    (await find()).map(
+      (each): Finding =>
+        given.ignore_errors.includes(each[1]) ? ['WARNING', each[1], each[2], each[3], each[4]] : each,
+    ),
+  );
+  for (const finding of findings)
+    await ctx.log(lineOf(finding, given.error_codes), finding[0] === 'ERROR' ? 'warning' : 'message');
+  return { good: findings.every(([type]) => type !== 'ERROR'), findings };
+}
+
+/** Ganeti's two ways of writing a finding. */
+function lineOf([type, code, object, object_name, what]: Finding, error_codes: boolean): string {
+  return error_codes
+    ? `${type}:${code}:${object}:${object_name}:${what}`
+    : `${type}: ${object} ${object_name}: ${what}`;
+}

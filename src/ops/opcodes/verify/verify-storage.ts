@@ -1,0 +1,83 @@
+/** What `cluster verify` reports about storage directories and the second copies of mirrored disks. Pure. */
+import type { StateView } from '../../../config/api.ts';
+import type { Instance } from '../../../config/model.ts';
+import { storageDirsOf } from '../../../config/storage-dirs.ts';
+import type { LiveNode, NodeVerifyReport } from '../../types.ts';
+import type { Finding } from './verify-checks.ts';
+
+/** Of a directory for disks: images take their room only as they are written. */
+const least_free_mib = 100;
+/** How long it may take from a change of a mirror until its node reports that it is copying. */
+const copy_begins_s = 60;
+
+export function verifyStorage(
+  state: StateView,
+  node: { readonly uuid: string; readonly name: string },
+  report: NodeVerifyReport,
+): readonly Finding[] {
+  const found: Finding[] = [];
+  for (const { path, label, needed } of storageDirsOf(state, node.uuid)) {
+    const say = (text: string, is_error = needed) =>
+      found.push([
+        is_error ? 'ERROR' : 'WARNING',
+        'ENODEFILESTORAGEPATHS',
+        'node',
+        node.name,
+        is_error ? text : `${text} (only sharedfile instances need it, and there are none)`,
+      ]);
+    const { problem, not_shared_with, unseen } = report.storage?.[path] ?? {};
+    const free_mib = report.free_mib[path] ?? least_free_mib;
+    if (problem !== undefined) say(`${label} ${problem.text}`, needed || problem.kind === 'hangs');
+    else if (free_mib < least_free_mib)
+      say(`has ${free_mib} MiB free in ${path}: guests whose disks grow there stand still when it is full`);
+    if (not_shared_with !== undefined) {
+      const other = state.get('nodes', not_shared_with)?.name ?? not_shared_with;
+      say(`${label} is not shared with node ${other}: mount the same file system there on both nodes`);
+    }
+    if (unseen !== undefined) {
+      const more =
+        unseen.count > unseen.first.length ? ` and ${unseen.count - unseen.first.length} more` : '';
+      const text = `does not see the shared disks of ${unseen.first.join(', ')}${more}, which cannot fail over to it: check the mount of ${path}`;
+      found.push(['ERROR', 'EINSTANCEMISSINGDISK', 'node', node.name, text]);
+    }
+  }
+  return found;
+}
+
+/** A copy that is catching up is a warning; one that is not is an error. @param live the last report of the owner's node */
+export function verifyMirrors(
+  state: StateView,
+  instance: Instance,
+  live: Pick<LiveNode, 'mirrors'> | undefined,
+  now_s: number,
+): readonly Finding[] {
+  if (instance.forthcoming) return [];
+  return instance.disks.flatMap((uuid, index): readonly Finding[] => {
+    const disk = state.get('disks', uuid);
+    const behind = disk?.mirror?.nodes.find((node) => !disk.mirror?.in_sync.includes(node));
+    const copy = live?.mirrors?.find((each) => each.disk === uuid);
+    // A copy with a known problem is reported by diskTroubles().
+    if (disk === undefined || behind === undefined || copy?.problem !== undefined) return [];
+    const node = state.get('nodes', behind)?.name ?? behind;
+    const say = (type: Finding[0], text: string): readonly Finding[] => [
+      [
+        type,
+        'EINSTANCEFAULTYDISK',
+        'instance',
+        instance.name,
+        `disk/${index} is out of sync on node ${node}${text}`,
+      ],
+    ];
+    const next = `, so the instance cannot fail over: see skein instance why ${instance.name}`;
+    if (copy !== undefined) {
+      const left = `${Math.ceil(copy.left_bytes / (1 << 20))} MiB left`;
+      return copy.stalled
+        ? say('ERROR', ` and has made no progress for a minute or more (${left})${next}`)
+        : say('WARNING', ` and is catching up (${left})`);
+    }
+    if (instance.admin_state !== 'up') return say('WARNING', '; it catches up when the instance runs');
+    return now_s - Math.max(disk.mtime, instance.mtime) < copy_begins_s
+      ? say('WARNING', ' and has not begun to catch up yet')
+      : say('ERROR', ` and is not catching up${next}`);
+  });
+}

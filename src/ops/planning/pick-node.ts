@@ -1,0 +1,452 @@
+/**
+ * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an instance may be
+ * where somebody wants it.
+ */
+import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { nodesInSync } from '../../config/ha/protected.ts';
+import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
+import {
+  type AdmitAsk,
+  type AllocateAsk,
+  explainRefusals,
+  type PlacementAnswer,
+} from '../../placement/placement-ask.ts';
+import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
+import type { Choice, ChosenInstance, NewChoice } from '../choices.ts';
+import type { RunContext } from '../op-context.ts';
+import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
+import type { PassedOver } from '../opcodes/move/target-check.ts';
+import { oneOf, type Param, wrongInput } from '../params.ts';
+import { wantedInstance } from '../placement-view.ts';
+import { type PolicySubject, violationsIn } from '../policy-check.ts';
+import { OpError } from '../types.ts';
+import { awaitFirstWords, needHeard } from './await-node-reports.ts';
+
+/** A node, and what the job's log has to say of it; '' if nothing. */
+export interface Picked {
+  readonly node: Node;
+  readonly warning: string;
+}
+
+export interface PickedNew extends Picked {
+  /** Where the second copy of mirrored disks goes; null: they have none. */
+  readonly second: Node | null;
+}
+
+export interface NewInstance {
+  readonly instance: ChosenInstance;
+  readonly disks: readonly Pick<Disk, 'size'>[];
+  readonly starts: boolean;
+}
+
+/** Parameter `iallocator`: there is one that chooses nodes, and it is built in. */
+export const built_in_allocator: Param<string> = {
+  // Ganeti's `.` is the cluster's default.
+  ...oneOf('hail', '.'),
+  expected: 'hail, the built-in engine (no other chooses nodes)',
+};
+
+/** What the cluster wants to be asked of N+1. */
+export const admissionOf = (cluster: Cluster) => ({
+  admission: cluster.admission ?? 'warn',
+  loss: readLoss(cluster.admission_loss ?? '1'),
+});
+
+/**
+ * Throws `insufficient_resources` saying of every node why it will not do.
+ * @param group uuid of the only one that will do
+ * @param subject what has to keep to the policy of its group; null: nothing has
+ * @param locked uuids of nodes that other jobs have: where it would do only with them, `temp_insufficient_resources` is thrown
+ */
+export async function pickNode(
+  ctx: RunContext,
+  wanted: NewInstance,
+  group: string | null,
+  subject: PolicySubject | null,
+  locked: readonly string[],
+  passed: PassedOver = [],
+): Promise<PickedNew> {
+  const cluster = clusterOf(ctx.state);
+  const mirrored = wanted.instance.disk_template === mirror_template;
+  const ask: AllocateAsk = {
+    type: 'allocate',
+    instance: rowOf(cluster, wanted),
+    node_count: mirrored ? 2 : 1,
+    group,
+    exclude: [...(subject === null ? [] : againstPolicy(ctx, cluster, subject)), ...passed],
+    ...admissionOf(cluster),
+    // Done above, in words that say by how much.
+    check_policy: false,
+  };
+  const choose = () =>
+    ctx.ports.placement.choose(
+      { ...ask, exclude: [...ask.exclude, ...locked.map((uuid) => [uuid, 'is locked'] as const)] },
+      (node, second) => newChoice(ctx, wanted, node, mirrored ? second : undefined),
+    );
+  let answer = await choose();
+  const unheard = answer.refused.filter(({ code }) => code === 'no-live-data').map(({ node }) => node);
+  if (answer.nodes === null && unheard.length > 0) {
+    await awaitFirstWords(ctx, () => unheard);
+    answer = await choose();
+  }
+  if (answer.nodes === null && locked.length > 0) {
+    const unlocked = await ctx.ports.placement.choose(ask, () => null);
+    // Throws where waiting would not help either.
+    picked(ctx, unlocked);
+    throw new OpError(
+      'OpPrereqError',
+      `no node will do while other jobs have their locks; try again: there is room on ${unlocked.nodes?.map(({ name }) => name).join(' and ')}`,
+      'temp_insufficient_resources',
+    );
+  }
+  const second = mirrored ? answer.nodes?.[1] : undefined;
+  return { ...picked(ctx, answer), second: second === undefined ? null : needNode(ctx.state, second.node) };
+}
+
+/**
+ * A new instance on a node that somebody named. Throws if the node may not own it or has not the memory.
+ * @param second_name where the second copy of its disks is to be; null: they have none
+ */
+export async function pickNamed(
+  ctx: RunContext,
+  wanted: NewInstance,
+  name: string,
+  second_name: string | null,
+): Promise<PickedNew> {
+  const cluster = clusterOf(ctx.state);
+  const node = needUsableNode(needNode(ctx.state, name));
+  const second = second_name === null ? null : needUsableNode(needNode(ctx.state, second_name));
+  if (second?.uuid === node.uuid)
+    throw wrongInput(`node ${node.name} was given twice: expected two nodes for template mirror`);
+  const answer = await ctx.ports.placement.choose(
+    {
+      type: 'admit',
+      instance: rowOf(cluster, wanted),
+      node: node.uuid,
+      ...(second === null ? {} : { second: second.uuid }),
+      ...(wanted.instance.forthcoming && { reserves: true }),
+      ...admissionOf(cluster),
+    },
+    () => newChoice(ctx, wanted, node.uuid, second?.uuid),
+  );
+  return { ...picked(ctx, answer), second };
+}
+
+/**
+ * An instance that runs is to take more memory where it is. Answers what there is to say of it, '' if nothing; throws
+ * where the cluster's parameter `admission` says so.
+ */
+export async function admitGrowth(ctx: RunContext, grown: Instance): Promise<string> {
+  const choice = { kind: 'grow', job: ctx.job, op: ctx.op, instance: grown } as const;
+  const answer = await admitWhereItIs(ctx, grown, admissionOf(clusterOf(ctx.state)), choice);
+  // Its node has not got that much: that is for its next start to fail on, or to be mended before.
+  if (answer.refused.length > 0) return explainRefusals(answer.refused);
+  return warningOf(ctx, answer);
+}
+
+/**
+ * An instance that is down is to run where it is. Throws when its node lacks the memory, beside all that is to run there
+ * and all that is on its way there: a job that chose the node before may still wait for another host.
+ */
+export async function admitStart(ctx: RunContext, instance: Instance): Promise<void> {
+  const { uuid } = instance;
+  const choice = {
+    kind: 'making',
+    job: ctx.job,
+    op: ctx.op,
+    instance: uuid,
+    starts: true,
+    disk_mib: 0,
+  } as const;
+  // What its start would do to N+1 was asked when it was made.
+  const answer = await admitWhereItIs(ctx, instance, { admission: 'off' }, choice);
+  if (answer.refused.length === 0) return;
+  throw new OpError(
+    'OpPrereqError',
+    `instance ${instance.name} has no room where it is: ${explainRefusals(answer.refused)}`,
+    'insufficient_resources',
+  );
+}
+
+/** A forthcoming instance is to be made and started: N+1 has not counted it so far. Answers and throws as {@link admitGrowth}, and throws for want of memory. */
+export async function admitReserved(
+  ctx: RunContext,
+  { forthcoming: _so_far, ...instance }: Instance,
+): Promise<string> {
+  const { job, op, state } = ctx;
+  const choice = { kind: 'making', job, op, instance: instance.uuid, starts: true, disk_mib: 0 } as const;
+  return picked(ctx, await admitWhereItIs(ctx, instance, admissionOf(clusterOf(state)), choice)).warning;
+}
+
+/** A forthcoming instance as it is to be, on these nodes. @throws OpError unless they have that much unreserved room */
+export async function admitReservation(
+  ctx: RunContext,
+  instance: Instance,
+  disks: readonly Pick<Disk, 'size' | 'mirror'>[],
+  node = instance.owner.node,
+): Promise<void> {
+  const row = rowOf(clusterOf(ctx.state), { instance, disks, starts: false });
+  const second = disks[0]?.mirror?.nodes[1];
+  const ask = { type: 'admit', instance: row, node, reserves: true, admission: 'off' } as const;
+  picked(ctx, await ctx.ports.placement.choose({ ...ask, ...(second && { second }) }, () => null));
+}
+
+/** Whether an instance may run where it is. */
+function admitWhereItIs(
+  { state, ports }: RunContext,
+  instance: Instance,
+  admission: Pick<AdmitAsk, 'admission' | 'loss'>,
+  choice: Choice,
+): Promise<PlacementAnswer> {
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  return ports.placement.choose(
+    { type: 'admit', instance: row, node: instance.owner.node, ...admission },
+    () => choice,
+  );
+}
+
+/** Nodes of the groups whose policy an instance would break, and how. */
+function againstPolicy(
+  { state }: RunContext,
+  cluster: Cluster,
+  subject: PolicySubject,
+): readonly (readonly [string, string])[] {
+  const broken = new Map(
+    state.list('groups').map((group) => [group.uuid, violationsIn(cluster, group, subject)]),
+  );
+  return state.list('nodes').flatMap((node) => {
+    const violations = broken.get(node.group) ?? [];
+    return violations.length === 0
+      ? []
+      : [[node.uuid, `is out by policy: ${violations.join('; ')}`] as const];
+  });
+}
+
+/** A reservation goes where the instance could run now. */
+function rowOf(cluster: Cluster, { instance: { forthcoming, ...instance }, disks, starts }: NewInstance) {
+  return wantedInstance(cluster, instance, disks, starts || forthcoming ? 'running' : 'ADMIN_down');
+}
+
+function newChoice(
+  ctx: RunContext,
+  wanted: NewInstance,
+  node: string,
+  second: string | undefined,
+): NewChoice {
+  const choice = { kind: 'new', job: ctx.job, op: ctx.op, node, ...wanted } as const;
+  return second === undefined ? choice : { ...choice, second };
+}
+
+function moveChoice({ job, op }: RunContext, { uuid }: Instance, node: string, passed: PassedOver): Choice {
+  return { kind: 'move', job, op, node, instance: uuid, ...(passed.length > 0 && { again: true }) };
+}
+
+function picked(ctx: RunContext, answer: PlacementAnswer): Picked {
+  const warning = warningOf(ctx, answer);
+  const [first] = answer.nodes ?? [];
+  if (first !== undefined) return { node: needNode(ctx.state, first.node), warning };
+  throw new OpError(
+    'OpPrereqError',
+    `no node will do: ${explainRefusals(answer.refused)}`,
+    'insufficient_resources',
+  );
+}
+
+/** @throws OpError where what the answer warns of is not to be */
+export function warningOf({ state }: RunContext, { nodes, unsafe }: PlacementAnswer): string {
+  if (unsafe === null) return '';
+  const any = describeLoss(admissionOf(clusterOf(state)).loss);
+  if (nodes !== null) return `${any} could be lost before, and not any more: ${unsafe}`;
+  throw new OpError(
+    'OpPrereqError',
+    `${any} can be lost now, and could not any more: ${unsafe} (the cluster's admission is refuse)`,
+    'insufficient_resources',
+  );
+}
+
+/** A node that may own an instance; throws naming what is against it. `drained` nodes take nothing new. */
+export function needUsableNode(node: Node): Node {
+  const against = [
+    node.offline && 'is marked offline',
+    node.drained && 'is drained',
+    node.returns !== undefined && 'goes down',
+    !node.vm_capable && 'is not vm_capable',
+    node.health !== 'member' && `is ${node.health}`,
+  ].filter((text) => text !== false);
+  if (against.length === 0) return node;
+  throw new OpError('OpPrereqError', `node ${node.name} ${against.join(' and ')}`, 'wrong_state');
+}
+
+/** Where an instance goes whose disks are its node's own, and are copied: to any node of its group that has room for all of it. */
+export async function pickTargetWithDisks(
+  ctx: RunContext,
+  instance: Instance,
+  wanted: string | null,
+  passed: PassedOver = [],
+): Promise<Picked> {
+  const { state, ports } = ctx;
+  const cluster = clusterOf(state);
+  const named = wanted === null ? null : needUsableNode(needNode(state, wanted));
+  const { node: from } = instance.owner;
+  if (named?.uuid === from)
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${instance.name} is on node ${named.name} already`,
+      'wrong_state',
+    );
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const row = wantedInstance(cluster, instance, disks, 'running');
+  const others = state.list('nodes').filter(({ uuid }) => named !== null && uuid !== named.uuid);
+  const answer = await ports.placement.choose(
+    {
+      type: 'allocate',
+      instance: row,
+      node_count: 1,
+      group: (named ?? needNode(state, from)).group,
+      exclude: [
+        [from, 'is where it is'],
+        ...passed,
+        ...others.map(({ uuid }) => [uuid, 'is not the node asked for'] as const),
+      ],
+      admission: 'off',
+      check_policy: false,
+    },
+    (node) => moveChoice(ctx, instance, node, passed),
+  );
+  const { node } = picked(ctx, answer);
+  // Asked apart: the search has counted it twice, where it is and where it goes.
+  return { node, warning: await placeWarning(ctx, instance, { node: node.uuid }) };
+}
+
+/** What becomes of N+1 with an instance on these nodes in place of its own; '' if it is no worse. */
+export async function placeWarning(
+  ctx: RunContext,
+  instance: Instance,
+  where: Pick<AdmitAsk, 'node' | 'second'>,
+): Promise<string> {
+  return warningOf(ctx, await tryPlace(ctx, instance, where));
+}
+
+function tryPlace(
+  ctx: RunContext,
+  instance: Instance,
+  where: Pick<AdmitAsk, 'node' | 'second'>,
+): Promise<PlacementAnswer> {
+  const { state, ports } = ctx;
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  return ports.placement.choose(
+    { type: 'admit', instance: row, ...where, ...warningOnly(ctx, instance) },
+    () => null,
+  );
+}
+
+/** Where a failover goes whose disks are mirrored: where the other copy is, if that is in sync. */
+export async function pickCopy(
+  ctx: RunContext,
+  instance: Instance,
+  copies: ReadonlySet<string>,
+  named: Node | null,
+  may_stay: boolean,
+  passed: PassedOver = [],
+): Promise<Picked> {
+  const { state, ports } = ctx;
+  const { node: from } = instance.owner;
+  const uuid = [...copies].find((copy) => copy !== from);
+  const nodes = [...copies].map((copy) => needNode(state, copy).name);
+  if (uuid === undefined || (named !== null && named.uuid !== uuid)) {
+    if (may_stay && named === null) return { node: needNode(state, from), warning: '' };
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${instance.name} ${named === null ? 'has no other node to go to' : `cannot go to node ${named.name}`}: its disks are up to date on ${nodes.join(' and ')} only`,
+      'wrong_state',
+    );
+  }
+  if (passed.some(([node]) => node === uuid))
+    throw new OpError(
+      'OpPrereqError',
+      `no other node has the disks of instance ${instance.name}`,
+      'wrong_state',
+    );
+  await needHeard(ctx, needUsableNode(needNode(state, uuid)));
+  const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
+  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  const answer = await ports.placement.choose(
+    { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },
+    () => moveChoice(ctx, instance, uuid, passed),
+  );
+  return picked(ctx, answer);
+}
+
+/** N+1 is no reason to refuse what is in the cluster already. Of one that is down nothing is asked. */
+function warningOnly({ state }: RunContext, { admin_state }: Instance): Pick<AdmitAsk, 'admission' | 'loss'> {
+  return { ...admissionOf(clusterOf(state)), admission: admin_state === 'up' ? 'warn' : 'off' };
+}
+
+/** What becomes of N+1 with the second copy of an instance on that node; '' if it is no worse. */
+export async function secondWarning(ctx: RunContext, instance: Instance, second: Node): Promise<string> {
+  const answer = await tryPlace(ctx, instance, { node: instance.owner.node, second: second.uuid });
+  if (!answer.refused.some(({ node }) => node === second.uuid)) return warningOf(ctx, answer);
+  return `instance ${instance.name} could not be taken over there: ${explainRefusals(answer.refused)}`;
+}
+
+/**
+ * A node for the second copy of mirrored disks, in the group of the first: one that has room for the instance, too.
+ * @param taken uuids of nodes that will not do: they have copies
+ */
+export async function pickSecond(
+  ctx: RunContext,
+  instance: Instance,
+  taken: readonly string[],
+): Promise<Node> {
+  const { state, ports } = ctx;
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  const answer = await ports.placement.choose(
+    {
+      type: 'allocate',
+      instance: row,
+      node_count: 1,
+      group: needNode(state, instance.owner.node).group,
+      exclude: taken.map((uuid) => [uuid, 'has a copy already'] as const),
+      admission: 'off',
+      check_policy: false,
+    },
+    () => null,
+  );
+  return picked(ctx, { ...answer, unsafe: null }).node;
+}
+
+/** Where a failover goes. `may_stay`: its own node will do too, because that has restarted since. */
+export async function pickTarget(
+  ctx: RunContext,
+  instance: Instance,
+  wanted: string | null,
+  may_stay: boolean,
+  passed: PassedOver = [],
+): Promise<Picked> {
+  const named = wanted === null ? null : needNode(ctx.state, wanted);
+  if (named?.uuid === instance.owner.node) {
+    if (may_stay) return { node: named, warning: '' };
+    throw new OpError(
+      'OpPrereqError',
+      `instance ${instance.name} is on node ${named.name} already`,
+      'wrong_state',
+    );
+  }
+  const copies = nodesInSync(instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []));
+  if (copies !== null) {
+    const stays = may_stay && !passed.some(([node]) => node === instance.owner.node);
+    return pickCopy(ctx, instance, copies, named, stays, passed);
+  }
+  if (named !== null) await needHeard(ctx, needUsableNode(named));
+  const answer = await ctx.ports.placement.choose(
+    { type: 'relocate', instance: instance.uuid, may_stay, to: named?.uuid ?? null, exclude: passed },
+    (node) => moveChoice(ctx, instance, node, passed),
+  );
+  // Said, but no reason to stay: it is in the cluster already.
+  const { node, warning } = picked(ctx, answer);
+  const forced = answer.forced ? `node ${node.name} takes it beyond its soft limits` : '';
+  return { node, warning: [forced, warning].filter((text) => text !== '').join('; ') };
+}
