@@ -4,7 +4,7 @@
  */
 import { limits } from '../../src/config/limits.ts';
 import type { Instance } from '../../src/config/model.ts';
-import { archive_after_s } from '../../src/ops/archiver.ts';
+import { archive_after_s } from '../../src/ops/engine/archiver.ts';
 import type { SimCluster } from './cluster.ts';
 import { jobTwice, notUndone } from './oracles-jobs.ts';
 

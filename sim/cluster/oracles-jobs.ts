@@ -51,7 +51,7 @@ export function notUndone(state: View): string | null {
   return null;
 }
 
-/** A job that could not take everything back has said so (src/ops/undo.ts). */
+/** A job that could not take everything back has said so (src/ops/engine/undo.ts). */
 function excused(jobs: readonly Job[], name: string): boolean {
   return jobs.some((job) =>
     job.ops.some(

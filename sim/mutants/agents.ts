@@ -301,7 +301,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/ops/engine.ts',
+        file: 'src/ops/engine/engine.ts',
         find: 'mine.running.set(job.id, runner);',
         replace: 'mine.running.set(job.id, runner);\n    mine.locks.release(job.id);',
       },
@@ -313,7 +313,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/ops/undo.ts',
+        file: 'src/ops/engine/undo.ts',
         find: 'if (steps.length === 0) return;',
         replace: 'if (steps.length >= 0) return;',
       },
@@ -325,7 +325,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/ops/op-context.ts',
+        file: 'src/ops/engine/op-context.ts',
         find: "if (found && found.status !== 'open') return outcome<V>(found, options);",
         replace:
           "if (found && found.status !== 'open' && found.status !== 'done') return outcome<V>(found, options);",

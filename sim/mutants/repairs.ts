@@ -8,7 +8,7 @@ export const repair_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/ops/placement-view.ts',
+        file: 'src/ops/planning/placement-view.ts',
         find: "if (ailing.has(node.uuid)) return { code: 'ailing'",
         replace: "if (ailing.has('')) return { code: 'ailing'",
       },

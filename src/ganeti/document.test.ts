@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { createFakeWorld } from '../ops/fake-world.ts';
+import { createFakeWorld } from '../ops/testing/fake-world.ts';
 import { DocumentError, parseDocument } from './document.ts';
 import { planImport } from './import-plan.ts';
 import { takeoverSteps } from './takeover-steps.ts';

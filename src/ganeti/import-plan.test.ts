@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withoutSecrets } from '../config/secrets.ts';
-import { createFakeWorld, type FakeWorld } from '../ops/fake-world.ts';
-import { ended, lead, settle } from '../ops/test-harness.ts';
+import { createFakeWorld, type FakeWorld } from '../ops/testing/fake-world.ts';
+import { ended, lead, settle } from '../ops/testing/harness.ts';
 import { parseDocument } from './document.ts';
 import { exportDocument } from './export-document.ts';
 import { type ImportPlan, planImport } from './import-plan.ts';

@@ -9,7 +9,7 @@ import type { ApiToken, Evidence, IPolicy, Job, JobFilter, OpInput } from '../co
 import type { Finding, HostCheckSettings } from '../drivers/host/host-check.ts';
 import type { LogCursor, LogPage } from '../drivers/host/log-file.ts';
 import type { Present } from '../ganeti/trial.ts';
-import type { EvacuationMode, NodeEvacuation } from '../ops/evacuation.ts';
+import type { EvacuationMode, NodeEvacuation } from '../ops/planning/evacuation.ts';
 import type { BalancePlan } from '../placement/balance/balance-plan.ts';
 import type { ClusterReport } from '../placement/capacity/cluster-report.ts';
 import type { MaintenancePlan } from '../placement/maintenance/maintenance-plan.ts';
@@ -17,7 +17,7 @@ import type { PlacementCluster } from '../placement/model/cluster.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from './query/types.ts';
 import type { MemberStanding } from './voters/standing.ts';
 
-export type { ConsoleData } from '../ops/console-data.ts';
+export type { ConsoleData } from '../ops/opcodes/instance/console-data.ts';
 
 export type { Cell, FieldDefinition, FieldKind, QueryKind } from './query/types.ts';
 

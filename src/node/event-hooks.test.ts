@@ -1,7 +1,7 @@
 /** Hooks of what happens without an operation: in order, in nobody's way, and once for each node that joins. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, node_uuid } from '../ops/fake-world.ts';
+import { createFakeWorld, node_uuid } from '../ops/testing/fake-world.ts';
 import { createEventHooks, type EventHooksDeps } from './event-hooks.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));

@@ -1,7 +1,7 @@
 /** `node.log`: the log of this agent, or that of another member. Needs no leader, since it helps most without one. */
 import { z } from 'zod';
 import type { LogPage } from '../drivers/host/log-file.ts';
-import { findNamed } from '../ops/full-names.ts';
+import { findNamed } from '../ops/engine/full-names.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { awaitLink } from './await-link.ts';
 import type { Host } from './host.ts';

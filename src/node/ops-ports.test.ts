@@ -4,7 +4,7 @@ import type { Evidence } from '../config/model.ts';
 import { createState } from '../config/state.ts';
 import { init } from '../config/testing/fixtures.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
-import { direct_placement } from '../ops/placement-desk.ts';
+import { direct_placement } from '../ops/planning/placement-queue.ts';
 import { RpcError } from './mesh-types.ts';
 import { CommandRefused, createOpsPorts, proposeCommand } from './ops-ports.ts';
 import { createTestEnv } from './test-env.ts';

@@ -6,7 +6,7 @@ import { encodeCommand } from '../config/codec.ts';
 import type { ApplyResult, Command } from '../config/commands.ts';
 import type { Evidence } from '../config/model.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
-import { createPlacementDesk, type PlacementEngine } from '../ops/placement-desk.ts';
+import { createPlacementDesk, type PlacementEngine } from '../ops/planning/placement-queue.ts';
 import {
   type LiveNode,
   NodeCallError,

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Choice } from '../ops/choices.ts';
-import { createFakeWorld, node_uuid } from '../ops/fake-world.ts';
-import { createPlacementViewer } from '../ops/placement-view.ts';
-import { lead, runOp } from '../ops/test-harness.ts';
-import { aReport } from '../ops/test-placement-state.ts';
+import type { Choice } from '../ops/planning/choices.ts';
+import { createPlacementViewer } from '../ops/planning/placement-view.ts';
+import { createFakeWorld, node_uuid } from '../ops/testing/fake-world.ts';
+import { lead, runOp } from '../ops/testing/harness.ts';
+import { aReport } from '../ops/testing/placement-state.ts';
 import { createMirror, createMirrorSender } from './placement-mirror.ts';
 
 test('the thread is sent the instances of nodes where something changed, and has what a view made anew would', async () => {

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import type { Command } from '../config/commands.ts';
 import { meta_key } from '../config/keys.ts';
-import { endedBefore } from '../ops/archiver.ts';
-import { byPriority } from '../ops/queue-rules.ts';
+import { endedBefore } from '../ops/engine/archiver.ts';
+import { byPriority } from '../ops/engine/queue-rules.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods } from './api-types.ts';
 import type { Member } from './member.ts';

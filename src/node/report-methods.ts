@@ -3,12 +3,12 @@
  * confirmed, worked out on a thread of this agent.
  */
 import { z } from 'zod';
-import { recordedChoices } from '../ops/choices.ts';
-import { evacuation_modes, evacuationRefusal, planEvacuation } from '../ops/evacuation.ts';
-import { findNamed } from '../ops/full-names.ts';
-import { readLost } from '../ops/loss-asked.ts';
+import { findNamed } from '../ops/engine/full-names.ts';
 import { needGroup, nodesToReboot } from '../ops/opcodes/common/lookup.ts';
-import { createPlacementViewer } from '../ops/placement-view.ts';
+import { recordedChoices } from '../ops/planning/choices.ts';
+import { evacuation_modes, evacuationRefusal, planEvacuation } from '../ops/planning/evacuation.ts';
+import { readLost } from '../ops/planning/loss-query.ts';
+import { createPlacementViewer } from '../ops/planning/placement-view.ts';
 import { OpError } from '../ops/types.ts';
 import { balanceLines } from '../placement/balance/balance-plan.ts';
 import { maintenanceLines } from '../placement/maintenance/maintenance-text.ts';

@@ -5,7 +5,7 @@
  * before it is decided. When the lead is lost the bar means nothing any more: its owner grants nothing.
  */
 import type { Command } from '../config/commands.ts';
-import { consensusOutcome, isRefusal } from '../ops/session.ts';
+import { consensusOutcome, isRefusal } from '../ops/engine/session.ts';
 import { CommandRefused } from './ops-ports.ts';
 
 export interface SettleBarDeps {

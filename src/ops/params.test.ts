@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../config/model.ts';
-import { argsHash, canonicalJson } from './args-hash.ts';
-import { createJobEngine } from './engine.ts';
-import { createFakeWorld } from './fake-world.ts';
-import { checkOps } from './job-gate.ts';
+import { argsHash, canonicalJson } from './engine/args-hash.ts';
+import { createJobEngine } from './engine/engine.ts';
+import { checkOps } from './engine/job-gate.ts';
 import { clusterOf } from './opcodes/common/lookup.ts';
 import { checkCpuMask } from './opcodes/common/param-check.ts';
 import { opcodes } from './opcodes/registry.ts';
-import { settle } from './test-harness.ts';
+import { createFakeWorld } from './testing/fake-world.ts';
+import { settle } from './testing/harness.ts';
 import { OpError } from './types.ts';
 
 const create = { instance_name: 'web', mode: 'create', disks: [{ size: 10 }], nics: [], os_type: 'noop' };

@@ -9,7 +9,7 @@ import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine, Params } from '../config/model.ts';
 import type { OobCommand, OobPayload, StorageProblem } from '../drivers/types.ts';
-import type { LockWish } from './locks.ts';
+import type { LockWish } from './engine/locks.ts';
 
 export interface PlacedDisk {
   readonly template: string;
@@ -443,7 +443,7 @@ export interface OpsPorts {
     signal: AbortSignal,
   ): Promise<unknown>;
   /** Where instances go. */
-  readonly placement: import('./placement-desk.ts').PlacementDesk;
+  readonly placement: import('./planning/placement-queue.ts').PlacementDesk;
   /** Answers in Ganeti's form, from what the leader knows now. @throws OpError */
   query(question: Question): Promise<unknown>;
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */

@@ -4,7 +4,7 @@
  * very effects of an undisturbed run, once.
  *
  * Every third entry, or every fourth where guests are real, gets one of the three moments: others with every commit, by the
- * seed (src/ops/resume.test.ts goes through all of them). SKEIN_TEST_THOROUGH=1 takes all moments of all entries, and
+ * seed (src/ops/engine/resume.test.ts goes through all of them). SKEIN_TEST_THOROUGH=1 takes all moments of all entries, and
  * SKEIN_TEST_SEED repeats a run.
  */
 import { after, before, describe, test } from 'node:test';

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { parseDocument } from '../../src/ganeti/document.ts';
 import { planImport } from '../../src/ganeti/import-plan.ts';
 import { presentIn } from '../../src/ganeti/test-document.ts';
-import { createFakeWorld } from '../../src/ops/fake-world.ts';
+import { createFakeWorld } from '../../src/ops/testing/fake-world.ts';
 import { sampleFolder, samples_missing } from './htools-peer.ts';
 
 const folder = sampleFolder();

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Disk } from '../../config/model.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
 import { verifyNodes } from '../../ops/opcodes/verify/verify-checks.ts';
-import { aCluster, aNode, sceneState } from '../../ops/test-placement-state.ts';
+import { aCluster, aNode, sceneState } from '../../ops/testing/placement-state.ts';
 import { verifyReport } from './node.ts';
 import type { ActionWorld } from './types.ts';
 

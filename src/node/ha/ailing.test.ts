@@ -6,7 +6,7 @@ import { ailingNodes } from '../../config/ha/degraded.ts';
 import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import type { Instance, Job, Node } from '../../config/model.ts';
 import { now } from '../../config/testing/fixtures.ts';
-import { aCluster, aGroup, aNode, anInstance } from '../../ops/test-placement-state.ts';
+import { aCluster, aGroup, aNode, anInstance } from '../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { ailingChanges, toLeave, wellSince } from './ailing.ts';
 import { evidenceFor } from './evidence.ts';

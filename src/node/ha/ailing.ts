@@ -10,7 +10,7 @@ import { byUuid } from '../../config/by-uuid.ts';
 import { ailingNodes } from '../../config/ha/degraded.ts';
 import { autorepairPolicy, permitsMigration } from '../../config/ha/protected.ts';
 import type { Ailing, Instance, Job, Node } from '../../config/model.ts';
-import { canMigrate } from '../../ops/can-migrate.ts';
+import { canMigrate } from '../../ops/planning/can-migrate.ts';
 import { runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';
 import { isWell } from './evidence.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
 import type { Instance, Job, Node } from '../../config/model.ts';
-import { aCluster, aGroup, aNode, anInstance } from '../../ops/test-placement-state.ts';
+import { aCluster, aGroup, aNode, anInstance } from '../../ops/testing/placement-state.ts';
 import { backHome, backSince } from './back-home.ts';
 import type { HaWorld } from './world.ts';
 

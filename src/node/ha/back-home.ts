@@ -5,7 +5,7 @@
  * be: a host that is about to go down is heard as well.
  */
 import type { Job, Node } from '../../config/model.ts';
-import { goDownJob } from '../../ops/going-down.ts';
+import { goDownJob } from '../../ops/planning/going-down.ts';
 import { isWell } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';

@@ -10,7 +10,7 @@ import { default_ha } from '../../config/defaults.ts';
 import { contestedCopy, soundNode } from '../../config/ha/good-replica.ts';
 import { autorepairPolicy, permitsFixStorage } from '../../config/ha/protected.ts';
 import type { DiskMirror, Instance, Job, Node } from '../../config/model.ts';
-import { lastingProblem } from '../../ops/disk-troubles.ts';
+import { lastingProblem } from '../../ops/opcodes/disk/disk-problems.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';
 import { evidenceFor, isWell, silentMs } from './evidence.ts';

@@ -7,7 +7,7 @@ import { default_ha } from '../../config/defaults.ts';
 import { terms_of } from '../../config/index-keys.ts';
 import type { Disk, Instance, Node } from '../../config/model.ts';
 import { Table } from '../../config/table.ts';
-import { aCluster, aDisk, aGroup, aNode, anInstance, aReport } from '../../ops/test-placement-state.ts';
+import { aCluster, aDisk, aGroup, aNode, anInstance, aReport } from '../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { randomFrom } from '../../placement/model/random.ts';
 import type { HeardNode } from '../ha-types.ts';

@@ -12,7 +12,7 @@ import { soundNodeIn } from '../../config/ha/good-replica.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, Instance } from '../../config/model.ts';
 import type { HypervisorDriver, MirrorJob, MirrorPeer, MirrorStatus } from '../../drivers/types.ts';
-import { copiesNoDisks } from '../../ops/second-copy.ts';
+import { copiesNoDisks } from '../../ops/opcodes/disk/secondary-replica.ts';
 import { type Drivers, storageOf } from '../drivers.ts';
 import { diskSpecs } from '../guest-spec.ts';
 import { instancePriority } from '../ha/decide.ts';

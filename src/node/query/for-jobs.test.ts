@@ -1,7 +1,7 @@
 /** What the answers are: sim/cluster/queue-methods.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, node_uuid } from '../../ops/fake-world.ts';
+import { createFakeWorld, node_uuid } from '../../ops/testing/fake-world.ts';
 import { answerJob } from './for-jobs.ts';
 import { fieldsOf } from './query.ts';
 

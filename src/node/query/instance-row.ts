@@ -4,7 +4,7 @@
  */
 import type { Disk, Instance, Node, Params } from '../../config/model.ts';
 import { fillBeParams, fillNicParams } from '../../config/params.ts';
-import { consoleData } from '../../ops/console-data.ts';
+import { consoleData } from '../../ops/opcodes/instance/console-data.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
 import { offline } from './field.ts';

@@ -2,7 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import { isPending } from '../../config/job-status.ts';
 import type { Job, LockRequest } from '../../config/model.ts';
-import { dependencyGate, jobLocks } from '../../ops/job-gate.ts';
+import { dependencyGate, jobLocks } from '../../ops/engine/job-gate.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { OpError } from '../../ops/types.ts';
 import { heldLocks, type LockRow } from './job-fields.ts';

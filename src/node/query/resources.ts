@@ -2,7 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import { normalizeName } from '../../config/validate.ts';
-import { findNamedInstance } from '../../ops/full-names.ts';
+import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { cluster_fields } from './cluster-fields.ts';
 import { group_fields } from './group-fields.ts';
 import { instance_fields } from './instance-fields.ts';

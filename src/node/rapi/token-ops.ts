@@ -6,7 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
 import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
 import { os_image_param } from '../../drivers/types.ts';
-import { findNamed, findNamedInstance } from '../../ops/full-names.ts';
+import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
 import { findNetwork } from '../../ops/opcodes/common/lookup.ts';
 import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
 import { disk_changes } from '../../ops/opcodes/instance/instance-devices.ts';

@@ -7,7 +7,7 @@ import { addressText, parseRange } from '../../config/addresses.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Nic } from '../../config/model.ts';
 import { addressesOf, isWish, nextFree, withAddresses } from '../../config/pool.ts';
-import type { RunContext } from '../op-context.ts';
+import type { RunContext } from '../engine/op-context.ts';
 
 type Key = `address ${string}`;
 const keyOf = ({ network }: Nic, address: string): Key => `address ${network} ${address}`;

@@ -2,8 +2,8 @@
  * An opcode's context with something before its first act. Up to there an opcode learns, decides and asks, as in a dry
  * run; all that it asks for from then on waits until that something has ended, and fails as it does if it fails.
  */
-import { isLook } from '../dry-run.ts';
-import type { RunContext } from '../op-context.ts';
+import { isLook } from '../engine/dry-run.ts';
+import type { RunContext } from '../engine/op-context.ts';
 import type { OpContext } from '../types.ts';
 
 export interface Gate {

@@ -1,9 +1,9 @@
 /** A day's operations: whose scripts are run for each, and what they are told of it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, node_uuid } from '../fake-world.ts';
 import { findGroup } from '../opcodes/common/lookup.ts';
-import { ended, lead, settle } from '../test-harness.ts';
+import { createFakeWorld, node_uuid } from '../testing/fake-world.ts';
+import { ended, lead, settle } from '../testing/harness.ts';
 
 const web = { instance_name: 'web' };
 const own = { instance_name: 'own' };

@@ -8,8 +8,8 @@
 import type { StateView } from '../../config/api.ts';
 import type { OpInput } from '../../config/model.ts';
 import { isWish } from '../../config/pool.ts';
-import { submitChildren } from '../child-jobs.ts';
-import type { OpRun, RunContext } from '../op-context.ts';
+import { submitChildren } from '../engine/child-jobs.ts';
+import type { OpRun, RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
 import { keepAddresses } from './early-addresses.ts';
 import { gatedContext } from './gated-context.ts';

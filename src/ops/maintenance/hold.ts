@@ -1,6 +1,6 @@
 /** Where a maintenance waits: because somebody wants it to, or because it found something that a person should see. */
 import { jobKey } from '../../config/keys.ts';
-import type { RunContext } from '../op-context.ts';
+import type { RunContext } from '../engine/op-context.ts';
 
 export function cancelWanted(ctx: RunContext): boolean {
   return ctx.state.get('jobs', jobKey(ctx.job))?.cancel_requested ?? false;

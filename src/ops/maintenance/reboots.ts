@@ -4,7 +4,7 @@
  */
 import type { Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
-import type { RunContext } from '../op-context.ts';
+import type { RunContext } from '../engine/op-context.ts';
 import { clusterOf, needGroup, needNode } from '../opcodes/common/lookup.ts';
 import { awaitFirstWords } from '../planning/await-node-reports.ts';
 import { OpError } from '../types.ts';

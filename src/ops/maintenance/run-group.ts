@@ -7,10 +7,10 @@
  */
 import type { OpInput } from '../../config/model.ts';
 import type { MaintenanceAction, MaintenanceStep } from '../../placement/maintenance/maintenance-plan.ts';
-import { runChild } from '../child-jobs.ts';
-import { moveOp } from '../move-op.ts';
-import type { RunContext } from '../op-context.ts';
-import { awaitSecondCopy } from '../second-copy.ts';
+import { runChild } from '../engine/child-jobs.ts';
+import type { RunContext } from '../engine/op-context.ts';
+import { awaitSecondCopy } from '../opcodes/disk/secondary-replica.ts';
+import { moveOp } from '../planning/move-op.ts';
 import { OpError } from '../types.ts';
 import { brake, cancelWanted, whileHeld } from './hold.ts';
 import { type RebootRules, rebootAll, rebootBatches } from './reboots.ts';

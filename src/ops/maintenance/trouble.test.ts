@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { createFakeWorld, node_uuid } from '../fake-world.ts';
-import { createOpRun } from '../op-context.ts';
-import { createSession } from '../session.ts';
+import { createOpRun } from '../engine/op-context.ts';
+import { createSession } from '../engine/session.ts';
+import { createFakeWorld, node_uuid } from '../testing/fake-world.ts';
 import { copyBehind, lastingTrouble } from './trouble.ts';
 
 test('a second copy that does not count is waited for, unless nobody can bring it up to date', () => {

@@ -1,8 +1,8 @@
 /** What a maintenance must not go on with: whatever is wrong in the cluster just now. */
 import type { StateView } from '../../config/api.ts';
 import type { Node } from '../../config/model.ts';
-import type { RunContext } from '../op-context.ts';
-import { untilOrStuck } from '../patience.ts';
+import type { RunContext } from '../engine/op-context.ts';
+import { untilOrStuck } from '../engine/progress-timeout.ts';
 import type { LiveNode } from '../types.ts';
 import { cancelWanted } from './hold.ts';
 

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { instanceAdd, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { randomFrom } from '../../placement/model/random.ts';
-import { fullNames } from '../full-names.ts';
-import { gatherJob } from '../submission.ts';
+import { fullNames } from '../engine/full-names.ts';
+import { gatherJob } from '../engine/submission.ts';
 import { OpError } from '../types.ts';
 import { opcodes } from './registry.ts';
 

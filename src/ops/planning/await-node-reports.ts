@@ -1,6 +1,6 @@
 /** A leader that has just begun, or has just let a node in, knows nothing yet of what the nodes have and can. */
 import type { Node } from '../../config/model.ts';
-import type { RunContext } from '../op-context.ts';
+import type { RunContext } from '../engine/op-context.ts';
 import { OpError } from '../types.ts';
 
 /** Several times what lies between two renewals of a lease. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, node_uuid } from '../fake-world.ts';
-import { createLockTable } from '../locks.ts';
-import { ended, lead, runOp, settle } from '../test-harness.ts';
+import { createLockTable } from '../engine/locks.ts';
+import { createFakeWorld, node_uuid } from '../testing/fake-world.ts';
+import { ended, lead, runOp, settle } from '../testing/harness.ts';
 
 /** A node has room for one. */
 const create = (instance_name: string, memory = 3_000) => ({

@@ -1,7 +1,7 @@
 /** Parameter `opportunistic_locking`: a job that chooses nodes waits for none, and chooses among those that it got. */
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
-import type { LockWish } from '../locks.ts';
+import type { LockWish } from '../engine/locks.ts';
 import { nodeLock } from '../opcodes/common/lookup.ts';
 import { wrongInput } from '../params.ts';
 

@@ -12,15 +12,15 @@ import {
   type PlacementAnswer,
 } from '../../placement/placement-ask.ts';
 import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
-import type { Choice, ChosenInstance, NewChoice } from '../choices.ts';
-import type { RunContext } from '../op-context.ts';
+import type { RunContext } from '../engine/op-context.ts';
 import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import type { PassedOver } from '../opcodes/move/target-check.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';
-import { wantedInstance } from '../placement-view.ts';
-import { type PolicySubject, violationsIn } from '../policy-check.ts';
 import { OpError } from '../types.ts';
 import { awaitFirstWords, needHeard } from './await-node-reports.ts';
+import type { Choice, ChosenInstance, NewChoice } from './choices.ts';
+import { wantedInstance } from './placement-view.ts';
+import { type PolicySubject, violationsIn } from './policy-check.ts';
 
 /** A node, and what the job's log has to say of it; '' if nothing. */
 export interface Picked {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Instance, Node } from '../../config/model.ts';
-import { createPlacementViewer } from '../../ops/placement-view.ts';
-import { aDisk, aGroup, aNode, anInstance, aReport, sceneState } from '../../ops/test-placement-state.ts';
+import { createPlacementViewer } from '../../ops/planning/placement-view.ts';
+import { aDisk, aGroup, aNode, anInstance, aReport, sceneState } from '../../ops/testing/placement-state.ts';
 import { strandedBy } from './stranded.ts';
 
 /** web is on n1; n2 has room for its minmem only, n3 for all of it. */

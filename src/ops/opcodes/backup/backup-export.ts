@@ -4,7 +4,7 @@
  * In mode `remote` the disks go to another cluster instead, which was told to expect them (backup-send.ts).
  */
 
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import {
   flag,
   integer,

@@ -1,5 +1,5 @@
 /** The first act of a move to another cluster: what that one is to be told, by whoever moves the instance. */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { oneOf, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

@@ -1,6 +1,6 @@
 /** Removes the backups of an instance from every node that can be asked; the instance itself may be gone long since. */
 import { checkInstanceName } from '../../../config/validate.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

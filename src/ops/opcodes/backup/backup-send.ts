@@ -3,7 +3,7 @@
  * meanwhile. If anything fails it runs on here as before; once all disks are there it can be removed here, and is never
  * started again in that case.
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import type { ExportTarget } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';

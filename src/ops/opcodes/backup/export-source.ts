@@ -1,7 +1,7 @@
 /** The instance whose disks are copied to a backup or to another cluster: its guest is down meanwhile. */
 import type { Command } from '../../../config/commands.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from '../common/lookup.ts';

@@ -3,7 +3,7 @@
  * the job's log where they are taken, as by Ganeti, and tells the other cluster.
  */
 import type { Disk, Instance } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import type { ImportOffer } from '../../types.ts';
 import { tellSystem } from '../instance/instance-rename.ts';

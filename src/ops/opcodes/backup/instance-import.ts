@@ -1,5 +1,5 @@
 /** Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what they held. */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { type InstanceBackup, OpError } from '../../types.ts';
 import { findNetwork, needNode } from '../common/lookup.ts';

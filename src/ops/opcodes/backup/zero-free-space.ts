@@ -3,7 +3,7 @@
  * zeros. That helper is the instance's guest, under its epoch and guard: for fencing and mirrors it is a start like any other.
  */
 import { fillHvParams } from '../../../config/params.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, nullable, optional, type Param, wrongInput } from '../../params.ts';
 import { admitStart } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';

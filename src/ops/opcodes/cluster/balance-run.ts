@@ -3,13 +3,13 @@
  * ends when nothing is worth a move any more, after so many moves, or as soon as anything is not well.
  */
 
-import { runChild } from '../../child-jobs.ts';
+import { runChild } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
 import { lastingTrouble } from '../../maintenance/trouble.ts';
-import { howItMoves, moveOp } from '../../move-op.ts';
-import type { RunContext } from '../../op-context.ts';
-import { OpCanceled } from '../../op-result.ts';
 import { flag, integer, name, nullable, number, optional, parser } from '../../params.ts';
+import { howItMoves, moveOp } from '../../planning/move-op.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, needGroup } from '../common/lookup.ts';

@@ -1,7 +1,7 @@
 /** Ends the cluster: only when it has no instances and only one node. The job that does it goes with it. */
 
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

@@ -1,6 +1,6 @@
 /** Takes the master IP down, or has whoever leads bring it up again. It stays so for later leaders, too. */
 
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

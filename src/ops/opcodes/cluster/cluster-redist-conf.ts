@@ -1,6 +1,6 @@
 /** Does nothing, and says why: every node has the configuration as soon as it is in force. For scripts of Ganeti's. */
 
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

@@ -3,7 +3,7 @@
  * here whoever submits the job does that, since the answer depends on where it is asked.
  */
 import { checkIp } from '../../../config/validate.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

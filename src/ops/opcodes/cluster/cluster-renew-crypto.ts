@@ -3,7 +3,7 @@
  * present one and waits: keys are made by whoever leads (node/rapi/authority.ts), and are never in the log.
  * Or an operator's certificate for all nodes, which the log has sealed.
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, idle, nullable, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

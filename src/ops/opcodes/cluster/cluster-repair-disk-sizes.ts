@@ -2,7 +2,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import { jobKey } from '../../../config/keys.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

@@ -8,8 +8,7 @@ import { least_domain_secret_chars } from '../../../config/limits.ts';
 import type { Cluster, HaParams, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { checkDirectory } from '../../../config/validate.ts';
-import { needLoss } from '../../loss-asked.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import {
   flag,
   integer,
@@ -27,7 +26,8 @@ import {
   text,
   wrongInput,
 } from '../../params.ts';
-import { newViolators, violators } from '../../policy-check.ts';
+import { needLoss } from '../../planning/loss-query.ts';
+import { newViolators, violators } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { idle_cluster_params } from '../common/ignored-params.ts';

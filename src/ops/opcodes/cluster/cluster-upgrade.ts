@@ -5,7 +5,7 @@
  */
 import { first_level } from '../../../config/levels.ts';
 import type { Node } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, nullable, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

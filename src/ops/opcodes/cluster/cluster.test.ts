@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld } from '../../fake-world.ts';
-import { ended, lead, runOp, settle } from '../../test-harness.ts';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 
 test('the cluster gets another name and another master IP', async () => {
   const world = createFakeWorld();

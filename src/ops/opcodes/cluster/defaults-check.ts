@@ -1,7 +1,7 @@
 /** Asks the nodes about new defaults of the cluster: a mistake in them would otherwise show at the next failover. */
 import type { Cluster, Params } from '../../../config/model.ts';
 import { fillHvParams, fillNicParams } from '../../../config/params.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { type NodeVerbs, OpError } from '../../types.ts';
 import { clusterOf, isLost } from '../common/lookup.ts';

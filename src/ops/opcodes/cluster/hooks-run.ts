@@ -1,7 +1,7 @@
 /** Hooks of a join, which is no job, and of a job that could not wait for them: a repair (docs/hooks.md). */
 
+import type { RunContext } from '../../engine/op-context.ts';
 import { runPost, runPre } from '../../hooks/run-hooked.ts';
-import type { RunContext } from '../../op-context.ts';
 import { listOf, name, oneOf, optional, params, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

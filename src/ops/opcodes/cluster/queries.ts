@@ -3,7 +3,7 @@
  * is recorded but the result: the next leader asks anew.
  */
 import { limits } from '../../../config/limits.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { anything, flag, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
 import { awaitFirstWords } from '../../planning/await-node-reports.ts';
 import { summary } from '../../summary.ts';

@@ -4,9 +4,9 @@ import type { Command, TagKind } from '../../../config/commands.ts';
 import { ignoredRepairTags } from '../../../config/ha/protected.ts';
 import type { LockRequest, OpInput } from '../../../config/model.ts';
 import { checkTag } from '../../../config/validate.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, nullable, oneOf, optional, parser, text, wrongInput } from '../../params.ts';
-import { newRuleProblem } from '../../rule-check.ts';
+import { newRuleProblem } from '../../planning/rule-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {

@@ -1,8 +1,8 @@
 /** The cluster's pool of users, and what needs it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 test('ranges come and go; instances and the feature level hold them', async () => {
   const world = createFakeWorld();

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseAllocatorInput } from '../../../placement/formats/iallocator-format.ts';
-import { createFakeWorld } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 test('each mode makes a message that hail reads, and has its answer', async () => {
   const world = createFakeWorld();

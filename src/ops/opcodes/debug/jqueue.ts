@@ -1,5 +1,5 @@
 /** Says what it is told to say, and fails if it is told to: for tests of the job queue. */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, idle, listOf, optional, parser, text } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

@@ -1,5 +1,5 @@
 /** Whether secret OS parameters reach a node that can read them. Ganeti repeats them; here only their names and lengths are told. */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { nullable, params, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

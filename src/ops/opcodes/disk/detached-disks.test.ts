@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { permitOp } from '../../../node/rapi/token-ops.ts';
-import { createFakeWorld, leftovers, node_uuid } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 import { verifyConfiguration } from '../verify/verify-checks.ts';
 
 const change = (instance_name: string, ...disks: unknown[]) => ({

@@ -2,8 +2,8 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Disk } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
-import { CommandRefused, opErrorOfRefusal } from '../../op-result.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { CommandRefused, opErrorOfRefusal } from '../../engine/op-result.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 

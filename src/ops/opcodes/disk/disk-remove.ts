@@ -1,5 +1,5 @@
 /** Deletes a detached disk: from the configuration first, so that nobody attaches what is half gone. Not Ganeti's. */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

@@ -3,7 +3,7 @@
  * it removes them by itself if it is lost when it comes to that.
  */
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { OpError, type PlacedDisk } from '../../types.ts';
 
 /** Before the log takes them from the instance; hosts that were told by another step need not be told again. */

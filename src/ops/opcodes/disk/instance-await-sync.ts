@@ -3,12 +3,12 @@
  * goes there, as `hbal -X` submits it: `replace-disks` itself ends when the copy has begun. It takes no lock of the
  * instance, but the other ops of its job do, and a repair would wait for that: so it fails where nothing can be copied.
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
-import { awaitSecondCopy, canCopy } from '../../second-copy.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, diskLocks, instance_ref, needInstance, refOf } from '../common/lookup.ts';
+import { awaitSecondCopy, canCopy } from './secondary-replica.ts';
 
 const parse = parser(instance_ref);
 /** Longer than `wait_for_sync` bears it, which only warns. */

@@ -9,9 +9,8 @@ import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import { openChoice, soundNodeIn } from '../../../config/ha/good-replica.ts';
 import type { Instance, LockRequest, Node } from '../../../config/model.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
-import { wantedInstance } from '../../placement-view.ts';
 import {
   admissionOf,
   admitReservation,
@@ -19,7 +18,8 @@ import {
   pickSecond,
   warningOf,
 } from '../../planning/pick-node.ts';
-import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
+import { wantedInstance } from '../../planning/placement-view.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { OpError } from '../../types.ts';
 import {
   clusterOf,

@@ -2,13 +2,13 @@
  * Ganeti's verbs for the disks of an instance that does not run. The disks of the templates that there are need no
  * activation: what is left of it is to look whether they are there, and to tell where.
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser } from '../../params.ts';
-import { waitForSync } from '../../second-copy.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
 import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
+import { waitForSync } from './secondary-replica.ts';
 
 const parseActivate = parser({
   ...instance_ref,

@@ -3,11 +3,10 @@
  * large, the owner's last, and a guest that runs is told. Who dies halfway does that when the disk is used next.
  */
 import { dirname } from 'node:path';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
-import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
-import { waitForSync } from '../../second-copy.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -19,6 +18,7 @@ import {
   needInstance,
   refOf,
 } from '../common/lookup.ts';
+import { waitForSync } from './secondary-replica.ts';
 
 const growing_templates: ReadonlySet<string> = new Set(['file', 'sharedfile', 'mirror']);
 

@@ -3,7 +3,7 @@
  * touched. Where the node is gone with them, and its data given up, they are made on another, and the instance is that one's.
  */
 import { isDataLost } from '../../../config/ha/protected.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, nullable, optional, type Param, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';

@@ -4,8 +4,7 @@
  */
 
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
-import { lastingProblem } from '../../disk-troubles.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -22,6 +21,7 @@ import {
 } from '../common/lookup.ts';
 import { policyOfMove } from '../move/instance-failover.ts';
 import { isReserved, moveReservation } from '../move/reservation-move.ts';
+import { lastingProblem } from './disk-problems.ts';
 
 const parse = parser({
   ...instance_ref,

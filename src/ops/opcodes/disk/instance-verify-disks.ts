@@ -2,7 +2,7 @@
  * Compares the copies of an instance's mirrored disks, byte by byte, while its guest runs, and fails naming what differs. It
  * mends nothing: which copy is wrong no comparison tells. (Ours; Ganeti has nothing like it.)
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

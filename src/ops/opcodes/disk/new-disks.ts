@@ -6,7 +6,7 @@
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Disk, Instance } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { OpError, type PlacedDisk } from '../../types.ts';
 import { clusterOf, type InstanceFacts, needNode } from '../common/lookup.ts';
 import { planDisks } from '../instance/instance-spec.ts';

@@ -2,7 +2,7 @@
 
 import type { NodeGroup, Params } from '../../../config/model.ts';
 import { checkNewName } from '../../../config/validate.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

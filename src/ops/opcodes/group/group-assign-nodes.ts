@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

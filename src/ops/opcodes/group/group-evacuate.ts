@@ -4,8 +4,8 @@
  * The job ends well only if nothing is left, not even a second copy.
  */
 import type { StateView } from '../../../config/api.ts';
-import { runChild } from '../../child-jobs.ts';
-import type { RunContext } from '../../op-context.ts';
+import { runChild } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, nullable, optional, parser } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';

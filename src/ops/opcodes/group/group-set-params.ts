@@ -2,9 +2,9 @@
 
 import type { Command } from '../../../config/commands.ts';
 import type { NodeGroup, Params } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../../params.ts';
-import { newViolators, violators } from '../../policy-check.ts';
+import { newViolators, violators } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from '../common/ipolicy-change.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
-import { createFakeWorld, leftovers } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld, leftovers } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 import { inheritedState } from '../common/static-state.ts';
 
 test('a group is made with a policy, filled, renamed, changed and removed when it is empty', async () => {

@@ -1,8 +1,8 @@
 /** The network of instance communication, and the NIC in it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 test('the network is made and reaches every group; the NIC comes and goes', async () => {
   const world = createFakeWorld();

@@ -3,7 +3,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Instance, Nic } from '../../../config/model.ts';
 import { communication_address, communication_link } from '../../../drivers/types.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, findNetwork } from '../common/lookup.ts';

@@ -1,8 +1,8 @@
 /** What an OS definition with `create_untrusted` needs, said before anything is made. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 test('a helper installs once all is there for it; its script is never run on a host', async () => {
   const world = createFakeWorld();

@@ -4,7 +4,7 @@
  */
 import type { Params } from '../../../config/model.ts';
 import { communication_link } from '../../../drivers/types.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { integer, nullable, wrongInput } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { communicates } from './communication.ts';

@@ -1,8 +1,8 @@
 /** Forthcoming instances: what they hold, what leaves them alone, and how they are made. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, type Hooks, leftovers } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld, type Hooks, leftovers } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 
 const usual = { mode: 'create', disk_template: 'file', disks: [{ size: 128 }], nics: [{}], os_type: 'noop' };

@@ -8,7 +8,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '../../../config/params.ts';
 import { addressesOf, isWish } from '../../../config/pool.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { admitReserved, needUsableNode } from '../../planning/pick-node.ts';
 import { type InstanceBackup, OpError } from '../../types.ts';

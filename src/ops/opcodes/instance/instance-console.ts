@@ -1,11 +1,11 @@
 /** Tells how to get to a guest's console, in the form that Ganeti's clients act on. */
 import { fillHvParams } from '../../../config/params.ts';
-import { consoleData } from '../../console-data.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, instance_ref, needInstance, needNode, refOf } from '../common/lookup.ts';
+import { consoleData } from './console-data.ts';
 
 const parse = parser({ ...instance_ref });
 

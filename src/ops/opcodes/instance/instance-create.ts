@@ -9,9 +9,8 @@ import type { Disk, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import { checkInstanceName, checkTag } from '../../../config/validate.ts';
 import type { NicLink } from '../../../drivers/types.ts';
-import { replanStep } from '../../choices.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
-import type { RunContext } from '../../op-context.ts';
 import {
   flag,
   integer,
@@ -25,11 +24,11 @@ import {
   text,
   wrongInput,
 } from '../../params.ts';
+import { replanStep } from '../../planning/choices.ts';
 import { candidateLocks, checkOpportunistic, nodesNotHeld } from '../../planning/opportunistic.ts';
 import { built_in_allocator, pickNamed, pickNode } from '../../planning/pick-node.ts';
-import { obeyPolicy, policySubject, violationsIn } from '../../policy-check.ts';
-import { newRuleProblem } from '../../rule-check.ts';
-import { waitForSync } from '../../second-copy.ts';
+import { obeyPolicy, policySubject, violationsIn } from '../../planning/policy-check.ts';
+import { newRuleProblem } from '../../planning/rule-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { expectDisks, nicFrom, type Sender, senderOf, takeDisks } from '../backup/instance-arrival.ts';
@@ -63,6 +62,7 @@ import {
   checkHvParams,
   known_hypervisors,
 } from '../common/param-check.ts';
+import { waitForSync } from '../disk/secondary-replica.ts';
 import { sub_directory } from '../disk/sub-directory.ts';
 import { cannotTake, isRefusal, most_targets, noOtherNode, type PassedOver } from '../move/target-check.ts';
 import { withCommunication } from './communication.ts';

@@ -12,8 +12,8 @@ import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { addressesOf } from '../../../config/pool.ts';
 import type { NicLink } from '../../../drivers/types.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
-import type { RunContext } from '../../op-context.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError, type PlacedDisk } from '../../types.ts';
 import {

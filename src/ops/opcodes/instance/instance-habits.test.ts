@@ -1,8 +1,8 @@
 /** What those who know Ganeti count on, and no comparison of answers shows: what is refused, and what may be repeated. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, type FakeWorld, node_uuid } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 /** Instance `web`, on hosts that lack the bridge `br-gone`. */
 function setUp(options: Parameters<FakeWorld['addInstance']>[1], link = 'br0') {

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
-import { createJobEngine } from '../../engine.ts';
-import { createFakeWorld, type FakeWorld, leftovers, node_uuid } from '../../fake-world.ts';
-import { ended, lead, runOp, settle } from '../../test-harness.ts';
+import { createJobEngine } from '../../engine/engine.ts';
+import { createFakeWorld, type FakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';
+import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 import { opcodes } from '../registry.ts';
 
 const one: Omit<OpInput, 'OP_ID'> = {

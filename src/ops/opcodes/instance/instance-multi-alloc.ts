@@ -4,10 +4,10 @@
  * left out.
  */
 import type { OpInput } from '../../../config/model.ts';
-import { submitChildren } from '../../child-jobs.ts';
-import { plan_step } from '../../choices.ts';
-import type { RunContext } from '../../op-context.ts';
+import { submitChildren } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, nullable, optional, parser, wrongInput } from '../../params.ts';
+import { plan_step } from '../../planning/choices.ts';
 import { candidateLocks, checkOpportunistic } from '../../planning/opportunistic.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_beparams } from '../../../config/defaults.ts';
-import { createFakeWorld, node_uuid } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 type Dict = Readonly<Record<string, unknown>>;
 

@@ -1,10 +1,11 @@
 /** Tells everything about instances. Reads what this leader knows: nothing waits for it, and it waits for nothing. */
-import { instanceData } from '../../instance-data.ts';
-import type { RunContext } from '../../op-context.ts';
+
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, needInstance } from '../common/lookup.ts';
+import { instanceData } from './instance-data.ts';
 
 /** The answer is kept with the job, on every node. */
 const most_instances = 1_000;

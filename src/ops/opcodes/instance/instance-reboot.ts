@@ -3,7 +3,7 @@
  * `soft` does not wait for it and keeps those it runs with, by a reset. One that does not run is started.
  */
 
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

@@ -2,7 +2,7 @@
  * Writes the image of a stopped instance and runs the create script of its OS definition: what was on its disks is lost. The
  * parameters given are for this installation only; those of the instance stay as they are.
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

@@ -1,8 +1,8 @@
 /** A host that is lost between the end of its guest and that of the disks. Leader deaths are in resume.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, leftovers, node_uuid } from '../../fake-world.ts';
-import { ended, lead, settle } from '../../test-harness.ts';
+import { createFakeWorld, leftovers, node_uuid } from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
 
 const [n1, n2] = [1, 2].map(node_uuid) as [string, string];
 

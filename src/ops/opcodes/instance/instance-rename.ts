@@ -3,7 +3,7 @@
  * moved that could get lost, and the change is one entry of the log.
  */
 import { checkInstanceName } from '../../../config/validate.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { name, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

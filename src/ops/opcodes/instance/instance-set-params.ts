@@ -6,7 +6,7 @@ import type { Command } from '../../../config/commands.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { redactedParams } from '../../../config/secrets.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import {
   flag,
   idle,
@@ -20,8 +20,7 @@ import {
   wrongInput,
 } from '../../params.ts';
 import { admitGrowth, admitReservation, built_in_allocator } from '../../planning/pick-node.ts';
-import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
-import { waitForSync } from '../../second-copy.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type NodeVerbs, type Opcode, OpError } from '../../types.ts';
 import { file_driver } from '../common/ignored-params.ts';
@@ -45,6 +44,7 @@ import {
   mergeParams,
 } from '../common/param-check.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../disk/instance-convert.ts';
+import { waitForSync } from '../disk/secondary-replica.ts';
 import { sub_directory } from '../disk/sub-directory.ts';
 import { changePrimary } from '../move/new-primary.ts';
 import { communicationChanges } from './communication.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, node_uuid } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 test('a guest that shut itself down and was started since is left alone, though no report has it yet', async () => {
   const world = createFakeWorld();

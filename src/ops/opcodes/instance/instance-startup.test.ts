@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, node_uuid } from '../../fake-world.ts';
-import { ended, lead, settle } from '../../test-harness.ts';
+import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
 
 test('a start on a lost node is refused at once, with what is known of the node, and changes nothing', async () => {
   const world = createFakeWorld();

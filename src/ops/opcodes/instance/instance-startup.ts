@@ -2,7 +2,7 @@
 
 import type { Params } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, optional, params, parser, wrongInput } from '../../params.ts';
 import { admitStart } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';

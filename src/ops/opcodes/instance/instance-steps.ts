@@ -4,7 +4,7 @@
 
 import type { Command } from '../../../config/commands.ts';
 import type { AdminState, Evidence, Instance, Owner, Params } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { releaseRetired, releaseUnused } from './retired-devices.ts';
 

@@ -1,6 +1,6 @@
 /** For ops that change what a guest must not be running with: its disks' content, their place, its name. */
 
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { releaseRetired } from './retired-devices.ts';

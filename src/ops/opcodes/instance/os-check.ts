@@ -1,6 +1,6 @@
 /** Whether an OS definition can be installed where an instance is, asked before anything is changed. */
 import type { Params } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';

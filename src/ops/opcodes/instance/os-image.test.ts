@@ -1,8 +1,8 @@
 /** Which image is written when, and what is refused. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 
 const osparams = { 'os-image': '/srv/raw' };
 

@@ -2,7 +2,7 @@
 import type { Params } from '../../../config/model.ts';
 import { checkDirectory } from '../../../config/validate.ts';
 import { os_image_param } from '../../../drivers/types.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { type Param, shorten, wrongInput } from '../../params.ts';
 import type { NodeVerbs } from '../../types.ts';
 

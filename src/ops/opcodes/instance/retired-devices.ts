@@ -4,7 +4,7 @@
  */
 import type { Nic } from '../../../config/model.ts';
 import type { NicSpec } from '../../../drivers/types.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';

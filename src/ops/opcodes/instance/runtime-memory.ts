@@ -1,7 +1,7 @@
 /** `runtime_mem`: the memory of a guest that runs. Room is kept for its maxmem all along, so that more needs no admission. */
 import type { Cluster, Instance } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { type NodeVerbs, OpError } from '../../types.ts';
 

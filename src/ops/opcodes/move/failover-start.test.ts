@@ -1,8 +1,14 @@
 /** No guest is stopped for a node that could not start it, and one whose start fails goes elsewhere or back. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, type FakeWorld, type Hooks, leftovers, node_uuid } from '../../fake-world.ts';
-import { ended, lead, runOp, settle } from '../../test-harness.ts';
+import {
+  createFakeWorld,
+  type FakeWorld,
+  type Hooks,
+  leftovers,
+  node_uuid,
+} from '../../testing/fake-world.ts';
+import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 
 const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'web' };

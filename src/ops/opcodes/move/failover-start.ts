@@ -9,8 +9,8 @@
 import { isProtected, nodesInSync } from '../../../config/ha/protected.ts';
 import { waitsForHost } from '../../../config/ha/waits-for-host.ts';
 import type { Owner } from '../../../config/model.ts';
-import { replanStep } from '../../choices.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { replanStep } from '../../planning/choices.ts';
 import { pickTarget } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';

@@ -4,7 +4,7 @@
  * own, and the job fails, to say so.
  */
 import type { Owner } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { startGuest } from '../instance/instance-steps.ts';

@@ -6,12 +6,12 @@ import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
-import { submitChildren } from '../../child-jobs.ts';
-import { howItMoves, moveOp } from '../../move-op.ts';
-import type { RunContext } from '../../op-context.ts';
+import { submitChildren } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
-import { wantedInstance } from '../../placement-view.ts';
+import { howItMoves, moveOp } from '../../planning/move-op.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
+import { wantedInstance } from '../../planning/placement-view.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {

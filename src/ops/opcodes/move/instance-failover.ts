@@ -17,10 +17,10 @@ import { openChoice } from '../../../config/ha/good-replica.ts';
 import { outlivesItsHost } from '../../../config/ha/protected.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Evidence, Node, Owner } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
 import { built_in_allocator, pickCopy, pickTarget } from '../../planning/pick-node.ts';
-import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {

@@ -18,12 +18,11 @@ import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/param
 import { heldNics } from '../../../config/pool.ts';
 import type { GuestSpec, NicLink } from '../../../drivers/types.ts';
 import { type MigrationLimits, postcopy_capability } from '../../../drivers/types.ts';
-import { canMigrate } from '../../can-migrate.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
-import type { RunContext } from '../../op-context.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
+import { canMigrate } from '../../planning/can-migrate.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
-import { neverCopied } from '../../second-copy.ts';
 import { summary } from '../../summary.ts';
 import { type NodeVerbs, type Opcode, OpError, type PlacedDisk } from '../../types.ts';
 import {
@@ -37,6 +36,7 @@ import {
   needInstance,
   refOf,
 } from '../common/lookup.ts';
+import { neverCopied } from '../disk/secondary-replica.ts';
 import { startGuest } from '../instance/instance-steps.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';

@@ -8,7 +8,7 @@
  */
 
 import type { Migration, Owner } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
 import { pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';

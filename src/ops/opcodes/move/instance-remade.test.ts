@@ -1,8 +1,14 @@
 /** What an instance that does not run is made into: what is refused before anything changes, and what is asked of hosts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createFakeWorld, type FakeWorld, type Hooks, leftovers, node_uuid } from '../../fake-world.ts';
-import { lead, runOp } from '../../test-harness.ts';
+import {
+  createFakeWorld,
+  type FakeWorld,
+  type Hooks,
+  leftovers,
+  node_uuid,
+} from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 
 const web = (world: FakeWorld) => world.state.get('instances', 'inst-web')!;

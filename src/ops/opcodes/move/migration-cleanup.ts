@@ -1,5 +1,5 @@
 /** `cleanup` of a migration or a failover. A failover is one entry of the log: only migrations leave something. */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { instanceFacts, needInstance } from '../common/lookup.ts';
 
 /** What a job left behind that could not take all of it back. */

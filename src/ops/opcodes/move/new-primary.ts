@@ -3,7 +3,7 @@
  * failover of an instance that is down, and no `force` makes it less.
  */
 
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { instanceFacts, needNode } from '../common/lookup.ts';
 import { instanceFailover } from './instance-failover.ts';

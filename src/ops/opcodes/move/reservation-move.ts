@@ -3,7 +3,7 @@
  * again, which its making counts on.
  */
 import type { Instance } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import {
   admitReservation,
@@ -11,7 +11,7 @@ import {
   pickSecond,
   pickTargetWithDisks,
 } from '../../planning/pick-node.ts';
-import { obeyPolicy, policySubjectOf, violationsIn } from '../../policy-check.ts';
+import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { clusterOf, findInstance, groupOfNode, needInstance, needNode } from '../common/lookup.ts';
 import { planNewDisks } from '../disk/new-disks.ts';
 import { asEntered, refuseRecovered } from '../instance/instance-commit.ts';

@@ -4,8 +4,8 @@
  */
 import type { StateView } from '../../../config/api.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
-import { replanStep } from '../../choices.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { replanStep } from '../../planning/choices.ts';
 import { type NodeVerbs, OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
 

@@ -5,7 +5,7 @@ import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
 import { checkNetwork, checkRanges, isInNetwork } from '../../../config/pool.ts';
 import { checkTag } from '../../../config/validate.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

@@ -4,7 +4,7 @@ import { parseRange } from '../../../config/addresses.ts';
 import type { StateView } from '../../../config/api.ts';
 import type { LockRequest, Network, NodeGroup } from '../../../config/model.ts';
 import { addressesOf, isInNetwork, prefixesOf } from '../../../config/pool.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, oneOf, optional, parser, text } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

@@ -5,7 +5,7 @@ import type { Command } from '../../../config/commands.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Network } from '../../../config/model.ts';
 import { changedReserved, checkNetwork, checkRanges } from '../../../config/pool.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, nullable, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { addressesOf } from '../../../config/pool.ts';
-import { createFakeWorld, type FakeWorld, leftovers } from '../../fake-world.ts';
-import { ended, lead, settle } from '../../test-harness.ts';
+import { createFakeWorld, type FakeWorld, leftovers } from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
 import type { OpInput } from '../../types.ts';
 import { networkConnect } from './network-connection.ts';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { timeOnlyReason } from '../../../config/ha/fencing.ts';
-import { createFakeWorld, type FakeWorld, node_uuid } from '../../fake-world.ts';
-import { ended, lead, settle } from '../../test-harness.ts';
+import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
 
 function setUp(): FakeWorld {
   const world = createFakeWorld();

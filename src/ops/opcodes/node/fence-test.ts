@@ -3,7 +3,7 @@
  * says how long the host has lived since. Never: a node that owns something, has a copy of somebody's disk, or leads.
  */
 import type { WatchdogTest } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { integer, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

@@ -7,11 +7,11 @@
  */
 import { isActive } from '../../../config/job-status.ts';
 import type { MaintenanceStep, Named } from '../../../placement/maintenance/maintenance-plan.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpCanceled } from '../../engine/op-result.ts';
 import { brake } from '../../maintenance/hold.ts';
 import { needRebootPrograms } from '../../maintenance/reboots.ts';
 import { type GroupRules, gate, runGroup } from '../../maintenance/run-group.ts';
-import type { RunContext } from '../../op-context.ts';
-import { OpCanceled } from '../../op-result.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

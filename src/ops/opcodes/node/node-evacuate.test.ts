@@ -2,9 +2,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Job, OpInput } from '../../../config/model.ts';
-import { recordedChoices } from '../../choices.ts';
-import { createFakeWorld, type FakeWorld, type Hooks, leftovers, node_uuid } from '../../fake-world.ts';
-import { ended, lead, settle } from '../../test-harness.ts';
+import { recordedChoices } from '../../planning/choices.ts';
+import {
+  createFakeWorld,
+  type FakeWorld,
+  type Hooks,
+  leftovers,
+  node_uuid,
+} from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 
 const evacuate = (extra: Partial<OpInput> = {}): OpInput => ({

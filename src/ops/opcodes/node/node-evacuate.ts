@@ -8,27 +8,27 @@
 
 import type { CopyMove, EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
-import { runChild } from '../../child-jobs.ts';
-import { plan_step } from '../../choices.ts';
+import { runChild } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpCanceled } from '../../engine/op-result.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import { flag, name, nullable, oneOf, optional, parser } from '../../params.ts';
+import { plan_step } from '../../planning/choices.ts';
 import {
   type EvacuationMode,
   evacuation_modes,
   evacuationRefusal,
   planEvacuation,
   restartRefusal,
-} from '../../evacuation.ts';
-import { gaveWay, goesDown } from '../../going-down.ts';
-import { rememberHome, setDrained } from '../../home.ts';
-import { cancelWanted } from '../../maintenance/hold.ts';
-import { howItMoves, moveOp, runPlannedMove } from '../../move-op.ts';
-import type { RunContext } from '../../op-context.ts';
-import { OpCanceled } from '../../op-result.ts';
-import { flag, name, nullable, oneOf, optional, parser } from '../../params.ts';
+} from '../../planning/evacuation.ts';
+import { gaveWay, goesDown } from '../../planning/going-down.ts';
+import { rememberHome, setDrained } from '../../planning/home.ts';
+import { howItMoves, moveOp, runPlannedMove } from '../../planning/move-op.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
-import { awaitSecondCopy } from '../../second-copy.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, findNode, node_ref, refOf } from '../common/lookup.ts';
+import { awaitSecondCopy } from '../disk/secondary-replica.ts';
 
 export const evacuate_id = 'OP_NODE_EVACUATE';
 

@@ -7,15 +7,15 @@
  * left is shut down. It never fails because of one instance.
  */
 import type { HostShutdown, Node } from '../../../config/model.ts';
-import { hasEnded, submitChildren } from '../../child-jobs.ts';
-import { planEvacuation } from '../../evacuation.ts';
-import { go_down_id } from '../../going-down.ts';
-import { rememberHome } from '../../home.ts';
+import { hasEnded, submitChildren } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
-import { howItMoves, moveOp, runPlannedMove } from '../../move-op.ts';
-import type { RunContext } from '../../op-context.ts';
-import { OpCanceled } from '../../op-result.ts';
 import { integer, nullable, optional, parser } from '../../params.ts';
+import { planEvacuation } from '../../planning/evacuation.ts';
+import { go_down_id } from '../../planning/going-down.ts';
+import { rememberHome } from '../../planning/home.ts';
+import { howItMoves, moveOp, runPlannedMove } from '../../planning/move-op.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';

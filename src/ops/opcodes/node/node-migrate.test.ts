@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
-import { createFakeWorld, type FakeWorld, node_uuid } from '../../fake-world.ts';
-import { ended, lead, settle } from '../../test-harness.ts';
+import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
 
 /** No host does anything before the job has ended: it waits for none of those that it makes. */
 async function outcome(extra: Partial<OpInput> = {}, prepare?: (world: FakeWorld) => void) {

@@ -4,8 +4,8 @@
  * has one plan for all.
  */
 import type { OpInput } from '../../../config/model.ts';
-import { submitChildren } from '../../child-jobs.ts';
-import type { RunContext } from '../../op-context.ts';
+import { submitChildren } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';

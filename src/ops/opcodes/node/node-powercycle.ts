@@ -5,7 +5,7 @@
  * It takes no lock of the node, or it would wait for the very job that hangs there. Guests that run there end with the
  * host; who starts them again, and where, is decided as after any reboot (docs/ha.md).
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

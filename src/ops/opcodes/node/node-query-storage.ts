@@ -1,6 +1,6 @@
 /** Ganeti's OP_NODE_QUERY_STORAGE: the directories that disk files of nodes are in, with their room. */
 import type { Cluster } from '../../../config/model.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, nullable, oneOf, optional, parser, shorten, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

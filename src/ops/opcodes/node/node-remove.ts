@@ -6,9 +6,9 @@
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { consensusOutcome, messageOf } from '../../engine/session.ts';
 import { parser } from '../../params.ts';
-import { consensusOutcome, messageOf } from '../../session.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {

@@ -8,7 +8,7 @@ import { givenUpWith } from '../../../config/ha/recreate.ts';
 import type { Node, Params } from '../../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
 import { checkIp } from '../../../config/validate.ts';
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

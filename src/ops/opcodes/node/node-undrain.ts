@@ -4,19 +4,19 @@
  */
 import type { Instance } from '../../../config/model.ts';
 import type { Named } from '../../../placement/maintenance/maintenance-plan.ts';
-import { runChild } from '../../child-jobs.ts';
-import { gaveWay, goesDown } from '../../going-down.ts';
-import { forgetHome, setDrained } from '../../home.ts';
+import { runChild } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
-import { howItMoves, moveOp } from '../../move-op.ts';
-import type { RunContext } from '../../op-context.ts';
-import { OpCanceled } from '../../op-result.ts';
 import { flag, optional, parser } from '../../params.ts';
-import { awaitSecondCopy } from '../../second-copy.ts';
+import { gaveWay, goesDown } from '../../planning/going-down.ts';
+import { forgetHome, setDrained } from '../../planning/home.ts';
+import { howItMoves, moveOp } from '../../planning/move-op.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { clusterOf, findNode, needNode, node_ref, refOf } from '../common/lookup.ts';
+import { awaitSecondCopy } from '../disk/secondary-replica.ts';
 
 const undrain_id = 'OP_NODE_UNDRAIN';
 

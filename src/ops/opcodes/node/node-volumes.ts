@@ -1,5 +1,5 @@
 /** What Ganeti's clients may ask about the logical volumes of nodes, where there are none. */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import {
   flag,
   isObject,

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
-import { createFakeWorld, type FakeWorld, type Hooks, node_uuid } from '../../fake-world.ts';
-import { ended, lead, settle } from '../../test-harness.ts';
+import { createFakeWorld, type FakeWorld, type Hooks, node_uuid } from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 
 const oob = (command: string, extra: Partial<OpInput> = {}): OpInput => ({

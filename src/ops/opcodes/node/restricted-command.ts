@@ -2,7 +2,7 @@
  * Runs one of the operator's restricted commands on nodes, all at once. For each node in turn its result has
  * `[true, what it said]`, or `[false, why not]`.
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

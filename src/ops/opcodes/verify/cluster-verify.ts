@@ -6,7 +6,7 @@
  * One job does it all. Ganeti's has others do the parts, which are here for whoever submits them: the configuration, and
  * the nodes of a group. Their result is whether all is well.
  */
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { name, nullable, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';

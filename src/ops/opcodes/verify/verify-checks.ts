@@ -9,10 +9,10 @@ import { ignoredRepairTags, tooFewHosts } from '../../../config/ha/protected.ts'
 import { first_level } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
-import { diskTroubles } from '../../disk-troubles.ts';
-import { violators } from '../../policy-check.ts';
+import { violators } from '../../planning/policy-check.ts';
 import type { LiveNode, NodeVerifyReport } from '../../types.ts';
 import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
+import { diskTroubles } from '../disk/disk-problems.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
 

@@ -3,8 +3,8 @@
  * whose disks are to be activated, and missing disks by instance as `[node, disk]`. The second is always empty: disks
  * are files, and copies that are behind are brought up to date by themselves.
  */
-import { submitChildren } from '../../child-jobs.ts';
-import type { RunContext } from '../../op-context.ts';
+import { submitChildren } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';

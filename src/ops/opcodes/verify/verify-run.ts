@@ -1,6 +1,6 @@
 /** What the opcodes that verify have in common: asking nodes, and telling findings. */
 
-import type { RunContext } from '../../op-context.ts';
+import type { RunContext } from '../../engine/op-context.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
 import { awaitFirstWords } from '../../planning/await-node-reports.ts';
 import { type NodeVerifyReport, OpError } from '../../types.ts';

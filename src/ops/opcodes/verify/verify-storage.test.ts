@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk, Instance } from '../../../config/model.ts';
-import { aCluster, aNode, sceneState } from '../../test-placement-state.ts';
+import { aCluster, aNode, sceneState } from '../../testing/placement-state.ts';
 import type { LiveNode, NodeVerifyReport, StorageReport } from '../../types.ts';
 import { verifyConfiguration } from './verify-checks.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { opcodes } from '../opcodes/registry.ts';
+import { createFakeWorld } from '../testing/fake-world.ts';
+import { ended, lead, settle } from '../testing/harness.ts';
+import { createJobEngine } from './engine.ts';
+
+test('a job has the reasons of the one that made it, whose rate limit does not shut it out', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web');
+  const ops = [{ OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'all' }];
+  const reason = [['gnt:user', 'rate-limit:1:fan', 5] as const];
+  world.apply({
+    type: 'job-submit',
+    time: 1,
+    request_id: 'r',
+    jobs: [{ ops, priority: 0, depends: [], reason }],
+  });
+  lead(world, 1);
+  await settle(world, () => ended(world, 1));
+  assert.equal(world.job(1).status, 'success');
+  assert.deepEqual(world.job(2).reason, [
+    ...reason,
+    ['gnt:opcode:node_evacuate', 'job=1;index=0', 1e9],
+    ['skein', 'evacuation 1 of node n1', 0],
+  ]);
+});
+
+test('a job goes on when the one that it made has ended, with no timer', async () => {
+  const world = createFakeWorld();
+  for (const name of ['web', 'db']) world.addInstance(name);
+  const engine = createJobEngine({ ...world.ports(), after: () => () => undefined }, opcodes);
+  world.onApplied(() => engine.wake());
+  engine.start(1);
+  world.submit([{ OP_ID: 'OP_NODE_EVACUATE', node_name: 'n1', mode: 'all' }]);
+  await settle(world, () => ended(world, 1));
+  assert.deepEqual(
+    world.state.list('jobs').map(({ status }) => status),
+    ['success', 'success', 'success'],
+  );
+});

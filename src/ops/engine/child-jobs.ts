@@ -1,0 +1,93 @@
+/**
+ * Jobs that a job has done by others: submitted once whatever becomes of the leader, and waited for or not.
+ *
+ * They take their own locks and are jobs like all others: seen, waited for, canceled. Only an op that counts not against
+ * the number of running jobs (`waits_for_jobs`) may wait for them, or it might wait for ever.
+ */
+import { isFinal } from '../../config/job-status.ts';
+import { jobKey } from '../../config/keys.ts';
+import type { JobOp, OpInput } from '../../config/model.ts';
+import { opcodeReasons } from '../../config/reason-trail.ts';
+import type { RunContext } from './op-context.ts';
+
+export interface ChildEnd {
+  readonly job: number;
+  /** null: it succeeded. Otherwise what became of it, for people. */
+  readonly problem: string | null;
+}
+
+/** Lines of a trail that are handed down: a thousand jobs with them are one entry of the log. */
+const most_inherited = 20;
+
+/**
+ * Submits one job for each op, or for several that are done one after the other, all or none, once. To their ids, or to
+ * none if that was so long ago that they are not known any more.
+ * @param name unique within the op
+ */
+export async function submitChildren(
+  ctx: RunContext,
+  name: string,
+  ops: readonly (OpInput | readonly OpInput[])[],
+  why: string,
+): Promise<readonly number[]> {
+  const request_id = `job-${ctx.job}-${ctx.op}-${name}`;
+  const parent = ctx.state.get('jobs', jobKey(ctx.job));
+  const inherited = parent ? [...parent.reason.slice(0, most_inherited), opcodeReasons(parent)[ctx.op]!] : [];
+  const reason = [...inherited, ['skein', why, 0] as const];
+  await ctx.commit(`submit-${name}`, [
+    {
+      type: 'job-submit',
+      time: ctx.wall(),
+      request_id,
+      jobs: ops.map((op) => ({ ops: [op].flat(), priority: 0, depends: [], reason })),
+    },
+  ]);
+  return ctx.learn(`jobs-${name}`, () => ctx.state.get('requests', request_id)?.jobs ?? []);
+}
+
+/**
+ * Submits one job, once, and resolves with what became of it when it has ended.
+ * @param name unique within the op
+ * @param isEnough from when this is true of the state the job is canceled, and its end awaited
+ * @param enough_ms with `isEnough`: the same after so long
+ */
+export async function runChild(
+  ctx: RunContext,
+  name: string,
+  op: OpInput | readonly OpInput[],
+  why: string,
+  isEnough?: () => boolean,
+  enough_ms?: number,
+): Promise<ChildEnd> {
+  const [job] = await submitChildren(ctx, name, [op], why);
+  if (job === undefined)
+    return { job: 0, problem: 'it was submitted so long ago that its number is not known any more' };
+  if (isEnough !== undefined) {
+    await ctx.until(() => hasEnded(ctx, job) || isEnough(), enough_ms, `job ${job} to end`);
+    if (!(await ctx.learn(`in-time-${name}`, () => hasEnded(ctx, job))))
+      await ctx.commit(`cancel-${name}`, [{ type: 'job-cancel', time: ctx.wall(), job, or_ended: true }]);
+  }
+  await ctx.until(() => hasEnded(ctx, job), undefined, `job ${job} to end`);
+  const problem = await ctx.learn(`end-${name}`, () => problemOf(ctx, job));
+  return { job, problem };
+}
+
+/** One that has left the state has, too. */
+export function hasEnded(ctx: RunContext, job: number): boolean {
+  const found = ctx.state.get('jobs', jobKey(job));
+  return found === undefined || isFinal(found.status);
+}
+
+function problemOf(ctx: RunContext, job: number): string | null {
+  const found = ctx.state.get('jobs', jobKey(job));
+  if (found === undefined) return 'it was archived before anybody read what became of it';
+  if (found.status === 'success') return null;
+  const failed = found.ops.find((op) => op.status === 'error');
+  return failed === undefined ? `it was ${found.status}` : errorText(failed);
+}
+
+/** Ganeti's form of an error is [class, [message, code]]. */
+function errorText({ result }: JobOp): string {
+  if (!Array.isArray(result) || !Array.isArray(result[1])) return JSON.stringify(result);
+  return String(result[1][0]);
+}

@@ -1,0 +1,108 @@
+/**
+ * What must be true before a job may ask for its locks: its opcodes can be read, and what it depends on has ended as
+ * it asked for. Pure.
+ */
+import type { StateView } from '../../config/api.ts';
+import { jobKey, meta_key, stepKey } from '../../config/keys.ts';
+import type { Job, OpInput } from '../../config/model.ts';
+import { isPlan } from '../planning/choices.ts';
+import { type Opcode, OpError } from '../types.ts';
+import { isLook } from './dry-run.ts';
+import { isFinal } from './job-runner.ts';
+import { type LockWish, mergeLocks } from './locks.ts';
+
+export type Gate =
+  | { readonly type: 'open' }
+  | { readonly type: 'wait'; readonly job: number }
+  | { readonly type: 'never'; readonly error: OpError };
+
+/** Whether the jobs that this one depends on have ended, and as it wants. */
+export function dependencyGate(state: StateView, job: Job): Gate {
+  for (const { job: wanted, states } of job.depends) {
+    const other = state.get('jobs', jobKey(wanted));
+    if (!other) {
+      const was_there = wanted < (state.get('meta', meta_key)?.next_job ?? 1);
+      // Ended long ago and forgotten: enough for who only wants it ended.
+      if (was_there && states.length === 0) continue;
+      const what = was_there ? 'is no longer kept, so how it ended cannot be told' : 'does not exist';
+      return never(`job ${job.id} depends on job ${wanted}, which ${what}`);
+    }
+    if (!isFinal(other.status)) return { type: 'wait', job: wanted };
+    if (states.length > 0 && !states.includes(other.status)) {
+      return never(
+        `job ${job.id} depends on job ${wanted} ending as ${states.join(' or ')}; it ended as ${other.status}`,
+      );
+    }
+  }
+  return { type: 'open' };
+}
+
+function never(message: string): Gate {
+  return { type: 'never', error: new OpError('OpPrereqError', message, 'wrong_state') };
+}
+
+/**
+ * Reads the opcodes of a submission without doing anything; for whoever accepts jobs, so that bad input is refused
+ * before it is queued. Throws an {@link OpError} that names the operation, the parameter, its value and what was expected.
+ */
+export function checkOps(opcodes: ReadonlyMap<string, Opcode<unknown>>, ops: readonly OpInput[]): void {
+  ops.forEach((input, position) => {
+    const opcode = opcodes.get(input.OP_ID);
+    const which = ops.length > 1 ? `operation ${position + 1}: ` : '';
+    if (!opcode) {
+      throw new OpError(
+        'OpPrereqError',
+        `${which}${JSON.stringify(input.OP_ID)} is no operation of this cluster`,
+        'wrong_input',
+      );
+    }
+    try {
+      opcode.parse(input);
+    } catch (error) {
+      if (!(error instanceof OpError) || which === '') throw error;
+      throw new OpError(error.kind, which + error.message, error.ecode);
+    }
+  });
+}
+
+/** The locks of all ops of a job together: taken at once, kept to its end. */
+export function jobLocks(
+  opcodes: ReadonlyMap<string, Opcode<unknown>>,
+  job: Job,
+  state: StateView,
+): readonly LockWish[] {
+  return mergeLocks(
+    job.ops.flatMap(({ input }) => {
+      const opcode = opcodes.get(input.OP_ID);
+      return opcode ? opcode.locks(opcode.parse(input), state) : [];
+    }),
+  );
+}
+
+/** An op may choose another node until it first acts. null: it has not yet, or does not begin with a plan. */
+function finalPlan(state: StateView, job: number, op: number): unknown {
+  let plan: unknown = null;
+  for (let at = 0; ; at++) {
+    const step = state.get('steps', stepKey(job, op, at));
+    if (step === undefined || (at === 0 && !isPlan(step))) return null;
+    if (isPlan(step)) plan = step.result;
+    else if (step.verb !== 'learn' && !isLook(step.verb)) return plan;
+  }
+}
+
+/** Names of the locks of nodes that a job has and can do without, by what its op that runs has chosen. */
+export function spareLocks(
+  opcodes: ReadonlyMap<string, Opcode<unknown>>,
+  job: Job,
+  state: StateView,
+): readonly string[] {
+  const at = job.ops.findIndex(({ status }) => status === 'running');
+  const { input } = job.ops[at] ?? {};
+  const opcode = input && opcodes.get(input.OP_ID);
+  const plan = opcode?.locksLeft ? finalPlan(state, job.id, at) : null;
+  const left = opcode?.locksLeft?.(opcode.parse(input!), state, plan) ?? null;
+  if (left === null) return [];
+  const later = jobLocks(opcodes, { ...job, ops: job.ops.slice(at + 1) }, state);
+  const needed = new Set([...left, ...later].map(({ name }) => name));
+  return job.locks.flatMap(({ name }) => (name.startsWith('node/') && !needed.has(name) ? name : []));
+}

@@ -1,0 +1,64 @@
+/**
+ * What `name_check` gives an instance: its full name, and its address for `ip=auto`. They are put into the opcodes before a job is
+ * taken in, because the name is what it locks. Whatever is wrong with a name is for the job to say (opcodes/name-check.ts).
+ */
+import type { OpInput } from '../../config/model.ts';
+import { token_source } from '../../config/reason-trail.ts';
+import { checkInstanceName, normalizeName } from '../../config/validate.ts';
+import { isOwnName } from '../opcodes/common/name-check.ts';
+import { isObject } from '../params.ts';
+import type { SubmittedJob } from './submission.ts';
+
+type Dict = Readonly<Record<string, unknown>>;
+type LookUp = (name: string) => Promise<{ readonly full_name: string; readonly address: string } | null>;
+
+/** One name after the other. Later opcodes among these jobs may go on using the short one. */
+export async function withLookedUpNames(
+  jobs: readonly SubmittedJob[],
+  lookUp: LookUp,
+): Promise<readonly SubmittedJob[]> {
+  const given = new Map<unknown, string>();
+
+  async function named<T extends Dict>(typed: T, key: string, keeps_name: boolean): Promise<T> {
+    const name = typeof typed[key] === 'string' && !keeps_name ? normalizeName(typed[key]) : typed[key];
+    const op = name === typed[key] ? typed : { ...typed, [key]: name };
+    given.delete(name);
+    if (op !== typed) given.set(typed[key], name as string);
+    if (
+      (op.name_check !== true && op.ip_check !== true) ||
+      typeof name !== 'string' ||
+      checkInstanceName(name) !== null
+    )
+      return op;
+    const found = await lookUp(name);
+    if (found === null || !isOwnName(name, found.full_name)) return op;
+    const full = keeps_name ? name : found.full_name.toLowerCase();
+    given.set(name, full).set(typed[key], full);
+    const filled = (nic: unknown) =>
+      isObject(nic) && nic.ip === 'auto' ? { ...nic, ip: found.address } : nic;
+    return { ...op, [key]: full, ...(Array.isArray(op.nics) && { nics: op.nics.map(filled) }) };
+  }
+
+  async function opOf(op: OpInput, keeps_name: boolean): Promise<OpInput> {
+    if (op.OP_ID === 'OP_INSTANCE_CREATE') return named(op, 'instance_name', keeps_name);
+    if (op.OP_ID === 'OP_INSTANCE_MULTI_ALLOC' && Array.isArray(op.instances)) {
+      const instances: unknown[] = [];
+      for (const one of op.instances)
+        instances.push(isObject(one) ? await named(one, 'instance_name', keeps_name) : one);
+      return { ...op, instances };
+    }
+    const key = op.kind === 'instance' ? 'name' : 'instance_name';
+    const meant = given.has(op[key]) ? { ...op, [key]: given.get(op[key]) } : op;
+    return op.OP_ID === 'OP_INSTANCE_RENAME' ? named(meant, 'new_name', keeps_name) : meant;
+  }
+
+  const done: SubmittedJob[] = [];
+  for (const job of jobs) {
+    // The rights of a token were judged by the name as it was given.
+    const keeps_name = job.reason.some(([source]) => source === token_source);
+    const ops: OpInput[] = [];
+    for (const op of job.ops) ops.push(await opOf(op, keeps_name));
+    done.push({ ...job, ops });
+  }
+  return done;
+}

@@ -1,0 +1,112 @@
+/**
+ * What stands between a waiting job and its locks beside other jobs: the rules that operators made for the queue, and
+ * limits that reasons carry (`rate-limit:N:LABEL`: so many jobs with that label at a time). Kept by the engine of one
+ * term; all of it can be told anew from the state.
+ *
+ * Repairs pass: to keep the guests of lost hosts where they are is not the queue's affair (docs/ha.md, "Disarming").
+ * Nor are jobs limited that wait for jobs of their own, which might be counted with them.
+ */
+import type { StateView } from '../../config/api.ts';
+import { compileJobFilter } from '../../config/job-filter.ts';
+import type { Job, JobFilter } from '../../config/model.ts';
+
+export type Passage =
+  | { readonly type: 'passes' }
+  | { readonly type: 'held'; readonly why: string }
+  | { readonly type: 'rejected'; readonly why: string };
+
+export interface QueueRules {
+  /** Takes note of changed rules. @returns whether there were any: jobs that passed and wait for locks are to pass anew */
+  renew(): boolean;
+  /** Whether a job may ask for its locks. From then on it is counted, until it leaves. */
+  pass(job: Job): Passage;
+  /** One that has begun is counted whatever the limits say. */
+  count(job: Job): void;
+  leave(id: number): void;
+}
+
+interface Limit {
+  readonly bucket: string;
+  readonly most: number;
+  readonly what: string;
+}
+
+interface Rule {
+  readonly filter: JobFilter;
+  readonly isAbout: (job: Job) => boolean;
+}
+
+const rate_limit = /^rate-limit:(\d{1,9}):/;
+const passes: Passage = { type: 'passes' };
+
+/** In the order in which rules are looked at. */
+export function byPriority(a: JobFilter, b: JobFilter): number {
+  return a.priority - b.priority || a.watermark - b.watermark || (a.uuid < b.uuid ? -1 : 1);
+}
+
+/** @param isFree whom neither rules nor limits hold up */
+export function createQueueRules(state: StateView, isFree: (job: Job) => boolean): QueueRules {
+  let known: readonly JobFilter[] | null = null;
+  let rules: readonly Rule[] = [];
+  const limits_of = new Map<number, readonly Limit[]>();
+  const buckets = new Map<string, Set<number>>();
+
+  /** The first that says something, unless it is to go on. */
+  const ruleFor = (job: Job): JobFilter | undefined =>
+    rules.find(({ filter, isAbout }) => filter.action !== 'CONTINUE' && isAbout(job))?.filter;
+
+  function limitsOf(job: Job, rule: JobFilter | undefined): readonly Limit[] {
+    const by_reason = job.reason.flatMap(([, text]): readonly Limit[] => {
+      const [, most] = rate_limit.exec(text) ?? [];
+      if (most === undefined || Number(most) === 0) return [];
+      return [{ bucket: text, most: Number(most), what: `its reason ${text}` }];
+    });
+    if (rule === undefined || typeof rule.action === 'string') return by_reason;
+    return [...by_reason, { bucket: rule.uuid, most: rule.action[1], what: `job filter ${rule.uuid}` }];
+  }
+
+  function enter(id: number, limits: readonly Limit[]): void {
+    if (limits.length === 0) return;
+    limits_of.set(id, limits);
+    for (const { bucket } of limits) buckets.set(bucket, (buckets.get(bucket) ?? new Set()).add(id));
+  }
+
+  function leave(id: number): void {
+    for (const { bucket } of limits_of.get(id) ?? []) {
+      const inside = buckets.get(bucket);
+      inside?.delete(id);
+      if (inside?.size === 0) buckets.delete(bucket);
+    }
+    limits_of.delete(id);
+  }
+
+  return {
+    renew() {
+      const now = state.list('filters');
+      if (now === known) return false;
+      known = now;
+      rules = [...now].sort(byPriority).map((filter) => ({ filter, isAbout: compileJobFilter(filter) }));
+      return true;
+    },
+    pass(job) {
+      if (isFree(job)) return passes;
+      const rule = ruleFor(job);
+      if (rule?.action === 'PAUSE') return { type: 'held', why: `is held by job filter ${rule.uuid}` };
+      if (rule?.action === 'REJECT') return { type: 'rejected', why: `rejected by job filter ${rule.uuid}` };
+      const limits = limitsOf(job, rule);
+      for (const { bucket, most, what } of limits) {
+        const inside = [...(buckets.get(bucket) ?? [])];
+        if (inside.length < most) continue;
+        const shown = `${inside.slice(0, 5).join(', ')}${inside.length > 5 ? ', …' : ''}`;
+        return { type: 'held', why: `waits for a turn: ${what} lets ${most} run at a time (now: ${shown})` };
+      }
+      enter(job.id, limits);
+      return passes;
+    },
+    count(job) {
+      leave(job.id);
+      if (!isFree(job)) enter(job.id, limitsOf(job, ruleFor(job)));
+    },
+    leave,
+  };
+}

@@ -1,0 +1,50 @@
+/** Tells those who watch a job what it waits for, once the wait has lasted some seconds. Nothing of it is recorded. */
+import type { NodeVerbs, OpsPorts, Progress, VerbName } from '../types.ts';
+
+/** Repeated, because a watcher may come at any time. */
+export const tell_wait_every_ms = 5_000;
+
+export interface Wait {
+  /** Follows "waiting for". */
+  readonly what: string;
+  /** Infinite: it ends with something that has a limit of its own, or with a person's decision. */
+  readonly timeout_ms: number;
+}
+
+export function waitProgress({ what, timeout_ms }: Wait, waited_ms = 0): Progress {
+  const has_limit = Number.isFinite(timeout_ms);
+  const seconds = Math.ceil(timeout_ms / 1000);
+  const limit = seconds > 300 ? `${Math.ceil(seconds / 60)} min` : `${seconds} s`;
+  const text = `waiting ${has_limit ? `up to ${limit} ` : ''}for ${what}`;
+  const eta_s = has_limit ? Math.max(0, timeout_ms - waited_ms) / 1000 : null;
+  return { text, done: null, total: null, unit: '', eta_s };
+}
+
+/** Tells of the wait until the returned function is called. */
+export function tellWait(
+  ports: Pick<OpsPorts, 'after'>,
+  wait: Wait,
+  tell: (progress: Progress) => void,
+): () => void {
+  let waited_ms = 0;
+  const again = (): void => {
+    waited_ms += tell_wait_every_ms;
+    tell(waitProgress(wait, waited_ms));
+    cancel = ports.after(tell_wait_every_ms, again);
+  };
+  let cancel = ports.after(tell_wait_every_ms, again);
+  return () => cancel();
+}
+
+/** @param node as in `node n2` */
+export function stepWait(step: string, node: string, verb: VerbName, args: unknown): Wait {
+  if (verb === 'instance.stop') {
+    const { name, timeout_ms } = args as NodeVerbs['instance.stop']['args'];
+    if (timeout_ms > 0) return { what: `instance ${name} to shut down on ${node}`, timeout_ms };
+  }
+  if (verb === 'helper.run') {
+    const { timeout_ms } = args as NodeVerbs['helper.run']['args'];
+    return { what: `the helper guest on ${node} to finish`, timeout_ms };
+  }
+  return { what: `${node} to finish the step "${step}"`, timeout_ms: Number.POSITIVE_INFINITY };
+}

@@ -1,0 +1,130 @@
+/** Second copies of mirrored disks that are being made: when they count. */
+import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { nodesInSync } from '../../../config/ha/protected.ts';
+import type { Disk } from '../../../config/model.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { untilOrStuck } from '../../engine/progress-timeout.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import type { LiveNode } from '../../types.ts';
+
+export interface Behind {
+  /** After `instance web1: `. */
+  readonly text: string;
+  /** It runs, and should have been up to date by now. */
+  readonly late: boolean;
+}
+
+/** A copy that is made more slowly is not waited for. */
+const least_mib_s = 4;
+const grace_ms = 600_000;
+/** A guest that has just been started is in its node's report by then. */
+const idle_ms = 5_000;
+
+/**
+ * Resolves when an instance may be started from either copy (null), or with what keeps it from that: nobody waits for a
+ * guest that is down, since copies are brought up to date only while it runs.
+ * @param name unique within the op
+ * @param isEnough nobody waits any longer when this has been true for `enough_ms`
+ */
+export function awaitSecondCopy(
+  ctx: RunContext,
+  name: string,
+  uuid: string,
+  isEnough: () => boolean = () => false,
+  enough_ms = 0,
+): Promise<Behind | null> {
+  return ctx.learn(`in-sync-${name}`, async () => {
+    const size_mib = disksOf(ctx, uuid).reduce((sum, { size }) => sum + size, 0);
+    const timeout_ms = grace_ms + (size_mib / least_mib_s) * 1_000;
+    let told = '';
+    const isOver = (): boolean => {
+      if (isInSync(ctx, uuid) || hindrance(ctx, uuid) !== null) return true;
+      const text = waitingText(ctx, uuid);
+      // It is asked with every report of every node.
+      if (text !== told) ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
+      told = text;
+      return false;
+    };
+    const end = await untilOrStuck(ctx, isOver, {
+      timeout_ms,
+      what: `the second copy of instance ${ctx.state.get('instances', uuid)?.name ?? uuid} to be in sync`,
+      isStuck: isEnough,
+      stuck_ms: enough_ms,
+    });
+    if (isInSync(ctx, uuid)) return null;
+    if (end === 'late')
+      return {
+        text: `its second copy is not up to date after ${Math.round(timeout_ms / 60_000)} min`,
+        late: true,
+      };
+    const [problem] = reported(ctx, uuid).flatMap((one) => one.problem ?? []);
+    const not_yet = `its second copy is not up to date yet${problem ? ` (${problem})` : ''}`;
+    return { text: hindrance(ctx, uuid) ?? not_yet, late: false };
+  });
+}
+
+function disksOf({ state }: RunContext, uuid: string): readonly Disk[] {
+  return state.get('instances', uuid)?.disks.flatMap((disk) => state.get('disks', disk) ?? []) ?? [];
+}
+
+const isInSync = (ctx: RunContext, uuid: string): boolean => (nodesInSync(disksOf(ctx, uuid))?.size ?? 0) > 1;
+
+/** What its node says of those of its disks that are behind. */
+function reported({ state, ports }: RunContext, uuid: string): NonNullable<LiveNode['mirrors']> {
+  const { owner, disks = [] } = state.get('instances', uuid) ?? {};
+  return ports.live(owner?.node ?? '')?.mirrors?.filter(({ disk }) => disks.includes(disk)) ?? [];
+}
+
+function waitingText(ctx: RunContext, uuid: string): string {
+  const left_mib = Math.ceil(reported(ctx, uuid).reduce((sum, one) => sum + one.left_bytes, 0) / 2 ** 20);
+  const { name } = ctx.state.get('instances', uuid)!;
+  return `waits for the second copy of instance ${name}${left_mib > 0 ? `: ${left_mib} MiB are left` : ''}`;
+}
+
+/** What a node reports of mirrored disks whose guests never open them. */
+export const copiesNoDisks = (hypervisor: string): string => `hypervisor ${hypervisor} copies no disks`;
+
+/** Why its second copy will never be up to date, however long one waits; null: it may be. */
+export function neverCopied(ctx: RunContext, uuid: string): string | null {
+  const text = copiesNoDisks(ctx.state.get('instances', uuid)?.hypervisor ?? '');
+  return reported(ctx, uuid).some(({ problem }) => problem === text) ? text : null;
+}
+
+/** Why it is no use to wait; null: it is. */
+function hindrance(ctx: RunContext, uuid: string): string | null {
+  const instance = ctx.state.get('instances', uuid);
+  if (instance === undefined) return 'it was removed';
+  const disks = disksOf(ctx, uuid);
+  if (nodesInSync(disks) === null || disks.some(({ mirror }) => mirror?.nodes.length === 1))
+    return 'it has no second copy';
+  if (instance.admin_state !== 'up')
+    return 'it is down, and its second copy is brought up to date only while it runs';
+  if (cancelWanted(ctx)) return 'the job was canceled before its second copy was up to date';
+  const never = neverCopied(ctx, uuid);
+  return never && `its second copy is not up to date yet (${never})`;
+}
+
+/**
+ * Parameter `wait_for_sync`, at the end of an op that has done its work. The op has the instance's lock, which a repair would wait
+ * for: so it gives up, with a warning, where nothing can be copied.
+ */
+export async function waitForSync(
+  ctx: RunContext,
+  { uuid, disk_template }: { readonly uuid: string; readonly disk_template: string },
+): Promise<void> {
+  if (disk_template !== mirror_template) return;
+  ctx.pointOfNoReturn();
+  const behind = await awaitSecondCopy(ctx, 'asked', uuid, () => !canCopy(ctx, uuid), idle_ms);
+  if (behind !== null) await ctx.log(`not waited for any longer: ${behind.text}`, 'warning');
+}
+
+/** Whether its guest runs, both hosts are there, and none has said that it cannot. */
+export function canCopy(ctx: RunContext, uuid: string): boolean {
+  const live = ctx.ports.live(ctx.state.get('instances', uuid)?.owner.node ?? '');
+  const nodes = disksOf(ctx, uuid).flatMap(({ mirror }) => mirror?.nodes ?? []);
+  return (
+    live?.guests.some((guest) => guest.uuid === uuid) === true &&
+    reported(ctx, uuid).every(({ problem }) => problem === undefined) &&
+    nodes.every((node) => ctx.ports.evidence(node) === null)
+  );
+}

@@ -1,0 +1,44 @@
+/** How to get to the console of a guest that runs, in the form that Ganeti's clients act on. */
+import type { Instance, Params } from '../../../config/model.ts';
+
+export type ConsoleData = { readonly instance: string } & (
+  | {
+      readonly kind: 'ssh';
+      readonly host: string;
+      readonly user: string;
+      readonly command: readonly string[];
+    }
+  | { readonly kind: 'vnc'; readonly host: string; readonly port: number; readonly display: number }
+  | { readonly kind: 'spice'; readonly host: string; readonly port: number }
+  | { readonly kind: 'msg'; readonly message: string }
+);
+
+/** That of display 0. */
+const vnc_base_port = 5900;
+
+/**
+ * As in Ganeti the serial console comes first, and a screen is named by what it is bound to. Any node brings one to the serial
+ * console; the guest's own is named.
+ * @param hvparams filled
+ * @param port of its screen, as its host told
+ */
+export function consoleData(
+  { name: instance, hypervisor }: Pick<Instance, 'name' | 'hypervisor'>,
+  hvparams: Params,
+  node_name: string,
+  port: number | undefined,
+): ConsoleData {
+  if (hypervisor !== 'kvm')
+    return { instance, kind: 'msg', message: `Console not available for ${hypervisor} hypervisor` };
+  const { serial_console, vnc_bind_address: vnc, spice_bind: spice } = hvparams;
+  const command = ['skein', 'instance', 'console', instance];
+  if (serial_console !== false) return { instance, kind: 'ssh', host: node_name, user: 'root', command };
+  if (port !== undefined && spice) return { instance, kind: 'spice', host: String(spice), port };
+  if (port !== undefined && vnc)
+    return { instance, kind: 'vnc', host: String(vnc), port, display: port - vnc_base_port };
+  return {
+    instance,
+    kind: 'msg',
+    message: `Instance ${instance} has no serial console, and no screen on a port`,
+  };
+}

@@ -1,0 +1,118 @@
+/**
+ * Everything about one instance, in the form that Ganeti's OP_INSTANCE_QUERY_DATA answers: names, order and nesting are
+ * those that its clients read. Pure.
+ */
+import type { StateView } from '../../../config/api.ts';
+import type { Cluster, Disk, Instance, Nic, NodeGroup } from '../../../config/model.ts';
+import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../config/params.ts';
+import type { LiveNode } from '../../types.ts';
+
+/** Ganeti's `LDS_OKAY`. */
+const disk_is_well = 1;
+const bytes_per_mib = 1024 * 1024;
+
+/** @param live what a node said last; null: only the configuration is asked for */
+export function instanceData(
+  state: StateView,
+  cluster: Cluster,
+  instance: Instance,
+  live: ((node: string) => LiveNode | undefined) | null,
+): Readonly<Record<string, unknown>> {
+  const node = state.get('nodes', instance.owner.node);
+  const group = state.get('groups', node?.group ?? '');
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const seconds = secondNodes(instance, disks).flatMap((uuid) => state.get('nodes', uuid) ?? []);
+  const groups = [...new Set(seconds.map((second) => second.group))];
+  return {
+    name: instance.name,
+    config_state: instance.admin_state,
+    run_state: live === null || node?.offline === true ? null : runState(instance, live(instance.owner.node)),
+    pnode: node?.name ?? null,
+    pnode_group_uuid: group?.uuid ?? null,
+    pnode_group_name: group?.name ?? null,
+    snodes: seconds.map((second) => second.name),
+    snodes_group_uuids: groups,
+    snodes_group_names: groups.map((uuid) => state.get('groups', uuid)?.name ?? null),
+    os: instance.os,
+    nics: instance.nics.map((nic) => nicData(state, cluster, group, nic)),
+    disk_template: instance.disk_template,
+    disks: disks.map((disk) => diskData(instance, disk, live)),
+    hypervisor: instance.hypervisor,
+    network_port:
+      live?.(instance.owner.node)?.guests.find(({ uuid }) => uuid === instance.uuid)?.screen_port ?? null,
+    hv_instance: instance.hvparams,
+    hv_actual: fillHvParams(cluster, instance),
+    be_instance: instance.beparams,
+    be_actual: fillBeParams(cluster, instance),
+    os_instance: instance.osparams,
+    os_actual: fillOsParams(cluster, instance),
+    serial_no: instance.serial_no,
+    mtime: instance.mtime,
+    ctime: instance.ctime,
+    uuid: instance.uuid,
+  };
+}
+
+/** Of mirrored disks: who has the other copy. */
+function secondNodes({ owner }: Instance, disks: readonly Disk[]): readonly string[] {
+  const nodes = disks.flatMap(({ mirror }) => mirror?.nodes ?? []);
+  return [...new Set(nodes)].filter((uuid) => uuid !== owner.node);
+}
+
+function runState({ uuid, admin_state }: Instance, node: LiveNode | undefined): string | null {
+  if (node === undefined) return null;
+  const guest = node.guests.find((one) => one.uuid === uuid);
+  if (guest !== undefined) return guest.state === 'shutdown' ? 'user down' : 'up';
+  return admin_state === 'up' ? 'down' : admin_state;
+}
+
+/** A tuple: name, uuid, ip, mac, mode, link, vlan, network, what the network is. */
+function nicData(
+  state: StateView,
+  cluster: Cluster,
+  group: NodeGroup | undefined,
+  nic: Nic,
+): readonly unknown[] {
+  const { mode, link, vlan } = fillNicParams(cluster, nic, group);
+  const network = nic.network === null ? undefined : state.get('networks', nic.network);
+  return [nic.name, nic.uuid, nic.ip, nic.mac, mode, link, vlan, nic.network, network ?? null];
+}
+
+function diskData(
+  { owner }: Instance,
+  disk: Disk,
+  live: ((node: string) => LiveNode | undefined) | null,
+): Readonly<Record<string, unknown>> {
+  const second = disk.mirror?.nodes.find((node) => node !== owner.node);
+  const status = (node: string | undefined) =>
+    node === undefined || live === null ? null : diskStatus(disk, node, live(owner.node), live(node));
+  return {
+    iv_name: disk.iv_name,
+    dev_type: disk.dev_type,
+    logical_id: disk.logical_id,
+    drbd_info: null,
+    pstatus: status(owner.node),
+    sstatus: status(second),
+    children: [],
+    mode: disk.mode,
+    size: disk.size,
+    spindles: null,
+    name: disk.name,
+    uuid: disk.uuid,
+  };
+}
+
+/** A tuple: path, major, minor, sync percent, estimated seconds, is degraded, state. null: its node says nothing. */
+function diskStatus(
+  { uuid, size, mirror, logical_id }: Disk,
+  node: string,
+  owner: LiveNode | undefined,
+  holder: LiveNode | undefined,
+): readonly unknown[] | null {
+  if (holder === undefined) return null;
+  const degraded = mirror !== undefined && mirror.in_sync.length < mirror.nodes.length;
+  const left_bytes = owner?.mirrors?.find(({ disk }) => disk === uuid)?.left_bytes;
+  const behind = degraded && mirror?.in_sync.includes(node) === false && left_bytes !== undefined;
+  const percent = behind ? Math.max(0, 100 * (1 - left_bytes / (size * bytes_per_mib))) : null;
+  return [logical_id[1] ?? null, null, null, percent, null, degraded, disk_is_well];
+}

@@ -1,0 +1,112 @@
+/**
+ * What an evacuation of a node would do, for the job and for whoever asks before: which instances leave, to where, and
+ * what keeps it from beginning. Placement alone chooses the nodes.
+ */
+import type { StateView } from '../../config/api.ts';
+import { nodesInSync, outlivesItsHost } from '../../config/ha/protected.ts';
+import type { Node } from '../../config/model.ts';
+import type { EvacuationMove, EvacuationPlan } from '../../placement/allocate/evacuation-plan.ts';
+import { needNode } from '../opcodes/common/lookup.ts';
+import { wrongInput } from '../params.ts';
+import { OpError } from '../types.ts';
+import { needUsableNode } from './pick-node.ts';
+import type { PlacementDesk } from './placement-queue.ts';
+
+export const evacuation_modes = ['primary-only', 'secondary-only', 'all'] as const;
+export type EvacuationMode = (typeof evacuation_modes)[number];
+
+export interface EvacuationAsk {
+  /** Name or uuid, as the next. */
+  readonly node: string;
+  /** null: placement chooses. */
+  readonly to: string | null;
+  readonly mode: EvacuationMode;
+}
+
+export interface NodeEvacuation extends EvacuationPlan {
+  readonly node: Pick<Node, 'name' | 'uuid'>;
+}
+
+/** @throws OpError for nodes that are not there, or will not do */
+export async function planEvacuation(
+  state: StateView,
+  report: PlacementDesk['report'],
+  ask: EvacuationAsk,
+): Promise<NodeEvacuation> {
+  const { name, uuid, health } = needNode(state, ask.node);
+  const is_lost = health === 'lost' || health === 'fenced';
+  const to = ask.to === null ? null : targetOf(state, uuid, ask.to);
+  const node = { name, uuid };
+  const { mode } = ask;
+  const { moves, copies, stuck } = await report({
+    type: 'evacuation',
+    node: uuid,
+    to: to?.uuid ?? null,
+    mode,
+  });
+  const fixed = moves.flatMap((move) => {
+    const reason = whyItStays(state, move);
+    return reason === null ? [] : [{ instance: move.instance, reason }];
+  });
+  const stays = new Set(fixed.map(({ instance }) => instance.uuid));
+  return {
+    node,
+    moves: moves
+      .filter(({ instance }) => !stays.has(instance.uuid))
+      // Nobody is there who could send it.
+      .map((move) => (is_lost && move.how === 'migrates' ? { ...move, how: 'restarts' } : move)),
+    copies: copies.filter(({ instance }) => !stays.has(instance.uuid)),
+    stuck: [...stuck, ...fixed],
+  };
+}
+
+function targetOf(state: StateView, from: string, ref: string): Node {
+  const node = needNode(state, ref);
+  const source = needNode(state, from);
+  if (node.uuid === from) throw wrongInput(`node ${node.name} is the one to be evacuated: name another`);
+  if (node.group !== source.group) {
+    throw new OpError(
+      'OpPrereqError',
+      `node ${node.name} is in another group than node ${source.name}: an evacuation stays in the group`,
+      'wrong_input',
+    );
+  }
+  return needUsableNode(node);
+}
+
+/** What placement does not know of: whether the data of now is where the instance would go. null: it is. */
+function whyItStays(state: StateView, { instance: { uuid }, to }: EvacuationMove): string | null {
+  const instance = state.get('instances', uuid);
+  if (instance === undefined) return null;
+  const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
+  if (!outlivesItsHost(instance, disks)) return 'its disks are not on storage that every node reaches';
+  if (nodesInSync(disks)?.has(to.uuid) === false) return `its copy on node ${to.name} is not up to date`;
+  return null;
+}
+
+const most_named = 10;
+
+/** Why nothing is to begin; null: it may. */
+export function evacuationRefusal({ moves, stuck }: EvacuationPlan, allow_restart: boolean): OpError | null {
+  if (stuck.length > 0) {
+    const list = listed(stuck.map(({ instance, reason }) => `${instance.name} (${reason})`));
+    return new OpError('OpExecError', `Unable to evacuate instances ${list}`, 'wrong_state');
+  }
+  const restarted = moves.filter(({ how }) => how === 'restarts');
+  if (restarted.length === 0 || allow_restart) return null;
+  return restartRefusal(restarted.map(({ instance }) => instance.name));
+}
+
+/** @param names of instances that run and cannot be migrated */
+export function restartRefusal(names: readonly string[]): OpError {
+  return new OpError(
+    'OpPrereqError',
+    `these instances run and cannot be migrated: ${listed(names)}; to have them stopped and started elsewhere: --allow-restart (allow_restart)`,
+    'wrong_state',
+  );
+}
+
+function listed(texts: readonly string[]): string {
+  const shown = texts.slice(0, most_named).join(', ');
+  return texts.length > most_named ? `${shown} and ${texts.length - most_named} more` : shown;
+}

@@ -1,0 +1,60 @@
+/** What loss somebody asks about, by the names that people use. */
+import type { StateView } from '../../config/api.ts';
+import { cluster_key } from '../../config/keys.ts';
+import { type Loss, most_lost_nodes, readLoss } from '../../placement/redundancy/loss.ts';
+import { failureDomains } from '../../placement/rules/failure-domains.ts';
+import { wrongInput } from '../params.ts';
+
+function domainsOf(state: StateView) {
+  const tags = state.get('cluster', cluster_key)?.tags ?? [];
+  const nodes = state.list('nodes');
+  const { levels, of, names } = failureDomains(
+    { tags, nodes: nodes.map(({ name, tags: own }) => ({ name, tags: own, failure_domains: [] })) },
+    [],
+  );
+  return { levels: levels.slice(1), of, names, nodes };
+}
+
+/** `2` or `rack`. @throws OpError naming what was expected */
+export function needLoss(state: StateView, text: string): Loss {
+  const loss = readLoss(text);
+  const { levels } = domainsOf(state);
+  const known =
+    'level' in loss ? levels.includes(loss.level) : loss.nodes >= 1 && loss.nodes <= most_lost_nodes;
+  if (known) return loss;
+  throw wrongInput(`what may be lost is ${JSON.stringify(text)}: expected ${expectedLoss(levels)}`);
+}
+
+function expectedLoss(levels: readonly string[]): string {
+  const numbers = `a number of nodes from 1 to ${most_lost_nodes}`;
+  return levels.length === 0
+    ? `${numbers}, or a level of failure domains, of which no node has any (skein:domain:rack:NAME)`
+    : `${numbers}, or a level of failure domains (${levels.join(', ')})`;
+}
+
+/**
+ * Also what is lost itself: `n3`, `n3,n4`, `rack:r7`.
+ * @throws OpError naming what was expected
+ */
+export function readLost(state: StateView, text: string): { readonly lost: readonly string[] } | Loss {
+  const { levels, of, names, nodes } = domainsOf(state);
+  const parts = text.split(',');
+  const found = parts.map((part) => nodes.find(({ name, uuid }) => name === part || uuid === part));
+  if (found.every((node) => node !== undefined)) return { lost: found.map(({ uuid }) => uuid) };
+  const [level = '', domain] = text.split(':');
+  if (domain === undefined && parts.length === 1) {
+    if (levels.includes(text) || /^\d+$/.test(text)) return needLoss(state, text);
+  } else if (domain !== undefined && levels.includes(level)) {
+    const at = levels.indexOf(level) + 1;
+    const which = names[at]!.indexOf(domain);
+    if (which >= 0)
+      return {
+        lost: nodes.flatMap(({ uuid }, node) => (of[at * nodes.length + node] === which ? [uuid] : [])),
+      };
+    throw wrongInput(`no node is in ${level} ${domain}: expected one of ${names[at]!.join(', ')}`);
+  }
+  const unknown = parts.find((_, at) => found[at] === undefined) ?? text;
+  throw wrongInput(
+    `there is no node ${JSON.stringify(unknown)}: expected names of nodes (n3,n4), a failure domain (rack:r7), or ${expectedLoss(levels)}`,
+  );
+}

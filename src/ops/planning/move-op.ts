@@ -1,0 +1,48 @@
+/**
+ * The job that takes an instance to another node, for whatever moves many: what runs is migrated where that is possible,
+ * what is down fails over.
+ */
+import type { Cluster, Instance, OpInput } from '../../config/model.ts';
+import type { Named } from '../../placement/maintenance/maintenance-plan.ts';
+import type { HowItMoves } from '../../placement/model/cluster.ts';
+import { type ChildEnd, runChild } from '../engine/child-jobs.ts';
+import type { RunContext } from '../engine/op-context.ts';
+import { isRefusal } from '../opcodes/move/target-check.ts';
+import { canMigrate } from './can-migrate.ts';
+
+/** What a move does to an instance as the configuration has it now. */
+export function howItMoves(cluster: Cluster, instance: Instance): HowItMoves {
+  if (instance.admin_state !== 'up') return 'stays-down';
+  return canMigrate(cluster, instance) ? 'migrates' : 'restarts';
+}
+
+/** @param may_restart false: fails rather than stop it, whatever became of it meanwhile */
+export function moveOp(instance: Named, to: Named, how: HowItMoves, may_restart: boolean): OpInput {
+  const named = {
+    instance_name: instance.name,
+    instance_uuid: instance.uuid,
+    target_node: to.name,
+    target_node_uuid: to.uuid,
+  };
+  if (how === 'migrates') return { OP_ID: 'OP_INSTANCE_MIGRATE', ...named, allow_failover: may_restart };
+  return { OP_ID: 'OP_INSTANCE_FAILOVER', ...named, ...(may_restart ? {} : { allow_restart: false }) };
+}
+
+/**
+ * Runs a move whose target Skein has planned. If that node turns out to lack something, placement chooses among the others.
+ * Parameters as {@link runChild}.
+ */
+export async function runPlannedMove(
+  ctx: RunContext,
+  name: string,
+  op: OpInput,
+  why: string,
+  isEnough?: () => boolean,
+  enough_ms?: number,
+): Promise<ChildEnd> {
+  const end = await runChild(ctx, name, op, why, isEnough, enough_ms);
+  if (end.problem === null || !isRefusal(end.problem)) return end;
+  await ctx.log(`${end.problem}; looking for another node`, 'warning');
+  const { target_node: _name, target_node_uuid: _uuid, ...anywhere } = op;
+  return runChild(ctx, `${name}-elsewhere`, anywhere, why, isEnough, enough_ms);
+}

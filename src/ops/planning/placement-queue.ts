@@ -1,0 +1,159 @@
+/**
+ * The one desk at which a leader's jobs are given nodes. One request at a time, each on a view that has every choice
+ * made before it: those that the state records, and those of this leader that are still on their way there.
+ *
+ * Where the search itself runs is the {@link PlacementEngine}'s affair: at once in tests and simulations, on a worker
+ * thread in an agent. Whether one node has the memory is no search, and is answered here.
+ */
+import type { StateView } from '../../config/api.ts';
+import { jobKey, stepKey } from '../../config/keys.ts';
+import { answerAsk } from '../../placement/answer-ask.ts';
+import type { PlacementAnswer, PlacementAsk, PlacementView } from '../../placement/placement-ask.ts';
+import { makeReport, type Report, type ReportOf } from '../../placement/reports.ts';
+import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
+import { type LiveNode, OpError } from '../types.ts';
+import { type Choice, plan_step, recordedChoices } from './choices.ts';
+import { createScope } from './placement-scope.ts';
+import { createPlacementViewer } from './placement-view.ts';
+
+/** Searches; changes nothing. */
+export interface PlacementEngine {
+  /** Rejects when there is no answer, with what the matter is. */
+  answer(view: ViewInParts, ask: PlacementAsk): Promise<PlacementAnswer>;
+  /** Takes as long as it takes, and holds up no choice meanwhile. */
+  report<R extends Report>(view: PlacementView, ask: R): Promise<ReportOf<R>>;
+}
+
+/** On the spot: for tests and simulations. */
+export const direct_placement: PlacementEngine = {
+  answer: (view, ask) => {
+    try {
+      return Promise.resolve(answerAsk(joinView(view), ask));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  },
+  report: async (view, ask) => makeReport(view, ask),
+};
+
+/** The choice that an answer means, for the others to see. */
+export type ChoiceOf = (node: string, second: string | undefined) => Choice | null;
+
+export interface PlacementDesk {
+  /**
+   * @param choiceOf is called with the first node of an answer that has one; what it returns counts until the job has
+   * recorded its plan, or its op has ended
+   * @throws OpError when there is no answer, or too many wait for one
+   */
+  choose(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer>;
+  /** A job begins, or begins again: what it has chosen and not recorded is not to be in its own way. */
+  forget(job: number): void;
+  /** Of the cluster as it is now, with what was chosen. @throws OpError when there is no answer */
+  report<R extends Report>(ask: R): Promise<ReportOf<R>>;
+}
+
+export interface PlacementDeskDeps {
+  readonly state: StateView;
+  readonly engine: PlacementEngine;
+  live(node_uuid: string): LiveNode | undefined;
+}
+
+/** More would wait for longer than a job should. */
+export const most_waiting = 200;
+
+export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps): PlacementDesk {
+  const viewer = createPlacementViewer(state);
+  const scopeOf = createScope(state);
+  /** By job: it runs one op at a time. New instances add up; any other choice replaces the one before. */
+  const on_their_way = new Map<number, readonly [Choice, ...Choice[]]>();
+  let waiting = 0;
+  let last: Promise<unknown> = Promise.resolve();
+
+  function choices(): readonly Choice[] {
+    for (const [job, [choice]] of on_their_way) if (!isOnItsWay(state, choice)) on_their_way.delete(job);
+    return [...recordedChoices(state), ...[...on_their_way.values()].flat()];
+  }
+
+  async function serve(ask: PlacementAsk, choiceOf: ChoiceOf): Promise<PlacementAnswer> {
+    let answer: PlacementAnswer;
+    try {
+      const about = subjectOf(ask);
+      const others = choices().filter((choice) => choice.kind !== 'move' || choice.instance !== about);
+      const only = decidingNodes(state, ask);
+      // A viewer of its own: the other one and the engine keep their rows of the whole cluster.
+      if (only) answer = answerAsk(createPlacementViewer(state).view(live, others, only), ask);
+      else answer = await engine.answer(viewer.parts(live, others, scopeOf(ask, others)), ask);
+    } catch (error) {
+      throw noAnswer(error);
+    }
+    const [chosen, second] = answer.nodes ?? [];
+    const choice = chosen === undefined ? null : choiceOf(chosen.node, second?.node);
+    if (choice === null) return answer;
+    const before = on_their_way.get(choice.job);
+    on_their_way.set(choice.job, before && choice.kind === 'new' ? [...before, choice] : [choice]);
+    return answer;
+  }
+
+  return {
+    forget: (job) => void on_their_way.delete(job),
+    async report(ask) {
+      try {
+        return await engine.report(viewer.view(live, choices()), ask);
+      } catch (error) {
+        throw noAnswer(error);
+      }
+    },
+    choose(ask, choiceOf) {
+      if (waiting >= most_waiting) {
+        const text = `${waiting} jobs wait for placement already; try again`;
+        return Promise.reject(new OpError('OpExecError', text, 'temp_insufficient_resources'));
+      }
+      waiting += 1;
+      const served = last.then(() => serve(ask, choiceOf));
+      last = served.then(
+        () => (waiting -= 1),
+        () => (waiting -= 1),
+      );
+      return served;
+    },
+  };
+}
+
+/**
+ * uuids of the only nodes that the answer depends on; null: any may count. Without N+1 and a second copy, all that is
+ * asked for an instance that exists is the memory of one node; on its owner it is seen to exist.
+ */
+function decidingNodes(state: StateView, ask: PlacementAsk): ReadonlySet<string> | null {
+  if (ask.type !== 'admit' || ask.admission !== 'off' || ask.second !== undefined) return null;
+  const instance = state.get('instances', ask.instance.uuid);
+  return instance ? new Set([ask.node, instance.owner.node]) : null;
+}
+
+/** The instance that is asked about is where it is, wherever another job has it go later. */
+function subjectOf(ask: PlacementAsk): string | null {
+  switch (ask.type) {
+    case 'allocate':
+      return null;
+    case 'relocate':
+      return ask.instance;
+    case 'admit':
+      return ask.instance.uuid;
+    default:
+      return ask satisfies never;
+  }
+}
+
+function noAnswer(error: unknown): OpError {
+  const why = error instanceof Error ? error.message : String(error);
+  return new OpError('OpExecError', `placement gave no answer: ${why}`, 'temp_insufficient_resources');
+}
+
+/** Its op runs, and has not recorded its plan: the first thing that ops which choose do. */
+function isOnItsWay(state: StateView, choice: Choice): boolean {
+  const { job, op } = choice;
+  const status = state.get('jobs', jobKey(job))?.ops[op]?.status;
+  if (status !== 'running' && status !== 'canceling') return false;
+  if (choice.kind === 'move' && choice.again)
+    return state.get('instances', choice.instance)?.owner.node !== choice.node;
+  return state.get('steps', stepKey(job, op, 0))?.name !== plan_step;
+}

@@ -1,0 +1,76 @@
+/**
+ * Whose instances a question to placement depends on: those of the groups that it names. Every group is judged by itself, and
+ * only three things reach across its border: a mirror with a copy on each side, a move, and rules between instances, which go by
+ * labels. Where one of them may, the whole cluster counts.
+ */
+import type { StateView } from '../../config/api.ts';
+import { type Kept, keep } from '../../config/memoize.ts';
+import type { Node } from '../../config/model.ts';
+import type { PlacementAsk } from '../../placement/placement-ask.ts';
+import { hasLabel } from '../../placement/rules/rule-tags.ts';
+import type { Choice } from './choices.ts';
+
+/** uuids of nodes; undefined: all. */
+export type ScopeOf = (ask: PlacementAsk, choices: readonly Choice[]) => ReadonlySet<string> | undefined;
+
+interface Ties {
+  /** Some instance of the node has a label. */
+  readonly labelled: boolean;
+  /** uuids of the nodes that it has mirrors with. */
+  readonly partners: ReadonlySet<string>;
+}
+
+/** Reads a node's instances and disks only when they have changed. */
+export function createScope(state: StateView): ScopeOf {
+  const known = new WeakMap<Node, Kept<Ties>>();
+  function tiesOf(node: Node): Ties {
+    const owned = state.find('instances', `owner ${node.uuid}`);
+    const copies = state.find('disks', `copy ${node.uuid}`);
+    const ties = keep(known.get(node), [owned, copies], () => ({
+      labelled: owned.some(hasLabel),
+      partners: new Set(copies.flatMap(({ mirror }) => mirror?.nodes ?? [])),
+    }));
+    known.set(node, ties);
+    return ties.value;
+  }
+
+  return (ask, choices) => {
+    const groups = namedGroups(state, ask);
+    const nodes = state.list('nodes').filter(({ group }) => groups.includes(group));
+    if (nodes.length === 0 || nodes.length === state.count('nodes')) return undefined;
+    const inside = new Set(nodes.map(({ uuid }) => uuid));
+    const is_tied =
+      (ask.type !== 'relocate' && hasLabel(ask.instance)) ||
+      choices.some((choice) => reachesOut(state, choice, inside)) ||
+      nodes.map(tiesOf).some(({ labelled, partners }) => labelled || !partners.isSubsetOf(inside));
+    return is_tied ? undefined : inside;
+  };
+}
+
+/** uuids; none: any will do. */
+function namedGroups(state: StateView, ask: PlacementAsk): readonly string[] {
+  if (ask.type === 'allocate') return ask.group === null ? [] : [ask.group];
+  const nodes =
+    ask.type === 'relocate'
+      ? [ownerOf(state, ask.instance), ask.to]
+      : [ownerOf(state, ask.instance.uuid), ask.node, ask.second];
+  return nodes.flatMap((uuid) => state.get('nodes', uuid ?? '')?.group ?? []);
+}
+
+function reachesOut(state: StateView, choice: Choice, inside: ReadonlySet<string>): boolean {
+  switch (choice.kind) {
+    case 'new':
+      if (inside.has(choice.node) !== inside.has(choice.second ?? choice.node)) return true;
+      return inside.has(choice.node) && hasLabel(choice.instance);
+    case 'move':
+      return inside.has(choice.node) !== inside.has(ownerOf(state, choice.instance) ?? choice.node);
+    case 'grow':
+      return hasLabel(choice.instance);
+    case 'making':
+      return false;
+  }
+}
+
+function ownerOf(state: StateView, instance_uuid: string): string | undefined {
+  return state.get('instances', instance_uuid)?.owner.node;
+}

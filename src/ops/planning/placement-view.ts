@@ -1,0 +1,397 @@
+/**
+ * The cluster as placement sees it: the replicated configuration, what the nodes said of themselves in their last lease
+ * renewals, and what was chosen and is not owned yet ({@link Choice}). Pure: the same inputs give the same view.
+ *
+ * Memory is reckoned as Ganeti does: what a node reports as free counts its running guests; of instances that are to run
+ * there and do not yet, what they will take is taken off. Without that a burst of placements would all see the same free
+ * memory and choose the same node.
+ *
+ * A viewer keeps what it made, the instances node by node: as long as what that is made of has not changed it is not read
+ * again, and the next view has the same object, so that whoever holds a copy need only be sent the others.
+ */
+
+import type { StateView } from '../../config/api.ts';
+import { ailingNodes } from '../../config/ha/degraded.ts';
+import { cluster_key } from '../../config/keys.ts';
+import { type Kept, keep } from '../../config/memoize.ts';
+import type { Cluster, Disk, Instance, Node, NodeGroup } from '../../config/model.ts';
+import { fillBeParams, fillNdParams } from '../../config/params.ts';
+import type {
+  DiskTemplate,
+  PlacementGroup,
+  PlacementInstance,
+  PlacementNode,
+  RunStatus,
+} from '../../placement/model/cluster.ts';
+import type { PlacementView, Refusal, WantedInstance } from '../../placement/placement-ask.ts';
+import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
+import type { LiveNode } from '../types.ts';
+import { canMigrate } from './can-migrate.ts';
+import type { Choice, ChosenInstance, MakingChoice, NewChoice } from './choices.ts';
+import { instancePolicy } from './placement-policy.ts';
+
+type Live = (node_uuid: string) => LiveNode | undefined;
+
+export interface PlacementViewer {
+  /** @param only uuids: as if there were no other nodes, and without a look at the instances of others */
+  view(live: Live, choices: readonly Choice[], only?: ReadonlySet<string>): PlacementView;
+  /** @param scope uuids of the only nodes whose instances are looked at; absent: all */
+  parts(live: Live, choices: readonly Choice[], scope?: ReadonlySet<string>): ViewInParts;
+}
+
+/** Templates whose data is on the primary node, and of mirrored ones on the secondary as well. */
+const local_templates: ReadonlySet<string> = new Set(['file', 'plain', 'mirror']);
+
+/** What all rows depend on. */
+interface Frame {
+  readonly cluster: Cluster;
+  /** Places in the view, by uuid. */
+  readonly node_at: ReadonlyMap<string, number>;
+}
+
+/** An instance on its nodes, and what it will take there beyond what they report. */
+interface Placed {
+  readonly row: PlacementInstance;
+  readonly promised_mib: number;
+  /** On each of its nodes. */
+  readonly promised_disk_mib: number;
+}
+
+/** The instances of one node. */
+interface Load {
+  readonly rows: readonly PlacementInstance[];
+  readonly guests_mib: number;
+  readonly promised_mib: number;
+  /** Those with disks that are still to be made. */
+  readonly unmade: readonly Placed[];
+}
+
+/** Of an instance that is in the state. */
+type OwnedChoice = Exclude<Choice, NewChoice>;
+
+export function createPlacementViewer(state: StateView): PlacementViewer {
+  let groups = new Map<string, Kept<PlacementGroup>>();
+  let order: Kept<Frame['node_at']> | undefined;
+  let nodes = new Map<string, PlacementNode>();
+  const loads = new WeakMap<Node, Kept<Load>>();
+  const ownedBy = (node_uuid: string) => state.find('instances', `owner ${node_uuid}`);
+
+  function keptLoad(frame: Frame, node: Node, report: LiveNode | undefined, chosen: readonly Chosen[]): Load {
+    const made_of = [
+      ...[frame.cluster, frame.node_at, report?.guests, ownedBy(node.uuid)],
+      // Choices are other objects each time; one that comes here is among the instances of its owner.
+      ...chosen.flatMap(({ choice, instance }) => [JSON.stringify(choice), ownedBy(instance.owner.node)]),
+    ];
+    const load = keep(loads.get(node), made_of, () =>
+      loadOf(state, frame, node.uuid, report?.guests ?? [], chosen),
+    );
+    loads.set(node, load);
+    return load.value;
+  }
+
+  function parts(
+    live: Live,
+    choices: readonly Choice[],
+    scope?: ReadonlySet<string>,
+    only?: ReadonlySet<string>,
+  ): ViewInParts {
+    const cluster = state.get('cluster', cluster_key);
+    if (cluster === undefined) throw new Error('there is no cluster');
+    const group_list = state.list('groups');
+    const group_at = new Map(group_list.map((group, at) => [group.uuid, at]));
+    groups = new Map(
+      group_list.map((group) => [
+        group.uuid,
+        keep(groups.get(group.uuid), [group, cluster], () => groupRow(cluster, group)),
+      ]),
+    );
+
+    const all_nodes = state.list('nodes').filter((node) => group_at.has(node.group));
+    // Of nodes that are equally good the last wins: the first by name, then.
+    const node_list = all_nodes
+      .filter(({ uuid }) => only?.has(uuid) ?? true)
+      .sort((a, b) => (a.name < b.name ? 1 : -1));
+    const uuids = node_list.map(({ uuid }) => uuid);
+    order = keep(order, uuids, () => new Map(uuids.map((uuid, at) => [uuid, at])));
+    const frame = { cluster, node_at: order.value };
+    const reports = uuids.map((uuid) => live(uuid));
+    const chosen = choicesByNode(state, choices);
+    const node_loads = node_list.map((node, at) =>
+      scope?.has(node.uuid) === false
+        ? null
+        : keptLoad(frame, node, reports[at], chosen.get(node.uuid) ?? []),
+    );
+    const unowned = choices.flatMap((choice) => {
+      if (choice.kind !== 'new' || !frame.node_at.has(choice.node)) return [];
+      const { guests = [] } = reports[frame.node_at.get(choice.node)!] ?? {};
+      const used_mib = guests.find(({ uuid }) => uuid === choice.instance.uuid)?.memory_mib;
+      return placed(frame, choice, used_mib, sizeOf(choice.disks));
+    });
+
+    const promised_mib = node_loads.map((load) => load?.promised_mib ?? 0);
+    for (const one of unowned) promised_mib[one.row.primary]! += one.promised_mib;
+    const promised_disk_mib = node_list.map(() => 0);
+    for (const one of [...node_loads.flatMap((load) => load?.unmade ?? []), ...unowned]) {
+      promised_disk_mib[one.row.primary]! += one.promised_disk_mib;
+      if (one.row.secondary >= 0) promised_disk_mib[one.row.secondary]! += one.promised_disk_mib;
+    }
+
+    const ailing = ailingNodes(all_nodes);
+    const refusals = node_list.map((node, at) =>
+      standingRefusal(node, ailing, reports[at], cluster.ha.lease_ms),
+    );
+    nodes = new Map(
+      node_list.map((node, at) => {
+        const group = group_at.get(node.group)!;
+        const row = nodeRow(cluster, group_list[group]!, node, reports[at], {
+          group,
+          offline: refusals[at] !== null,
+          guests_mib: node_loads[at]?.guests_mib ?? 0,
+          promised_mib: promised_mib[at]!,
+          promised_disk_mib: promised_disk_mib[at]!,
+        });
+        return [node.uuid, same(nodes.get(node.uuid), row)];
+      }),
+    );
+    return {
+      cluster: {
+        groups: [...groups.values()].map(({ value }) => value),
+        nodes: [...nodes.values()],
+        tags: cluster.tags,
+        policy: instancePolicy(cluster, null),
+      },
+      refusals,
+      on_nodes: node_loads.map((load) => load?.rows ?? null),
+      unowned: unowned.map(({ row }) => row),
+    };
+  }
+
+  return { parts, view: (live, choices, only) => joinView(parts(live, choices, undefined, only), true) };
+}
+
+interface Chosen {
+  readonly choice: OwnedChoice;
+  /** As it is in the state. */
+  readonly instance: Instance;
+}
+
+/** By uuid: all choices of the instances that a node owns, or that go there by one of them; in their order. */
+function choicesByNode(state: StateView, choices: readonly Choice[]): ReadonlyMap<string, readonly Chosen[]> {
+  const all = choices.flatMap((choice) => {
+    if (choice.kind === 'new') return [];
+    const instance = state.get('instances', choice.kind === 'grow' ? choice.instance.uuid : choice.instance);
+    return instance === undefined ? [] : [{ choice, instance }];
+  });
+  const by_node = new Map<string, readonly Chosen[]>();
+  for (const [{ owner }, own] of Map.groupBy(all, ({ instance }) => instance)) {
+    const targets = own.flatMap(({ choice }) => (choice.kind === 'move' ? [choice.node] : []));
+    for (const node of new Set([owner.node, ...targets]))
+      by_node.set(node, [...(by_node.get(node) ?? []), ...own]);
+  }
+  return by_node;
+}
+
+/** Those that a node owns and that stay, and those on their way there. Of several choices of a kind the last counts. */
+function loadOf(
+  state: StateView,
+  frame: Frame,
+  node: string,
+  guests: LiveNode['guests'],
+  chosen: readonly Chosen[],
+): Load {
+  const moves = new Map<string, string>();
+  const making = new Map<string, MakingChoice>();
+  const grown = new Map<string, ChosenInstance>();
+  for (const { choice } of chosen) {
+    if (choice.kind === 'move') moves.set(choice.instance, choice.node);
+    else if (choice.kind === 'making') making.set(choice.instance, choice);
+    else grown.set(choice.instance.uuid, choice.instance);
+  }
+  const used = new Map(guests.map(({ uuid, memory_mib }) => [uuid, memory_mib]));
+  const here: Placed[] = [];
+  let kept_mib = 0;
+  const owned = state.find('instances', `owner ${node}`);
+  for (const instance of new Set([...owned, ...chosen.map((one) => one.instance)])) {
+    const { uuid, owner } = instance;
+    if ((moves.get(uuid) ?? owner.node) !== node) {
+      // Until it is gone from here it may stay after all, or come to its end in both places.
+      if (owner.node === node && instance.admin_state === 'up')
+        kept_mib += Math.max(0, fillBeParams(frame.cluster, instance).maxmem - (used.get(uuid) ?? 0));
+      continue;
+    }
+    const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
+    const made = making.get(uuid);
+    const copies = disks[0]?.mirror?.nodes;
+    const there = node === owner.node || copies?.includes(node) === true;
+    const second = copies?.find((other) => other !== node);
+    const where = {
+      instance: grown.get(uuid) ?? instance,
+      disks,
+      node,
+      second,
+      starts: made?.starts ?? false,
+    };
+    here.push(placed(frame, where, used.get(uuid), there ? (made?.disk_mib ?? 0) : sizeOf(disks)));
+  }
+  return {
+    rows: here.map(({ row }) => row).sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),
+    guests_mib: guests.reduce((sum, { memory_mib }) => sum + memory_mib, 0),
+    promised_mib: here.reduce((sum, { promised_mib }) => sum + promised_mib, kept_mib),
+    unmade: here.filter(({ promised_disk_mib }) => promised_disk_mib > 0),
+  };
+}
+
+interface Where extends Pick<NewChoice, 'instance' | 'disks' | 'node' | 'starts'> {
+  readonly second?: string | undefined;
+}
+
+/** @param used_mib of its guest on that node; undefined: there is none */
+function placed(
+  { cluster, node_at }: Frame,
+  { instance, disks, node, second, starts }: Where,
+  used_mib: number | undefined,
+  unmade_mib: number,
+): Placed {
+  const status = statusOf(instance, used_mib !== undefined, starts);
+  const row = {
+    ...wantedInstance(cluster, instance, disks, status),
+    primary: node_at.get(node)!,
+    secondary: node_at.get(second ?? '') ?? -1,
+  };
+  return {
+    row,
+    promised_mib: status === 'running' ? Math.max(0, row.memory_mib - (used_mib ?? 0)) : 0,
+    // Placement takes off what is reserved by itself.
+    promised_disk_mib: instance.forthcoming || !local_templates.has(instance.disk_template) ? 0 : unmade_mib,
+  };
+}
+
+function sizeOf(disks: readonly Pick<Disk, 'size'>[]): number {
+  return disks.reduce((sum, { size }) => sum + size, 0);
+}
+
+/** The first of the two if all their fields are the same. */
+function same<T extends object>(before: T | undefined, now: T): T {
+  const keys = Object.keys({ ...before, ...now }) as (keyof T)[];
+  return before !== undefined && keys.every((key) => before[key] === now[key]) ? before : now;
+}
+
+function groupRow(cluster: Cluster, group: NodeGroup): PlacementGroup {
+  const { name, uuid, alloc_policy, tags, networks = {} } = group;
+  return {
+    name,
+    uuid,
+    alloc_policy,
+    tags,
+    networks: Object.keys(networks),
+    policy: instancePolicy(cluster, group),
+  };
+}
+
+/** Why nothing new may be put on a node, whatever its figures are. */
+function standingRefusal(
+  node: Node,
+  ailing: ReadonlySet<string>,
+  report: LiveNode | undefined,
+  lease_ms: number,
+): Refusal | null {
+  if (!node.vm_capable) return { code: 'not-vm-capable', text: 'is not vm_capable' };
+  if (node.offline) return { code: 'offline', text: 'is offline' };
+  if (node.drained) return { code: 'drained', text: 'is drained' };
+  if (node.returns !== undefined) return { code: 'drained', text: 'goes down' };
+  if (node.health !== 'member') return { code: 'not-well', text: `is ${node.health}` };
+  if (ailing.has(node.uuid)) return { code: 'ailing', text: `is ailing (${node.ailing?.text})` };
+  if (report === undefined || report.total_memory_mib <= 0 || report.age_ms > lease_ms) {
+    return { code: 'no-live-data', text: 'has not reported its resources lately' };
+  }
+  return null;
+}
+
+interface NodePlace {
+  readonly group: number;
+  readonly offline: boolean;
+  readonly guests_mib: number;
+  /** Of instances that are to run there and do not yet. */
+  readonly promised_mib: number;
+  /** Of disks that are to be made there. */
+  readonly promised_disk_mib: number;
+}
+
+const no_domains: readonly string[] = [];
+
+function nodeRow(
+  cluster: Cluster,
+  group: NodeGroup,
+  node: Node,
+  report: LiveNode | undefined,
+  place: NodePlace,
+): PlacementNode {
+  const nd = fillNdParams(cluster, group, node);
+  const spindles = Number(nd['spindle_count'] ?? 1);
+  const total_memory_mib = report?.total_memory_mib ?? 0;
+  const reported_mib = report?.free_memory_mib ?? 0;
+  return {
+    name: node.name,
+    uuid: node.uuid,
+    group: place.group,
+    total_memory_mib,
+    // What is neither free nor a guest's.
+    node_memory_mib: Math.max(0, total_memory_mib - reported_mib - place.guests_mib),
+    free_memory_mib: reported_mib - place.promised_mib,
+    total_disk_mib: report?.total_disk_mib ?? 0,
+    free_disk_mib: (report?.free_disk_mib ?? 0) - place.promised_disk_mib,
+    total_cpus: report?.cpus ?? 0,
+    node_cpus: 0,
+    ...(report?.threads_per_core === undefined ? {} : { threads_per_core: report.threads_per_core }),
+    ...(report?.numa_nodes === undefined ? {} : { numa_nodes: report.numa_nodes }),
+    cpu_speed: Number(nd['cpu_speed'] ?? 1),
+    offline: place.offline,
+    drained: node.drained,
+    vm_capable: node.vm_capable,
+    master: false,
+    exclusive_storage: nd['exclusive_storage'] === true,
+    spindles,
+    free_spindles: spindles,
+    tags: node.tags,
+    failure_domains: no_domains,
+  };
+}
+
+function statusOf(instance: ChosenInstance, runs: boolean, starts: boolean): RunStatus {
+  if (instance.admin_state === 'up' || starts) return 'running';
+  if (runs) return 'ERROR_up';
+  if (instance.admin_state === 'offline') return 'ADMIN_offline';
+  return instance.admin_state_source === 'user' ? 'USER_down' : 'ADMIN_down';
+}
+
+const one_each = { cpu: 1, memory: 1, disk: 1, net: 1 };
+
+/** What an instance takes: its backend parameters filled, its disks, its tags. */
+export function wantedInstance(
+  cluster: Cluster,
+  instance: ChosenInstance,
+  disks: readonly Pick<Disk, 'size'>[],
+  status: RunStatus,
+): WantedInstance {
+  const { maxmem, vcpus, auto_balance, spindle_use } = fillBeParams(cluster, instance);
+  const { name, uuid, disk_template, tags, nics = [] } = instance;
+  return {
+    name,
+    uuid,
+    memory_mib: maxmem,
+    disk_mib: sizeOf(disks),
+    disks: disks.map(({ size }) => ({ size_mib: size, spindles: null })),
+    vcpus,
+    status,
+    auto_balance,
+    template: disk_template as DiskTemplate,
+    tags,
+    spindle_use,
+    forthcoming: instance.forthcoming === true,
+    nic_count: nics.length,
+    networks: nics.flatMap(({ network }) => network ?? []),
+    utilisation: one_each,
+    local_disk: local_templates.has(disk_template),
+    migratable: canMigrate(cluster, instance),
+  };
+}

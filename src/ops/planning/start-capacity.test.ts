@@ -1,0 +1,116 @@
+/** Starting what was down: whether its node has room for it, beside what is on its way there. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { createFakeWorld, type FakeWorld, node_uuid } from '../testing/fake-world.ts';
+import { ended, lead, settle } from '../testing/harness.ts';
+
+async function run(world: FakeWorld, op: { OP_ID: string; [name: string]: unknown }) {
+  const [id] = world.submit([op]);
+  await settle(world, () => ended(world, id!));
+  const { status, ops } = world.job(id!);
+  return { status, result: JSON.stringify(ops[0]!.result) };
+}
+
+const sized = (instance_name: string, memory: number) => ({
+  OP_ID: 'OP_INSTANCE_SET_PARAMS',
+  instance_name,
+  beparams: { memory },
+});
+const start = (instance_name: string) => ({ OP_ID: 'OP_INSTANCE_STARTUP', instance_name });
+
+test('more than its node has free: refused before anything, and it stays down', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { up: false });
+  lead(world, 2);
+  assert.equal((await run(world, sized('web', 5_000))).status, 'success');
+  const { status, result } = await run(world, start('web'));
+  assert.equal(status, 'error');
+  assert.match(
+    result,
+    /instance web has no room where it is: n1: needs 5000 MiB of memory, has 4096 MiB free/,
+  );
+  assert.equal(world.state.list('instances')[0]!.admin_state, 'down');
+  assert.equal((await run(world, sized('web', 4_000))).status, 'success');
+  assert.equal((await run(world, start('web'))).status, 'success');
+});
+
+test('room that a failover under way has chosen is not given to a start', async () => {
+  const world = createFakeWorld();
+  world.addInstance('db');
+  world.addInstance('web', { node: node_uuid(2), up: false });
+  let release = (): void => undefined;
+  const stopped = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  let stopping = false;
+  lead(world, 2, {
+    call: ({ verb }) => {
+      if (verb !== 'instance.stop') return;
+      stopping = true;
+      return stopped;
+    },
+  });
+  for (const name of ['db', 'web']) assert.equal((await run(world, sized(name, 3_000))).status, 'success');
+  const [failover] = world.submit([
+    { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' },
+  ]);
+  await settle(world, () => stopping);
+  const refused = await run(world, start('web'));
+  assert.equal(refused.status, 'error');
+  assert.match(refused.result, /web has no room where it is/);
+  release();
+  await settle(world, () => ended(world, failover!));
+  assert.equal(world.job(failover!).status, 'success');
+});
+
+test('a leader that has not heard a node yet waits for its first word before a guest goes there', async () => {
+  for (const template of ['mirror', 'sharedfile'] as const) {
+    const world = createFakeWorld();
+    world.addInstance('db', { template });
+    lead(world, 2);
+    assert.equal((await run(world, sized('db', 5_000))).status, 'success');
+    const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' };
+    world.silent.add(node_uuid(2));
+    assert.match((await run(world, failover)).result, /node n2 has not been heard of lately/);
+    const [id] = world.submit([failover]);
+    await settle(world, () => world.job(id!).status === 'running');
+    world.advance(1_000);
+    world.silent.delete(node_uuid(2));
+    await settle(world, () => ended(world, id!));
+    assert.match(
+      JSON.stringify(world.job(id!).ops[0]!.result),
+      /needs 5000 MiB of memory, has 4096 MiB free/,
+    );
+    assert.equal(world.state.list('instances')[0]!.owner.node, node_uuid(1));
+  }
+});
+
+test('a job that waits for a node goes on with its report, without any time passing', async () => {
+  const world = createFakeWorld();
+  world.addInstance('db');
+  const engine = lead(world, 2);
+  world.silent.add(node_uuid(2));
+  const [id = 0] = world.submit([{ OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' }]);
+  await assert.rejects(settle(world, () => ended(world, id), 1_000));
+  world.silent.delete(node_uuid(2));
+  engine.nodesChanged();
+  for (let turn = 0; turn < 1_000 && !ended(world, id); turn++) await setImmediate();
+  assert.equal(world.job(id).status, 'success');
+});
+
+test('a leader that has heard nobody yet places a new instance when it has', async () => {
+  const world = createFakeWorld();
+  for (const { uuid } of world.state.list('nodes')) world.silent.add(uuid);
+  lead(world, 2);
+  const [id = 0] = world.submit([
+    {
+      ...{ OP_ID: 'OP_INSTANCE_CREATE', instance_name: 'web', mode: 'create', no_install: true },
+      ...{ disk_template: 'diskless', disks: [], nics: [] },
+    },
+  ]);
+  await assert.rejects(settle(world, () => ended(world, id), 1_000));
+  world.silent.clear();
+  await settle(world, () => ended(world, id), 1_000);
+  assert.equal(world.job(id).status, 'success');
+});
