@@ -8,9 +8,9 @@ import { known_levels } from '../src/config/levels.ts';
 import { parseDocument } from '../src/ganeti/document.ts';
 import { planImport } from '../src/ganeti/import-plan.ts';
 import { ganetiDocument } from '../src/ganeti/test-document.ts';
-import { connectApi } from '../src/node/api-client.ts';
-import type { JoinAnswer } from '../src/node/join-server.ts';
-import { parseJoinToken } from '../src/node/join-token.ts';
+import { connectApi } from '../src/node/api/api-client.ts';
+import type { JoinAnswer } from '../src/node/membership/join-server.ts';
+import { parseJoinToken } from '../src/node/membership/join-token.ts';
 import { createMesh } from '../src/node/mesh/libp2p-mesh.ts';
 import { nowMs, until } from './clock.ts';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { packageRoot } from '../cli/lab/host.ts';
 import type { LabNode } from '../cli/lab/lab.ts';
-import { type ApiClient, connectApi } from '../src/node/api-client.ts';
+import { type ApiClient, connectApi } from '../src/node/api/api-client.ts';
 import { nowMs } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
 import { fill } from './fill.ts';

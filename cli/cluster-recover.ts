@@ -3,8 +3,8 @@
  * known of the loss and what may come of it, and goes on only when the cluster's name was typed.
  */
 import type { Command } from 'commander';
-import { ApiCallError } from '../src/node/api-client.ts';
-import type { AgentStatus, RecoverLook } from '../src/node/api-types.ts';
+import { ApiCallError } from '../src/node/api/api-client.ts';
+import type { AgentStatus, RecoverLook } from '../src/node/api/api-types.ts';
 import { CliError, exit_status } from './exit-status.ts';
 import type { Wrap } from './register.ts';
 import type { Session } from './session.ts';

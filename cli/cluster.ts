@@ -1,7 +1,7 @@
 /** `skein cluster`: its founding, its parameters, its health and its end. */
 import type { Job, OpInput } from '../src/config/model.ts';
-import { ApiCallError } from '../src/node/api-client.ts';
-import { type ClusterInitParams, default_host_settings } from '../src/node/api-types.ts';
+import { ApiCallError } from '../src/node/api/api-client.ts';
+import { type ClusterInitParams, default_host_settings } from '../src/node/api/api-types.ts';
 import { type BalanceOptions, balanceCommand, balancingChange, describeBalance } from './cluster-balance.ts';
 import { type CapacityOptions, capacity } from './cluster-capacity.ts';
 import { registerConf } from './cluster-conf.ts';

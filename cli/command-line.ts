@@ -3,8 +3,8 @@
  * command), and turns every error into one line what was wrong, one line what to try, and an exit status.
  */
 import { Command, CommanderError } from 'commander';
-import { ApiCallError } from '../src/node/api-client.ts';
-import { version } from '../src/node/version.ts';
+import { ApiCallError } from '../src/node/api/api-client.ts';
+import { version } from '../src/node/host/version.ts';
 import { expectCommand } from './asked-command.ts';
 import { adviceOfCode, CliError, exit_status, exitOfCode } from './exit-status.ts';
 import type { Action, Register, Wrap } from './register.ts';

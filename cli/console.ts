@@ -5,7 +5,7 @@
 import { isIP } from 'node:net';
 import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
-import type { ConsoleData } from '../src/node/api-types.ts';
+import type { ConsoleData } from '../src/node/api/api-types.ts';
 import { shellWord } from '../src/text/escape.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Wrap } from './register.ts';

@@ -1,5 +1,5 @@
 /** `skein ha`: high availability as a whole; for work on the network it can be disarmed for a while. */
-import type { HaStatus } from '../src/node/api-types.ts';
+import type { HaStatus } from '../src/node/api/api-types.ts';
 import { confirm } from './confirm.ts';
 import type { Register } from './register.ts';
 import { parseDuration } from './sizes.ts';

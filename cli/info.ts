@@ -1,5 +1,5 @@
 /** The info command of every resource: each row in full. */
-import type { QueryKind } from '../src/node/api-types.ts';
+import type { QueryKind } from '../src/node/api/api-types.ts';
 import { dumpLines } from './dump.ts';
 import { CliError, usageError } from './exit-status.ts';
 import { formatTime, type Row } from './fields.ts';

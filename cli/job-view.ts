@@ -4,8 +4,8 @@
  */
 
 import type { Job } from '../src/config/model.ts';
-import { ApiCallError } from '../src/node/api-client.ts';
-import type { JobEvent } from '../src/node/api-types.ts';
+import { ApiCallError } from '../src/node/api/api-client.ts';
+import type { JobEvent } from '../src/node/api/api-types.ts';
 import { printable } from '../src/text/escape.ts';
 import { CliError, type ExitStatus, exit_status } from './exit-status.ts';
 import { ctime } from './ganeti/ctime.ts';

@@ -1,6 +1,6 @@
 /** `skein logs`: an agent's log as readable lines. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ApiMethods } from '../src/node/api-types.ts';
+import type { ApiMethods } from '../src/node/api/api-types.ts';
 import { parseWhole } from './key-values.ts';
 import type { Register } from './register.ts';
 import type { Session } from './session.ts';

@@ -1,6 +1,6 @@
 /** `list-storage`, `modify-storage`, `repair-storage` and `volumes` of nodes, as gnt-node's. */
 import type { Command } from 'commander';
-import type { FieldDefinition } from '../src/node/api-types.ts';
+import type { FieldDefinition } from '../src/node/api/api-types.ts';
 import { exit_status, usageError } from './exit-status.ts';
 import { formatCell } from './fields.ts';
 import { parseYesNo } from './key-values.ts';

@@ -1,6 +1,6 @@
 /** `skein node vouch-off`: an operator's word that a silent host is off, asked for twice. */
 import type { Command } from 'commander';
-import type { ApiMethods } from '../src/node/api-types.ts';
+import type { ApiMethods } from '../src/node/api/api-types.ts';
 import { confirm } from './confirm.ts';
 import { type ExitStatus, exit_status } from './exit-status.ts';
 import type { Session } from './session.ts';

@@ -1,5 +1,5 @@
 /** `skein raft`: the consensus group itself; who votes and why, and handing on the lead. */
-import type { RaftStatus } from '../src/node/api-types.ts';
+import type { RaftStatus } from '../src/node/api/api-types.ts';
 import type { Register } from './register.ts';
 import { formatTable } from './table.ts';
 

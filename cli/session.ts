@@ -1,8 +1,8 @@
 /**
  * What a command works with: the terminal, the global options, and a connection to the agent made when first needed.
  */
-import { ApiCallError, type ApiClient, type CallOptions, connectApi } from '../src/node/api-client.ts';
-import type { ApiMethods, QueryKind } from '../src/node/api-types.ts';
+import { ApiCallError, type ApiClient, type CallOptions, connectApi } from '../src/node/api/api-client.ts';
+import type { ApiMethods, QueryKind } from '../src/node/api/api-types.ts';
 import { CliError } from './exit-status.ts';
 import type { Row } from './fields.ts';
 import { locateAgent } from './locate-agent.ts';

@@ -1,5 +1,5 @@
 /** `skein status`: what this host’s agent knows of itself, with or without a quorum. */
-import type { AgentStatus } from '../src/node/api-types.ts';
+import type { AgentStatus } from '../src/node/api/api-types.ts';
 import { type ExitStatus, exit_status } from './exit-status.ts';
 import type { Register } from './register.ts';
 

@@ -1,7 +1,7 @@
 /** `skein tag`: tags of the cluster, of groups, nodes, instances and networks. */
 import type { Command } from 'commander';
 import type { TagKind } from '../src/config/commands.ts';
-import type { QueryKind } from '../src/node/api-types.ts';
+import type { QueryKind } from '../src/node/api/api-types.ts';
 import { decodeStream, filledLines } from '../src/text/decode.ts';
 import { input_limits } from '../src/text/input-limits.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from './exit-status.ts';

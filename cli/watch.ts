@@ -1,6 +1,6 @@
 /** `skein watch`: events of the cluster as they happen, over new connections when one breaks. */
-import { ApiCallError } from '../src/node/api-client.ts';
-import type { ClusterEvent } from '../src/node/api-types.ts';
+import { ApiCallError } from '../src/node/api/api-client.ts';
+import type { ClusterEvent } from '../src/node/api/api-types.ts';
 import { usageError } from './exit-status.ts';
 import { formatTime } from './fields.ts';
 import { parseWhole } from './key-values.ts';

@@ -47,11 +47,11 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   {
     folder: 'cli/',
     may: [
-      all('src/node/api-types.ts'),
+      all('src/node/api/api-types.ts'),
       all('src/placement/'),
       all('src/ganeti/'),
-      all('src/node/api-client.ts'),
-      all('src/node/version.ts'),
+      all('src/node/api/api-client.ts'),
+      all('src/node/host/version.ts'),
       all('src/drivers/host/host-check.ts'),
       typesOf('src/config/'),
       all('sim/history/'),

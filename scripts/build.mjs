@@ -75,7 +75,7 @@ const bundles = [
     banner: { js: require_banner },
   },
   {
-    entry: 'src/node/placement-thread.ts',
+    entry: 'src/node/leader/placement-thread.ts',
     out: 'placement-thread.mjs',
     format: 'esm',
     minify: true,

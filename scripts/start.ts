@@ -12,8 +12,8 @@ import { labDown } from '../cli/lab/down.ts';
 import { labCut, labPowerOff } from '../cli/lab/faults.ts';
 import { hostArgv } from '../cli/lab/host.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
-import { connectApi } from '../src/node/api-client.ts';
-import type { AgentStatus } from '../src/node/api-types.ts';
+import { connectApi } from '../src/node/api/api-client.ts';
+import type { AgentStatus } from '../src/node/api/api-types.ts';
 import { installPackages, missingPackages } from './packages.ts';
 
 const { values } = parseArgs({

@@ -3,7 +3,7 @@
  * `skein instance`, `skein node`, … under its own name, and beside them what Ganeti has and Skein calls otherwise.
  */
 import { type Command, Option } from 'commander';
-import { ganeti_version } from '../../src/node/api-types.ts';
+import { ganeti_version } from '../../src/node/api/api-types.ts';
 import { expectCommand } from '../asked-command.ts';
 import type { Group } from '../command-line.ts';
 import { usageError } from '../exit-status.ts';

@@ -16,8 +16,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { connectApi } from '../../src/node/api-client.ts';
-import type { AgentStatus } from '../../src/node/api-types.ts';
+import { connectApi } from '../../src/node/api/api-client.ts';
+import type { AgentStatus } from '../../src/node/api/api-types.ts';
 import { CliError } from '../exit-status.ts';
 import {
   cgroupDirs,

@@ -5,8 +5,8 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { SpecRange } from '../../src/config/model.ts';
-import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api-client.ts';
-import type { ApiMethods, ClusterInitParams } from '../../src/node/api-types.ts';
+import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/api-client.ts';
+import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';
 import { CliError, usageError } from '../exit-status.ts';
 import { packageRoot, startHost, waitForAgent } from './host.ts';
 import {

@@ -1,7 +1,7 @@
 /** State of a lab's hosts: what was done to them, which processes they have, what their agents say. */
 
-import { ApiCallError } from '../../src/node/api-client.ts';
-import type { AgentStatus } from '../../src/node/api-types.ts';
+import { ApiCallError } from '../../src/node/api/api-client.ts';
+import type { AgentStatus } from '../../src/node/api/api-types.ts';
 import type { Session } from '../session.ts';
 import { type Column, formatTable } from '../table.ts';
 import { agentStatus, hostProcesses } from './host.ts';

@@ -22,8 +22,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { nodeVersionWarning } from '../../src/node/node-version.ts';
-import { version } from '../../src/node/version.ts';
+import { nodeVersionWarning } from '../../src/node/host/node-version.ts';
+import { version } from '../../src/node/host/version.ts';
 import { manPages } from './man-pages.ts';
 
 interface Manifest {

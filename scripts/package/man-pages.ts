@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { createProgram, registerGroups } from '../../cli/command-line.ts';
 import { processTerminal } from '../../cli/terminal.ts';
-import { version } from '../../src/node/version.ts';
+import { version } from '../../src/node/host/version.ts';
 
 /** Text that roff prints as it is. */
 function text(plain: string): string {

@@ -6,7 +6,7 @@
 import type { SimCluster } from './cluster.ts';
 
 const answer_ms = 30_000;
-/** Words of src/node/instance-why.ts for what keeps an instance from being started on another node. */
+/** Words of src/node/api/instance-why.ts for what keeps an instance from being started on another node. */
 const reasons = [
   /^not guarded: /,
   /^its disks .* are on its node alone/,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accept, instanceAdd, node, stateWith, three_nodes } from '../../src/config/testing/fixtures.ts';
 import { proposal_limits } from '../../src/consensus/replica/waiting-proposals.ts';
-import { whyLines } from '../../src/node/instance-why.ts';
+import { whyLines } from '../../src/node/api/instance-why.ts';
 import type { Member } from '../../src/node/member.ts';
 import { mesh_limits } from '../../src/node/mesh/limits.ts';
 import { unexplained } from './explained.ts';

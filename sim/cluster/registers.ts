@@ -42,7 +42,7 @@ const cas_share = 0.35;
 const hurry = 0.5;
 const hurry_ms = 30;
 
-/** Codes of the API that promise that nothing was done (src/node/leader-client.ts, api-server.ts). */
+/** Codes of the API that promise that nothing was done (src/node/leader/leader-client.ts, api-server.ts). */
 const not_done: ReadonlySet<string> = new Set(['no-quorum', 'no-cluster', 'refused']);
 
 type Answer =

@@ -1,6 +1,6 @@
 /** The model's agents: they renew, pause, kill, resume and start, each check and its act in one moment. For tests. */
 
-import type { LeaseGrant, LeaseRenewal } from '../../src/node/ha-types.ts';
+import type { LeaseGrant, LeaseRenewal } from '../../src/node/ha/ha-types.ts';
 import { leaseIsLive, nextLease } from '../../src/node/keeper/fence-action.ts';
 import { stageOf, startRefusal, takeGrant } from '../../src/node/lease/node-lease.ts';
 import { endGuest, settle, tell } from './keeper.ts';

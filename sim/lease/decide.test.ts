@@ -11,8 +11,8 @@ import {
   observe,
   retryDelayMs,
 } from '../../src/node/ha/decide.ts';
+import type { HeardNode } from '../../src/node/ha/ha-types.ts';
 import { lossesToLift } from '../../src/node/ha/lift-brake.ts';
-import type { HeardNode } from '../../src/node/ha-types.ts';
 import type { LiveNode } from '../../src/ops/types.ts';
 import { type ModelState, model_ha, toCluster, toInstances, toNodes } from './state.ts';
 

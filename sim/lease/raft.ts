@@ -4,7 +4,7 @@
  */
 
 import { no_memory } from '../../src/node/ha/observe.ts';
-import { GrantDesk } from '../../src/node/lease/grant-desk.ts';
+import { GrantDesk } from '../../src/node/lease/grant-queue.ts';
 import { applyEntry, type ModelEntry, model_ha } from './state.ts';
 import type { Host, Lead, World } from './world.ts';
 

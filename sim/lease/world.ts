@@ -4,9 +4,9 @@
  */
 
 import type { HaMemory } from '../../src/node/ha/observe.ts';
-import type { RunEvent } from '../../src/node/ha/oracle.ts';
+import type { RunEvent } from '../../src/node/ha/testing/oracle.ts';
 import { type FenceLease, no_lease } from '../../src/node/keeper/fence-action.ts';
-import type { GrantDesk } from '../../src/node/lease/grant-desk.ts';
+import type { GrantDesk } from '../../src/node/lease/grant-queue.ts';
 import { type NodeLeaseMemory, no_node_lease } from '../../src/node/lease/node-lease.ts';
 import { Queue, randomFrom } from './queue.ts';
 import type { ModelEntry, ModelState } from './state.ts';

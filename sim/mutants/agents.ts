@@ -9,12 +9,12 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'if (!stands) await limited(deps.hold(',
         replace: 'if (!may_stop) await limited(deps.hold(',
       },
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'if (stands) await limited(deps.setPaused(',
         replace: 'if (may_stop) await limited(deps.setPaused(',
       },
@@ -114,7 +114,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/ha-loop.ts',
+        file: 'src/node/ha/ha-loop.ts',
         find: 'if (word === undefined || word.boot !== heard.boot) return;',
         replace: 'if (word !== undefined) return;\n    if (word === undefined) return;',
       },
@@ -163,12 +163,12 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: '    if (isMigrating(guest)) return;\n',
         replace: '',
       },
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: ' || !ours(guest) || isMigrating(guest)',
         replace: ' || !ours(guest)',
       },
@@ -206,7 +206,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: '!isAwaited(guest) && !isNeeded(guest)',
         replace: '!isAwaited(guest)',
       },
@@ -279,17 +279,17 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'if (!ours(guest)) return end(one,',
         replace: 'if (guest.epoch < 0) return end(one,',
       },
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'if (deps.mayStart() !== null || !ours(guest) || isMigrating(guest)) {',
         replace: 'if (deps.mayStart() !== null || isMigrating(guest)) {',
       },
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'found.filter(({ guest }) => !ours(guest) && !isAwaited(guest) && !isNeeded(guest)),',
         replace: 'found.filter(({ guest }) => guest.epoch < 0),',
       },
@@ -350,7 +350,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/lease-loop.ts',
+        file: 'src/node/lease/lease-loop.ts',
         find: '.then((grant) => take(grant as LeaseGrant, sent))',
         replace:
           '.then((grant) => {\n          const sent_at_ms = env.now_ms();\n          take({ ...(grant as LeaseGrant), sent_at_ms }, { ...sent, sent_at_ms });\n        })',
@@ -364,7 +364,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/lease-loop.ts',
+        file: 'src/node/lease/lease-loop.ts',
         find: 'cancel = env.after(deps.ha().renew_ms, () => tick(false));',
         replace: 'cancel = env.after(8 * deps.ha().renew_ms, () => tick(false));',
       },
@@ -376,7 +376,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/leader-duties.ts',
+        file: 'src/node/leader/leader-duties.ts',
         find: 'readIndex: () => replica.readIndex(),',
         replace:
           'readIndex: () => Promise.resolve({ index: replica.status().applied, term: replica.status().term }),',
@@ -421,7 +421,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/leader-client.ts',
+        file: 'src/node/leader/leader-client.ts',
         find: 'if (perhaps_done.has(code) && !options.repeat) {',
         replace: "if (perhaps_done.has(code) && code === '') {",
       },

@@ -8,7 +8,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/ha-loop.ts',
+        file: 'src/node/ha/ha-loop.ts',
         find: 'cluster && deps.votesAlone() ?',
         replace: 'false ?',
       },
@@ -20,7 +20,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/lease/grant-desk.ts',
+        file: 'src/node/lease/grant-queue.ts',
         find: 'if (boot < highest)',
         replace: 'if (false)',
       },
@@ -75,12 +75,12 @@ export const latecomer_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'deps.setPaused(guest.name, false)',
         replace: 'deps.setPaused(guest.name, true)',
       },
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'deps.mayStart() !== null || !ours(guest) || isMigrating(guest)',
         replace: '!ours(guest) || isMigrating(guest)',
       },

@@ -9,7 +9,7 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'if (!ours(guest)) return end(one,',
         replace: 'if (!isMirrored(guest) && !ours(guest)) return end(one,',
       },
@@ -210,7 +210,7 @@ export const mirror_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/guard.ts',
+        file: 'src/node/lease/guard.ts',
         find: 'jobs !== null && !writesAllCopies(state, instance, jobs)',
         replace: 'jobs !== null && !writesAllCopies(state, instance, jobs) && deps.boot < 0',
       },

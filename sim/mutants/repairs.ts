@@ -69,7 +69,7 @@ export const repair_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/ha/ailing.ts',
+        file: 'src/node/ha/degraded.ts',
         find: 'if (world.memory?.storm.on !== false) return null;',
         replace: '',
       },
@@ -82,7 +82,7 @@ export const repair_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/ha/ailing.ts',
+        file: 'src/node/ha/degraded.ts',
         find: '>= calms_until_left * calmMs(ha)',
         replace: '>= 0',
       },

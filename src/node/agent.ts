@@ -10,26 +10,30 @@ import { tooFewHosts } from '../config/ha/protected.ts';
 import { meta_key } from '../config/keys.ts';
 import { copyDurable, syncDirectory } from '../drivers/process/durable-file.ts';
 import type { AgentOptions } from './agent-options.ts';
-import { memberMethods } from './api-methods.ts';
-import { ApiFailure, type ApiHandler, startApiServer } from './api-server.ts';
-import type { AgentStatus } from './api-types.ts';
-import type { CrashPoint } from './crash-point.ts';
-import { endGuests } from './end-guests.ts';
-import { found } from './founding.ts';
-import type { Host } from './host.ts';
-import { hostCheckMethod } from './host-methods.ts';
-import { joinCluster, parseJoining } from './joining.ts';
-import type { KeeperClient } from './keeper-client.ts';
-import { parseLeave, refuseWhileKnown } from './leave-check.ts';
-import { logMethod } from './log-methods.ts';
-import type { HostDrivers } from './make-drivers.ts';
+import { memberMethods } from './api/api-methods.ts';
+import { ApiFailure, type ApiHandler, startApiServer } from './api/api-server.ts';
+import type { AgentStatus } from './api/api-types.ts';
+import { hostCheckMethod } from './api/host-methods.ts';
+import { logMethod } from './api/log-methods.ts';
+import { keepSsconf, removeSsconf } from './hooks/ssconf-files.ts';
+import type { CrashPoint } from './host/crash-point.ts';
+import type { Host } from './host/host.ts';
+import type { HostDrivers } from './host/make-drivers.ts';
+import { nodeVersionWarning } from './host/node-version.ts';
+import type { Env } from './host/real-env.ts';
+import { within } from './host/within.ts';
+import type { KeeperClient } from './keeper/keeper-client.ts';
+import { checkRelease } from './lease/release-check.ts';
+import { startWhoServer, type WhoServer, who_port } from './lease/who-server.ts';
 import { type Member, startMember } from './member.ts';
-import { type MemberFile, readMemberFile, removeMemberFile } from './member-file.ts';
-import { nodeVersionWarning } from './node-version.ts';
-import { ownAddresses } from './own-address.ts';
+import { found } from './membership/bootstrap.ts';
+import { endGuests } from './membership/end-guests.ts';
+import { joinCluster, parseJoining } from './membership/joining.ts';
+import { parseLeave, refuseWhileKnown } from './membership/leave-check.ts';
+import { type MemberFile, readMemberFile, removeMemberFile } from './membership/member-file.ts';
+import { ownAddresses } from './membership/own-address.ts';
 import { keepAuthority } from './rapi/member-authority.ts';
 import { type Rapi, runRapi } from './rapi/rapi.ts';
-import type { Env } from './real-env.ts';
 import {
   onSuperseded,
   type RecoverApiDeps,
@@ -37,13 +41,9 @@ import {
   superseded_next,
   supersededText,
   unseenWarnings,
-} from './recover-api.ts';
-import { completePending } from './recover-store.ts';
-import { checkRelease } from './release-check.ts';
-import { keepSsconf, removeSsconf } from './ssconf-files.ts';
-import { faultWarnings } from './storage-fault.ts';
-import { startWhoServer, type WhoServer, who_port } from './who-server.ts';
-import { within } from './within.ts';
+} from './recovery/recover-api.ts';
+import { completePending } from './recovery/recover-store.ts';
+import { faultWarnings } from './store/storage-fault.ts';
 
 export interface AgentDeps {
   readonly options: AgentOptions;

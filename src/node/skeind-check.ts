@@ -3,7 +3,7 @@
  * Exits with 2 if the options are bad. With `--version` it prints the version.
  */
 import { parseAgentOptions, UsageError } from './agent-options.ts';
-import { version } from './version.ts';
+import { version } from './host/version.ts';
 
 const argv = process.argv.slice(2);
 try {

@@ -10,15 +10,20 @@ import { init, node } from '../config/testing/fixtures.ts';
 import { readJson, writeDurableJson } from '../drivers/process/durable-file.ts';
 import type { HypervisorDriver } from '../drivers/types.ts';
 import { parseAgentOptions, UsageError } from './agent-options.ts';
-import type { ClusterEvent } from './api-types.ts';
-import { endGuests } from './end-guests.ts';
-import { watchEventLoop } from './event-loop-watch.ts';
-import { createEventLog } from './events.ts';
-import { type MemberFile, readMemberFile, removeMemberFile, writeMemberFile } from './member-file.ts';
-import { nodeVersionWarning } from './node-version.ts';
-import { createRealMeasures, recordsIn } from './real-host.ts';
-import { createTestEnv } from './test-env.ts';
-import { within } from './within.ts';
+import type { ClusterEvent } from './api/api-types.ts';
+import { createEventLog } from './api/events.ts';
+import { watchEventLoop } from './host/event-loop-watch.ts';
+import { nodeVersionWarning } from './host/node-version.ts';
+import { createRealMeasures, recordsIn } from './host/real-host.ts';
+import { within } from './host/within.ts';
+import { endGuests } from './membership/end-guests.ts';
+import {
+  type MemberFile,
+  readMemberFile,
+  removeMemberFile,
+  writeMemberFile,
+} from './membership/member-file.ts';
+import { createTestEnv } from './testing/env.ts';
 
 test('an event loop that lags three times running is noticed, one long pause is not', async () => {
   const env = createTestEnv();

@@ -2,9 +2,10 @@
  * Program: a peer that is no member, with a key of its own, tries to speak to a member as one: argument 1 is the
  * member's peer id, 2 its multiaddr, 3 a directory for the key. Prints a line of JSON: what became of each attempt.
  */
-import { loadOrCreateIdentity } from '../../src/node/identity.ts';
+
+import { bootClock } from '../../src/node/host/real-env.ts';
 import { createMesh } from '../../src/node/mesh/libp2p-mesh.ts';
-import { bootClock } from '../../src/node/real-env.ts';
+import { loadOrCreateIdentity } from '../../src/node/secrets/identity.ts';
 
 const [peer_id = '', address = '', key_dir = ''] = process.argv.slice(2);
 const now_ms = bootClock();

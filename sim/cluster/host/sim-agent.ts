@@ -5,27 +5,31 @@
 import { type KnownLevels, UnknownLevel } from '../../../src/config/levels.ts';
 import { default_timing } from '../../../src/consensus/api.ts';
 import type { AgentOptions } from '../../../src/node/agent-options.ts';
-import { memberMethods } from '../../../src/node/api-methods.ts';
-import type { ApiHandler } from '../../../src/node/api-server.ts';
-import { endGuests } from '../../../src/node/end-guests.ts';
-import { fatalStatus } from '../../../src/node/fatal-error.ts';
-import { found } from '../../../src/node/founding.ts';
-import type { Host } from '../../../src/node/host.ts';
-import { joinCluster, parseJoining } from '../../../src/node/joining.ts';
-import type { KeeperClient } from '../../../src/node/keeper-client.ts';
-import type { MachineEnv } from '../../../src/node/machine.ts';
-import type { HostDrivers } from '../../../src/node/make-drivers.ts';
+import { memberMethods } from '../../../src/node/api/api-methods.ts';
+import type { ApiHandler } from '../../../src/node/api/api-server.ts';
+import { fatalStatus } from '../../../src/node/host/fatal-error.ts';
+import type { Host } from '../../../src/node/host/host.ts';
+import type { HostDrivers } from '../../../src/node/host/make-drivers.ts';
+import type { Env, LogLevel } from '../../../src/node/host/real-env.ts';
+import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
 import { type Member, startMember } from '../../../src/node/member.ts';
-import { type MemberFile, readMemberFile, removeMemberFile } from '../../../src/node/member-file.ts';
-import type { ClusterGeneration } from '../../../src/node/mesh-types.ts';
-import type { Env, LogLevel } from '../../../src/node/real-env.ts';
+import { found } from '../../../src/node/membership/bootstrap.ts';
+import { endGuests } from '../../../src/node/membership/end-guests.ts';
+import { joinCluster, parseJoining } from '../../../src/node/membership/joining.ts';
+import {
+  type MemberFile,
+  readMemberFile,
+  removeMemberFile,
+} from '../../../src/node/membership/member-file.ts';
+import type { ClusterGeneration } from '../../../src/node/mesh/mesh-types.ts';
 import {
   onSuperseded,
   type RecoverApiDeps,
   recoverMethods,
   supersededText,
-} from '../../../src/node/recover-api.ts';
-import { completePending } from '../../../src/node/recover-store.ts';
+} from '../../../src/node/recovery/recover-api.ts';
+import { completePending } from '../../../src/node/recovery/recover-store.ts';
+import type { MachineEnv } from '../../../src/node/store/machine.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { begin_wall_s, type World } from '../world.ts';
 import { decodeOnce } from './decoded.ts';

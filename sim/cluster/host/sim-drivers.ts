@@ -9,9 +9,9 @@ import {
   type OsRun,
   type TransferDriver,
 } from '../../../src/drivers/types.ts';
-import type { KeeperClient } from '../../../src/node/keeper-client.ts';
+import type { HostDrivers } from '../../../src/node/host/make-drivers.ts';
+import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
 import { guardedKeeper } from '../../../src/node/lease/guarded-keeper.ts';
-import type { HostDrivers } from '../../../src/node/make-drivers.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { writingStep } from '../oracles-programs.ts';
 import type { World } from '../world.ts';

@@ -5,12 +5,12 @@
  */
 
 import { known_levels } from '../../../src/config/levels.ts';
+import type { Env } from '../../../src/node/host/real-env.ts';
 import type { Release } from '../../../src/node/keeper/release.ts';
+import { direct_placement_service } from '../../../src/node/leader/placement-service.ts';
 import type { Member } from '../../../src/node/member.ts';
 import type { MeshCore } from '../../../src/node/mesh/mesh-core.ts';
-import { meshGeneration } from '../../../src/node/mesh-generation.ts';
-import { direct_placement_service } from '../../../src/node/placement-service.ts';
-import type { Env } from '../../../src/node/real-env.ts';
+import { meshGeneration } from '../../../src/node/mesh/mesh-generation.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib, type World } from '../world.ts';
 import { Kernel } from './kernel.ts';
@@ -443,7 +443,7 @@ export class SimHost {
     this.#mesh = null;
   }
 
-  /** The seam of src/node/host.ts, for one life of the agent. */
+  /** The seam of src/node/host/host.ts, for one life of the agent. */
   #hostOf(proc: SimProcess, env: Env): AgentHost {
     const knobs = this.#knobs;
     const { sync_ms } = this.#world.habits;

@@ -16,6 +16,7 @@ import {
   no_lease,
 } from '../../../src/node/keeper/fence-action.ts';
 import { asProof, type FenceTest, timeReset } from '../../../src/node/keeper/fence-test.ts';
+import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
 import { MasterGuard } from '../../../src/node/keeper/master-guard.ts';
 import { epochOf, isReleased, type Release } from '../../../src/node/keeper/release.ts';
 import {
@@ -25,7 +26,6 @@ import {
   type RestartState,
 } from '../../../src/node/keeper/restart-policy.ts';
 import { type Guarded, Watchdog } from '../../../src/node/keeper/watchdog.ts';
-import type { KeeperClient } from '../../../src/node/keeper-client.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';

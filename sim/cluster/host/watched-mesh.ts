@@ -3,7 +3,7 @@
  * leaders to their majority; which steps they ask of nodes; how large frames of Raft are and how many calls wait for an
  * answer, so that bounds can be kept. It looks on and changes nothing.
  */
-import type { Mesh } from '../../../src/node/mesh-types.ts';
+import type { Mesh } from '../../../src/node/mesh/mesh-types.ts';
 import type { StepKey } from '../../../src/ops/types.ts';
 import type { Grant } from '../oracles-leases.ts';
 import type { Watcher } from '../world.ts';

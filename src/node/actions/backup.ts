@@ -5,11 +5,11 @@ import type { Instance } from '../../config/model.ts';
 import { addressesOf } from '../../config/pool.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
 import type { InstanceBackup } from '../../ops/types.ts';
-import { backup_read_method, readBackup } from '../backup-read.ts';
-import { copyDiskHere, read_method, readRange } from '../disk-copy.ts';
-import { storageOf } from '../drivers.ts';
-import { diskSpecs } from '../guest-spec.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
+import { storageOf } from '../host/drivers.ts';
+import { backup_read_method, readBackup } from './backup-read.ts';
 import { copying, specOf } from './disk.ts';
+import { copyDiskHere, read_method, readRange } from './disk-copy.ts';
 import { withFencedStorage } from './fence-program.ts';
 import { type Actions, instanceOf } from './types.ts';
 

@@ -4,10 +4,10 @@
  */
 import type { Instance } from '../../config/model.ts';
 import type { PlacedDisk } from '../../ops/types.ts';
-import { storageOf } from '../drivers.ts';
-import { isKnownDisk } from '../leftovers.ts';
+import { storageOf } from '../host/drivers.ts';
 import { removeDisk } from './disk.ts';
 import { needNoGuest } from './instance.ts';
+import { isKnownDisk } from './leftovers.ts';
 import { type Actions, type ActionWorld, instanceOf } from './types.ts';
 
 const shared_template = 'sharedfile';

@@ -4,11 +4,11 @@
 
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { DiskSpec } from '../../drivers/types.ts';
-import { type CopyOptions, copyDiskHere, read_method } from '../disk-copy.ts';
-import { hypervisorOf, storageOf } from '../drivers.ts';
-import { diskSpecs } from '../guest-spec.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
+import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { compareCopies, type HashAsk, type Hasher, hash_method, hasherOf } from '../mirror/compare.ts';
 import { mirroredDisks, otherNode, resyncRate } from '../mirror/disks.ts';
+import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
 import { withFencedStorage } from './fence-program.ts';
 import type { ActionContext, Actions, ActionWorld } from './types.ts';
 

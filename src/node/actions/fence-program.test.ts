@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createTestEnv } from '../test-env.ts';
+import { createTestEnv } from '../testing/env.ts';
 import { fenceProgram } from './fence-program.ts';
 
 test('a program waits until the log is read, not for ever, and begins only if its step is open then', async () => {

@@ -4,7 +4,7 @@
  * request's leaving are one moment, as for a guest.
  */
 import type { StorageDriver } from '../../drivers/types.ts';
-import { storageOf } from '../drivers.ts';
+import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';
 
 const look_ms = 100;

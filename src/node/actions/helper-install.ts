@@ -6,7 +6,7 @@ import { fillPrivateOsParams } from '../../config/params.ts';
 import type { HelperRun, Installation } from '../../drivers/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import type { NodeVerbs } from '../../ops/types.ts';
-import { hypervisorOf } from '../drivers.ts';
+import { hypervisorOf } from '../host/drivers.ts';
 import { bootInstance, needNoGuest, osRunOf, ownDisks } from './instance.ts';
 import { type ActionContext, type ActionWorld, instanceOf } from './types.ts';
 

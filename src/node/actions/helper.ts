@@ -2,7 +2,7 @@
  * An instance that is booted from another image for the length of one step. A helper that outlives its step, since the agent
  * died, is ended by the step's undo, or when the job is over (leftovers.ts).
  */
-import { hypervisorOf } from '../drivers.ts';
+import { hypervisorOf } from '../host/drivers.ts';
 import { installByHelper } from './helper-install.ts';
 import { bootInstance, stateOfInstance } from './instance.ts';
 import { type Actions, instanceOf } from './types.ts';

@@ -4,8 +4,8 @@
  * looks at the log.
  */
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
-import { hypervisorOf } from '../drivers.ts';
-import { guestSpec } from '../guest-spec.ts';
+import { guestSpec } from '../guests/guest-spec.ts';
+import { hypervisorOf } from '../host/drivers.ts';
 import { prepareMirrors } from '../mirror/prepare.ts';
 import { diskPaths } from './instance.ts';
 import { ours } from './migration.ts';

@@ -13,7 +13,6 @@
 import { cluster_key, stepKey } from '../../config/keys.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { Progress, StepKey, VerbName } from '../../ops/types.ts';
-import type { Journal, Outcome, Undo } from '../journal.ts';
 import { describeBackup, removeBackup, restoreBackup, writeBackup } from './backup.ts';
 import { awaitCertificate, checkCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';
@@ -31,6 +30,7 @@ import {
   stopInstance,
   testSecrets,
 } from './instance.ts';
+import type { Journal, Outcome, Undo } from './journal.ts';
 import {
   arriveInstance,
   describeInstance,

@@ -10,8 +10,8 @@ import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/pa
 import type { DiskSpec, GuestDisk, Helper, HypervisorDriver, OsRun } from '../../drivers/types.ts';
 import { disksOf, secondariesOf } from '../../ops/hooks/hook-environment.ts';
 import type { NodeVerbs, PlacedDisk } from '../../ops/types.ts';
-import { hypervisorOf, storageOf } from '../drivers.ts';
-import { diskSpecs, guestSpec } from '../guest-spec.ts';
+import { diskSpecs, guestSpec } from '../guests/guest-spec.ts';
+import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { recordEven } from '../mirror/even.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { fenceProgram } from './fence-program.ts';

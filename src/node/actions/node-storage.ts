@@ -3,8 +3,8 @@ import { basename } from 'node:path';
 import { storageDirsOf } from '../../config/storage-dirs.ts';
 import { probe_file_prefix } from '../../drivers/types.ts';
 import type { NodeVerifyReport, StorageReport } from '../../ops/types.ts';
-import { storageOf } from '../drivers.ts';
-import { diskSpecs } from '../guest-spec.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
+import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';
 
 /** Asks a node whether it sees a marker file in the shared directory. */

@@ -1,5 +1,5 @@
 /** Writes an image to the first disk of an instance whose guest does not run, fenced as a restore is. */
-import { diskSpecs } from '../guest-spec.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
 import { withFencedStorage } from './fence-program.ts';
 import { needNoGuest, ownDisks } from './instance.ts';
 import { type Actions, instanceOf } from './types.ts';

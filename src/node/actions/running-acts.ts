@@ -3,7 +3,7 @@
  * act can be told to end. It never ends an act because a caller went away.
  */
 import type { Progress, StepKey, VerbName } from '../../ops/types.ts';
-import type { Outcome } from '../journal.ts';
+import type { Outcome } from './journal.ts';
 import type { ActionContext } from './types.ts';
 
 interface RunningAct {

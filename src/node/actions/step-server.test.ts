@@ -7,10 +7,10 @@ import type { StateView } from '../../config/api.ts';
 import { stepKey } from '../../config/keys.ts';
 import { cluster } from '../../config/testing/fixtures.ts';
 import type { OsDriver } from '../../drivers/types.ts';
-import { openJournal } from '../journal.ts';
-import { recordsIn } from '../real-host.ts';
-import { createTestEnv, settled, type TestEnv } from '../test-env.ts';
+import { recordsIn } from '../host/real-host.ts';
+import { createTestEnv, settled, type TestEnv } from '../testing/env.ts';
 import { createStepServer, type StepCall, type StepServer } from './index.ts';
+import { openJournal } from './journal.ts';
 import type { ActionWorld } from './types.ts';
 
 interface OpenStep {

@@ -17,8 +17,8 @@ import {
 } from '../../drivers/transfer/domain-secret.ts';
 import type { TransferDisk, TransferOptions } from '../../drivers/types.ts';
 import type { ExportTarget } from '../../ops/types.ts';
-import { storageOf } from '../drivers.ts';
-import { diskSpecs } from '../guest-spec.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
+import { storageOf } from '../host/drivers.ts';
 import { withFencedStorage } from './fence-program.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
 

@@ -5,9 +5,9 @@ import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
 import type { CertificateReport, NodeVerbs, Progress, VerbName } from '../../ops/types.ts';
-import type { Drivers } from '../drivers.ts';
-import type { Measures } from '../host.ts';
-import type { Env } from '../real-env.ts';
+import type { Drivers } from '../host/drivers.ts';
+import type { Measures } from '../host/host.ts';
+import type { Env } from '../host/real-env.ts';
 
 export interface ActionWorld {
   readonly env: Env;

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { createRealEnv } from '../real-env.ts';
+import { createRealEnv } from '../host/real-env.ts';
 import { type GateOptions, startGate } from './gate.ts';
 import type { Address } from './replica-server.ts';
 import { tlsIdentity } from './tls-identity.ts';

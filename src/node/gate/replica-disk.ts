@@ -4,8 +4,8 @@
  * any more; so no old write lands on a newer one.
  */
 import type { TLSSocket } from 'node:tls';
-import type { Env } from '../real-env.ts';
-import { within } from '../within.ts';
+import type { Env } from '../host/real-env.ts';
+import { within } from '../host/within.ts';
 import { CommandError, type Event, type ReplicaSpec } from './control-protocol.ts';
 import { ExportSession, type OpenExport, openExport } from './export-session.ts';
 import { gate_limits } from './limits.ts';

@@ -3,9 +3,9 @@
  * the link is handed out only after the replica took exactly this disk, epoch and size.
  */
 import { connect, type TLSSocket } from 'node:tls';
+import type { Env } from '../host/real-env.ts';
 import type { Backoff } from '../mesh/backoff.ts';
 import { deadlineSignal } from '../mesh/deadline.ts';
-import type { Env } from '../real-env.ts';
 import type { PrimarySpec } from './control-protocol.ts';
 import { gate_limits } from './limits.ts';
 import { preambleOf, type Refusal, readAnswer } from './preamble.ts';

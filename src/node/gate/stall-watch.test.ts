@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { createTestEnv } from '../test-env.ts';
+import { createTestEnv } from '../testing/env.ts';
 import { StallWatch } from './stall-watch.ts';
 
 function setUp() {

@@ -6,8 +6,8 @@
 import { byUuid } from '../../config/by-uuid.ts';
 import type { Disk, Instance, Job } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import type { HaView } from '../ha-types.ts';
 import { evidenceFor, isWell } from './evidence.ts';
+import type { HaView } from './ha-types.ts';
 
 /** A guest that ended again within this time was not repaired. */
 export const stable_ms = 60_000;

@@ -12,9 +12,9 @@ import { waitsForHost } from '../../config/ha/waits-for-host.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import type { Evidence, Instance, Node } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';
-import type { HaAction, HaView } from '../ha-types.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { evidenceFor, evidenceOn, isSuspect, isWell } from './evidence.ts';
+import type { HaAction, HaView } from './ha-types.ts';
 import { calmMs, no_memory, observe } from './observe.ts';
 import type { HaWorld } from './world.ts';
 

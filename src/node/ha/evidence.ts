@@ -6,8 +6,8 @@ import { byUuid } from '../../config/by-uuid.ts';
 import { type HeldLease, horizonMs } from '../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../config/ha/fencing.ts';
 import type { Evidence, HaParams, Instance, Node } from '../../config/model.ts';
-import type { HaView, HeardNode } from '../ha-types.ts';
 import { suspect_at } from '../lease/node-lease.ts';
+import type { HaView, HeardNode } from './ha-types.ts';
 
 export type EvidenceView = Pick<
   HaView,

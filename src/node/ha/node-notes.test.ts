@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
 import { accept, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import { createEventLog } from '../events.ts';
-import { createHaLoop } from '../ha-loop.ts';
-import { createTestEnv } from '../test-env.ts';
+import { createEventLog } from '../api/events.ts';
+import { createTestEnv } from '../testing/env.ts';
+import { createHaLoop } from './ha-loop.ts';
 
 /** A leader's loop. @param hangs notes are never applied */
 function lead(hangs = false) {

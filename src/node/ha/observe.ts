@@ -2,8 +2,9 @@
  * What the leader must remember between two decisions: since when each node is silent or calm, and whether the storm
  * brake is on (docs/ha.md, "Repair"). Pure: (memory, view) → memory. A new leader starts from nothing.
  */
-import type { HaView } from '../ha-types.ts';
+
 import { isSuspect } from './evidence.ts';
+import type { HaView } from './ha-types.ts';
 
 export interface HaMemory {
   readonly suspect_since_ms: ReadonlyMap<string, number>;

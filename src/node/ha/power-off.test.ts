@@ -6,7 +6,7 @@ import { default_ha } from '../../config/defaults.ts';
 import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import type { HaParams, Instance, Node } from '../../config/model.ts';
 import { cluster, group, instanceAdd, node, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import { createTestEnv, settled } from '../test-env.ts';
+import { createTestEnv, settled } from '../testing/env.ts';
 import { no_memory } from './observe.ts';
 import { createPowerOff, unfreeable, type Wanted } from './power-off.ts';
 import type { HaWorld } from './world.ts';

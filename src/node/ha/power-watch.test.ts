@@ -1,7 +1,7 @@
 /** Asking whether silent nodes have power, and what an answer is worth. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createTestEnv, settled } from '../test-env.ts';
+import { createTestEnv, settled } from '../testing/env.ts';
 import { createPowerWatch, type SilentNode } from './power-watch.ts';
 
 const silent = (name: string, changes: Partial<SilentNode> = {}): SilentNode => ({

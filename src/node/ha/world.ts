@@ -3,7 +3,7 @@
  * remembers of this term.
  */
 import type { Cluster, Disk, NodeGroup } from '../../config/model.ts';
-import type { HaView } from '../ha-types.ts';
+import type { HaView } from './ha-types.ts';
 import type { HaMemory } from './observe.ts';
 
 export interface HaWorld extends HaView {

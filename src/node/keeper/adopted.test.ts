@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from '../../drivers/process/run-command.ts';
 import { bootTimeMs } from './boot-clock.ts';
-import { isDead, KeeperHarness, until } from './keeper-harness.ts';
+import { isDead, KeeperHarness, until } from './testing/keeper-harness.ts';
 
 test('a program begins only under a lease, and ends with it, the agent or the keeper, its children too', async (t) => {
   const harness = await KeeperHarness.start();

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { AgentProcess, agent_start_timeout_ms } from './agent-process.ts';
 import { agent_timeout_ms } from './fence-action.ts';
-import { until } from './keeper-harness.ts';
+import { until } from './testing/keeper-harness.ts';
 
 function setUp(script: string) {
   const clock = { now_ms: 1000 };

@@ -19,8 +19,8 @@ import {
   sweepGroups,
   thawGroup,
 } from './freezer.ts';
-import { isDead, until } from './keeper-harness.ts';
 import { procStat } from './proc-stat.ts';
+import { isDead, until } from './testing/keeper-harness.ts';
 
 const data_dir = `/freezer-test-${process.pid}`;
 

@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { MasterIpParams } from '../../drivers/types.ts';
-import { connectKeeper, type KeeperClient } from '../keeper-client.ts';
 import { detectFreezer } from './freezer.ts';
 import { Keeper } from './keeper.ts';
+import { connectKeeper, type KeeperClient } from './keeper-client.ts';
 import { beginBoot, readKeeperFile } from './keeper-file.ts';
-import { isDead, relay } from './keeper-harness.ts';
+import { isDead, relay } from './testing/keeper-harness.ts';
 
 const address: MasterIpParams = { netdev: 'lo', ip: '192.0.2.9', netmask: 32, family: 4, script: '' };
 

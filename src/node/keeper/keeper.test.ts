@@ -15,8 +15,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { bootTimeMs } from './boot-clock.ts';
-import { isDead, KeeperHarness, until } from './keeper-harness.ts';
 import { procStat } from './proc-stat.ts';
+import { isDead, KeeperHarness, until } from './testing/keeper-harness.ts';
 
 async function withKeeper(body: (harness: KeeperHarness) => Promise<void>): Promise<void> {
   const harness = await KeeperHarness.start();

@@ -5,7 +5,6 @@
  */
 import { dirname } from 'node:path';
 import type { KeptProcess, MasterIpDriver, ProcessSpec } from '../../drivers/types.ts';
-import { keeper_protocol_version, keeper_revision } from '../keeper-protocol.ts';
 import { AgentProcess } from './agent-process.ts';
 import {
   agentPatienceMs,
@@ -19,6 +18,7 @@ import {
 import { type FenceTest, runFenceTest } from './fence-test.ts';
 import { type Freezer, removeFreezer } from './freezer.ts';
 import { type KeeperFile, saveKeeperFile } from './keeper-file.ts';
+import { keeper_protocol_version, keeper_revision } from './keeper-protocol.ts';
 import { MasterGuard } from './master-guard.ts';
 import { parseKeeperInput } from './parse-input.ts';
 import { type ProcessExit, ProcessTable } from './process-table.ts';

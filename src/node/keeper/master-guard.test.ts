@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MasterIpParams } from '../../drivers/types.ts';
-import { until } from './keeper-harness.ts';
 import { MasterGuard } from './master-guard.ts';
+import { until } from './testing/keeper-harness.ts';
 
 const address: MasterIpParams = { netdev: 'eth0', ip: '192.0.2.1', netmask: 24, family: 4, script: '' };
 

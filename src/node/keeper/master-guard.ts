@@ -4,7 +4,7 @@
  * the next keeper. It never starts the address, and it does not stop trying until the address is gone.
  */
 import type { MasterIpDriver, MasterIpParams } from '../../drivers/types.ts';
-import { within } from '../within.ts';
+import { within } from '../host/within.ts';
 import { max_ahead_ms } from './fence-action.ts';
 
 export interface MasterGuardOptions {

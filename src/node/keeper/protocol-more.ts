@@ -3,7 +3,7 @@
  * the keeper's disk before the address is started, and a withdrawn pause known before a guest is resumed.
  */
 import type { MasterIpParams } from '../../drivers/types.ts';
-import type { FromKeeper, ToKeeper } from '../keeper-protocol.ts';
+import type { FromKeeper, ToKeeper } from './keeper-protocol.ts';
 import type { Released } from './release.ts';
 
 /** Answered once every earlier line has taken effect, a release of the master address under way included. */

@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { accept, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import { loadOrCreateIdentity } from '../identity.ts';
-import { checkRelease } from '../release-check.ts';
+import { checkRelease } from '../lease/release-check.ts';
+import { loadOrCreateIdentity } from '../secrets/identity.ts';
 import { bootTimeMs } from './boot-clock.ts';
-import { KeeperHarness, until } from './keeper-harness.ts';
 import { flushDisks, type SignedRelease, sharedMounts, signRelease, tellRelease } from './release.ts';
+import { KeeperHarness, until } from './testing/keeper-harness.ts';
 
 test('what a host has signed counts for its own node, and for no other', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'release-'));

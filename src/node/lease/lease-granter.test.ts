@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { default_ha } from '../../config/defaults.ts';
 import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import type { HaParams } from '../../config/model.ts';
-import type { LeaseRenewal } from '../ha-types.ts';
+import type { LeaseRenewal } from '../ha/ha-types.ts';
 import { createLeaseGranter, LeaseRefused } from './lease-granter.ts';
 
 function setUp() {

@@ -6,8 +6,8 @@
  */
 import type { HaParams } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha-types.ts';
-import { GrantDesk } from './grant-desk.ts';
+import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
+import { GrantDesk } from './grant-queue.ts';
 
 export interface LeaseGranterPorts {
   /** Boot-time clock. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { LeaseGrant } from '../ha-types.ts';
+import type { LeaseGrant } from '../ha/ha-types.ts';
 import {
   createNodeLease,
   leaseTransition,

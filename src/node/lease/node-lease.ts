@@ -3,7 +3,7 @@
  * Guarantees: the lease is counted from the sending of a renewal, never from a reply's arrival; a late grant of an
  * older renewal or term changes nothing. It must never say that something may start on an index not yet applied here.
  */
-import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha-types.ts';
+import type { LeaseGrant, LeaseRenewal, LeaseStage, LeaseState } from '../ha/ha-types.ts';
 
 /** Fractions of L since the last granted renewal was sent. */
 export const suspect_at = 0.3;

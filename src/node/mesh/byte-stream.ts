@@ -3,10 +3,11 @@
  * flow control from end to end: a reader that pauses holds the writer back, whose `write` then says so. A writer that
  * goes on regardless loses the stream, not the agent its memory.
  */
-import { type ByteStream, RpcError } from '../mesh-types.ts';
+
 import type { CarrierStream, MeshEnv } from './carrier.ts';
 import { FrameChannel } from './frame-channel.ts';
 import { mesh_limits } from './limits.ts';
+import { type ByteStream, RpcError } from './mesh-types.ts';
 import { decodeWire, encodeWire, errorText } from './wire.ts';
 
 /** What the mesh's byte streams are besides {@link ByteStream}. */

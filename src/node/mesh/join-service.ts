@@ -3,7 +3,7 @@
  * address and minute, and only while somebody holds an open token. What is in the request is judged by the handler;
  * this file only makes sure that asking is cheap to refuse.
  */
-import { RpcError } from '../mesh-types.ts';
+
 import {
   type Carrier,
   type CarrierConnection,
@@ -14,6 +14,7 @@ import {
 import { deadlineSignal, within } from './deadline.ts';
 import { FrameChannel } from './frame-channel.ts';
 import { join_protocol, mesh_limits } from './limits.ts';
+import { RpcError } from './mesh-types.ts';
 import { decodeWire, encodeWire, errorText } from './wire.ts';
 
 export type JoinHandler = (peer_id: string, request: unknown) => Promise<unknown>;

@@ -7,14 +7,14 @@ import { afterEach, describe, it } from 'node:test';
 import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import type { Mesh } from '../mesh-types.ts';
 import type { Carrier, CarrierConnection, CarrierStream } from './carrier.ts';
 import { joinFrames } from './frame-reader.ts';
 import { createLibp2pCarrier } from './libp2p-carrier.ts';
 import { createMesh } from './libp2p-mesh.ts';
 import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
+import type { Mesh } from './mesh-types.ts';
 import { encodeRpcFrame, first_generation } from './rpc-frame.ts';
-import { connectAll, peerOf, testEnv, until } from './test-env.ts';
+import { connectAll, peerOf, testEnv, until } from './testing/env.ts';
 
 const any_port = '/ip4/127.0.0.1/tcp/0';
 const cleanups: (() => unknown)[] = [];
@@ -71,7 +71,7 @@ const hello = (generation: number) =>
 const child_program = `
 import { privateKeyFromProtobuf } from '@libp2p/crypto/keys';
 import { createMesh } from ${JSON.stringify(new URL('./libp2p-mesh.ts', import.meta.url).href)};
-import { testEnv } from ${JSON.stringify(new URL('./test-env.ts', import.meta.url).href)};
+import { testEnv } from ${JSON.stringify(new URL('./testing/env.ts', import.meta.url).href)};
 const { key, member, peers, listen, generation } = JSON.parse(process.argv[1]);
 const private_key = privateKeyFromProtobuf(Buffer.from(key, 'base64'));
 const mesh = await createMesh({ private_key, self_member: member, listen: [listen], env: testEnv(), generation });

@@ -1,8 +1,8 @@
 import { generateKeyPair } from '@libp2p/crypto/keys';
-import type { Mesh } from '../mesh-types.ts';
-import { testMeshCompliance } from './compliance.ts';
 import { createMesh } from './libp2p-mesh.ts';
-import { testEnv } from './test-env.ts';
+import type { Mesh } from './mesh-types.ts';
+import { testMeshCompliance } from './testing/compliance.ts';
+import { testEnv } from './testing/env.ts';
 
 testMeshCompliance('libp2p', () => {
   const made: Mesh[] = [];

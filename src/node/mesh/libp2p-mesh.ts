@@ -1,9 +1,9 @@
 /** The mesh over libp2p: what the agent runs. */
 import type { PrivateKey } from '@libp2p/interface';
-import type { Mesh, MeshCluster } from '../mesh-types.ts';
 import type { MeshEnv } from './carrier.ts';
 import { createLibp2pCarrier } from './libp2p-carrier.ts';
 import { MeshCore } from './mesh-core.ts';
+import type { Mesh, MeshCluster } from './mesh-types.ts';
 
 export interface CreateMeshOptions {
   /** From `loadOrCreateIdentity`. */

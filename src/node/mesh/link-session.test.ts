@@ -1,7 +1,7 @@
 /** One stream of a connection that takes nothing, while the other goes on: scripted streams, time by hand. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createTestEnv, settled } from '../test-env.ts';
+import { createTestEnv, settled } from '../testing/env.ts';
 import type { CarrierConnection, CarrierStream } from './carrier.ts';
 import { joinFrames } from './frame-reader.ts';
 import { mesh_limits, mesh_version } from './limits.ts';

@@ -5,10 +5,11 @@
  * although something waits for it: the rpc stream may go on answering meanwhile. A peer of another generation of the cluster is
  * *refused*: both hear each other's greeting, and nothing else.
  */
-import type { ClusterGeneration, MeshCluster, RpcHandler } from '../mesh-types.ts';
+
 import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
 import { FrameChannel } from './frame-channel.ts';
 import { mesh_limits, mesh_version } from './limits.ts';
+import type { ClusterGeneration, MeshCluster, RpcHandler } from './mesh-types.ts';
 import { RpcSession } from './rpc-session.ts';
 
 export interface LinkSessionParts {

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';
-import { createMemoryNetwork, type MemoryNetwork } from './memory-mesh.ts';
 import type { MeshCore } from './mesh-core.ts';
-import { peerOf } from './test-env.ts';
+import { peerOf } from './testing/env.ts';
+import { createMemoryNetwork, type MemoryNetwork } from './testing/memory-mesh.ts';
 
 /** Timers in order of time, then of making; between them all promises settle. */
 class VirtualTime {

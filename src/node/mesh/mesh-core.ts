@@ -4,14 +4,6 @@
  * member is reported up only while both its streams are open, and down at once when either is gone.
  */
 import type { Transport } from '../../consensus/types.ts';
-import {
-  type ByteStream,
-  type Mesh,
-  type MeshCluster,
-  type MeshPeer,
-  RpcError,
-  type RpcHandler,
-} from '../mesh-types.ts';
 import { acceptByteStream, type ByteStreamHandler, greetByteStream } from './byte-stream.ts';
 import type { Carrier, CarrierConnection, CarrierEvents, CarrierStream, MeshEnv } from './carrier.ts';
 import { deadlineSignal } from './deadline.ts';
@@ -24,6 +16,14 @@ import {
   rpc_protocol,
   stream_protocol,
 } from './limits.ts';
+import {
+  type ByteStream,
+  type Mesh,
+  type MeshCluster,
+  type MeshPeer,
+  RpcError,
+  type RpcHandler,
+} from './mesh-types.ts';
 import { PeerLink } from './peer-link.ts';
 import type { CallOptions } from './rpc-calls.ts';
 import { first_generation } from './rpc-frame.ts';

@@ -4,7 +4,7 @@
  * nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off.
  * A newer connection replaces the one in use, unless it is of an older life of the peer.
  */
-import type { MeshCluster, MeshPeer, RpcHandler } from '../mesh-types.ts';
+
 import { Backoff } from './backoff.ts';
 import {
   type Carrier,
@@ -16,6 +16,7 @@ import {
 import { deadlineSignal } from './deadline.ts';
 import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
 import { LinkSession } from './link-session.ts';
+import type { MeshCluster, MeshPeer, RpcHandler } from './mesh-types.ts';
 import { errorText } from './wire.ts';
 
 export interface PeerLinkParts {

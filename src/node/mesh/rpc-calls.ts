@@ -2,9 +2,10 @@
  * The caller's half of the rpc layer on one connection: calls in flight, their timeouts, notes and cancellation.
  * Every call settles exactly once. It never says `unreachable` for a call that may have left this host.
  */
-import { RpcError } from '../mesh-types.ts';
+
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';
+import { RpcError } from './mesh-types.ts';
 import { encodeRpcFrame } from './rpc-frame.ts';
 import { errorText } from './wire.ts';
 

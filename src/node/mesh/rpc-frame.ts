@@ -2,7 +2,7 @@
  * The frames of `/skein/rpc/1`: arrays, the kind first. Parsing checks every field; what does not parse is the
  * peer's breach of protocol and ends its connection.
  */
-import type { ClusterGeneration } from '../mesh-types.ts';
+import type { ClusterGeneration } from './mesh-types.ts';
 import { decodeWire, encodeWire, errorText } from './wire.ts';
 
 export type RpcFrame =

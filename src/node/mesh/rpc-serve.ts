@@ -2,9 +2,10 @@
  * The serving half of the rpc layer on one connection: runs handlers side by side, tells them when their caller gave
  * up or went away, and answers. A slow handler holds up nobody; a peer cannot have more than a bounded number running.
  */
-import type { RpcHandler } from '../mesh-types.ts';
+
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';
+import type { RpcHandler } from './mesh-types.ts';
 import { encodeRpcFrame, type RpcFrame, RpcFrameError } from './rpc-frame.ts';
 import { errorText } from './wire.ts';
 

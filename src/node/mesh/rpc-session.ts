@@ -2,8 +2,9 @@
  * Both halves of the rpc layer on one connection, and the pings between them. Ends with its connection, so that an
  * answer can never meet a call of an earlier life.
  */
-import type { ClusterGeneration, RpcHandler } from '../mesh-types.ts';
+
 import type { MeshEnv } from './carrier.ts';
+import type { ClusterGeneration, RpcHandler } from './mesh-types.ts';
 import { type CallOptions, RpcCalls } from './rpc-calls.ts';
 import { decodeRpcFrame, encodeRpcFrame, first_generation, RpcFrameError } from './rpc-frame.ts';
 import { RpcServe } from './rpc-serve.ts';

@@ -5,8 +5,8 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/types.ts';
-import { type Drivers, storageOf } from '../drivers.ts';
-import type { Mesh } from '../mesh-types.ts';
+import { type Drivers, storageOf } from '../host/drivers.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
 import { mirroredDisks } from './disks.ts';
 
 export const hash_method = 'mirror.hash';

@@ -7,7 +7,7 @@ import { cluster_key } from '../../config/keys.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
 import { fillDiskParams } from '../../config/params.ts';
 import type { DiskSpec, MirrorJob, MirrorSpec } from '../../drivers/types.ts';
-import { diskSpecs } from '../guest-spec.ts';
+import { diskSpecs } from '../guests/guest-spec.ts';
 
 const bytes_per_mib = 1024 * 1024;
 

@@ -5,7 +5,7 @@
  */
 import type { GuestInfo, MirrorJob } from '../../drivers/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
-import { within } from '../within.ts';
+import { within } from '../host/within.ts';
 import { mirroredDisks } from './disks.ts';
 
 const propose_timeout_ms = 5_000;

@@ -6,9 +6,9 @@
 import type { StateView } from '../../config/api.ts';
 import { contestedCopy } from '../../config/ha/good-replica.ts';
 import type { MirrorPeer } from '../../drivers/types.ts';
-import { type Drivers, storageOf } from '../drivers.ts';
-import type { Mesh } from '../mesh-types.ts';
-import type { Env } from '../real-env.ts';
+import { type Drivers, storageOf } from '../host/drivers.ts';
+import type { Env } from '../host/real-env.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 
 export const follow_method = 'mirror.follow';

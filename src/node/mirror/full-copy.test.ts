@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import { createTestEnv } from '../test-env.ts';
+import { createTestEnv } from '../testing/env.ts';
 import type { FollowAsk } from './follow.ts';
 import { createMirrorLoop, type MirrorLoopDeps } from './loop.ts';
 import { writeProblem } from './write-problem.ts';

@@ -5,8 +5,8 @@
  */
 import type { GuestMirror, MirrorPeer } from '../../drivers/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
-import { storageOf } from '../drivers.ts';
-import { within } from '../within.ts';
+import { storageOf } from '../host/drivers.ts';
+import { within } from '../host/within.ts';
 import { mirror_patience_ms } from './decide.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } from './disks.ts';
 import { type FollowAsk, follow_method } from './follow.ts';

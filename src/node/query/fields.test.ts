@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fieldsOf } from './query.ts';
-import { recorded_fields } from './test-recorded-fields.ts';
+import { recorded_fields } from './testing/recorded-fields.ts';
 import { type QueryKind, query_kinds } from './types.ts';
 
 test('every field that Ganeti lists is there, in its order, with its title and kind', () => {

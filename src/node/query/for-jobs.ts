@@ -2,8 +2,8 @@
 import { cluster_key } from '../../config/keys.ts';
 import { shorten, wrongInput } from '../../ops/params.ts';
 import type { Question } from '../../ops/types.ts';
+import { version } from '../host/version.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
-import { version } from '../version.ts';
 import { fieldsOf, runQuery } from './query.ts';
 import { QueryError, type QueryWorld } from './types.ts';
 

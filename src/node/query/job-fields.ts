@@ -2,7 +2,7 @@
 import type { Job, JobOp, OpInput } from '../../config/model.ts';
 import { opcodeReasons } from '../../config/reason-trail.ts';
 import { withoutSecrets } from '../../config/secrets.ts';
-import { opSummary } from '../events.ts';
+import { opSummary } from '../api/events.ts';
 import { type Field, field } from './field.ts';
 
 /** Ganeti's summaries of these name no object, and clients compare them whole. */

@@ -1,13 +1,13 @@
 /** API methods that answer queries, for commands and for the remote API. */
 import { z } from 'zod';
 import { cluster_key } from '../../config/keys.ts';
-import { ApiFailure, type ApiHandler } from '../api-server.ts';
-import type { ApiMethods } from '../api-types.ts';
-import { withArchived } from '../archived-jobs.ts';
+import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
+import type { ApiMethods } from '../api/api-types.ts';
+import { readState } from '../api/read-state.ts';
+import { version } from '../host/version.ts';
 import type { Member } from '../member.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
-import { readState } from '../read-state.ts';
-import { version } from '../version.ts';
+import { withArchived } from '../store/archived-jobs.ts';
 import { createContext } from './context.ts';
 import { parseFilter } from './filter-text.ts';
 import { surveyOs } from './os-survey.ts';

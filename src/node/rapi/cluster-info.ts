@@ -8,7 +8,7 @@ import {
 import { disk_templates, fillIPolicy } from '../../config/ipolicy.ts';
 import type { Cluster } from '../../config/model.ts';
 import { fillDiskParams, withoutMemoryAlias } from '../../config/params.ts';
-import { ganeti_version } from '../api-types.ts';
+import { ganeti_version } from '../api/api-types.ts';
 import { policyForClients, templateForClients } from './field-sets.ts';
 
 const ganeti = { version: ganeti_version, config_version: 3_000_000, os_api: 20 } as const;

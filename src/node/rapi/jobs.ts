@@ -1,7 +1,7 @@
 /** `/2/jobs`: rows of the table of resources. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { JobEvent } from '../api-types.ts';
+import type { JobEvent } from '../api/api-types.ts';
 import { having, listOf, rowOf, shortOrBulk, text } from './answer-schema.ts';
 import { objectOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';

@@ -1,5 +1,5 @@
 /** `/skein/v1`: what Ganeti's interface has no place for. */
-import type { ClusterEvent, JobEvent } from '../api-types.ts';
+import type { ClusterEvent, JobEvent } from '../api/api-types.ts';
 import { having, listOf, streamOf, text } from './answer-schema.ts';
 import { HttpError } from './http-error.ts';
 import { jobRow } from './jobs.ts';

@@ -6,7 +6,7 @@ import { isAmong, namesAllowed, right_kinds } from '../../config/api-token.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
 import { token_source } from '../../config/reason-trail.ts';
-import type { ApiMethods } from '../api-types.ts';
+import type { ApiMethods } from '../api/api-types.ts';
 import type { QueryAnswer } from '../query/types.ts';
 import type { Guard } from './cluster-api.ts';
 import { HttpError } from './http-error.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { untidyForms } from '../../text/test-variants.ts';
-import { createTestEnv } from '../test-env.ts';
+import { createTestEnv } from '../testing/env.ts';
 import { identify, mayAccess, parseUsers } from './users.ts';
 import { openUsersFile } from './users-file.ts';
 

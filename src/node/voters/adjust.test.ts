@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { adjustVoters, leaveStep } from './adjust.ts';
-import { type SketchOptions, shortly, sketch } from './test-sketch.ts';
+import { type SketchOptions, shortly, sketch } from './testing/sketch.ts';
 import { voterTarget } from './view.ts';
 
 type Row = readonly [cluster: string, step: string, reason: string, options?: SketchOptions];

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberId } from '../../consensus/types.ts';
 import { memberToRenew } from './renew.ts';
-import { type SketchOptions, sketch } from './test-sketch.ts';
+import { type SketchOptions, sketch } from './testing/sketch.ts';
 import type { VoterView } from './view.ts';
 
 interface Case {

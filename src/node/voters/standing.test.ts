@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memberStandings } from './standing.ts';
-import { type SketchOptions, sketch } from './test-sketch.ts';
+import { type SketchOptions, sketch } from './testing/sketch.ts';
 
 function said(text: string, faulty: readonly number[] = [], options: SketchOptions = {}): readonly string[] {
   const faults = new Map(faulty.map((id) => [id, 'a bit was flipped']));

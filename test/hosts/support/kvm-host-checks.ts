@@ -16,9 +16,9 @@ import { guestSpec, nicSpec } from '../../../src/drivers/testing/guest-spec.ts';
 import { waitFor } from '../../../src/drivers/testing/wait-for.ts';
 import type { GuestSpec, HypervisorDriver } from '../../../src/drivers/types.ts';
 import { bootTimeMs } from '../../../src/node/keeper/boot-clock.ts';
-import { KeeperHarness } from '../../../src/node/keeper/keeper-harness.ts';
+import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
+import { KeeperHarness } from '../../../src/node/keeper/testing/keeper-harness.ts';
 import { findWatchdog } from '../../../src/node/keeper/watchdog-device.ts';
-import type { KeeperClient } from '../../../src/node/keeper-client.ts';
 
 interface Host {
   readonly harness: KeeperHarness;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { waitFor } from '../../../drivers/testing/wait-for.ts';
-import { createRealEnv } from '../../real-env.ts';
+import { createRealEnv } from '../../host/real-env.ts';
 import { type Gate, startGate } from '../gate.ts';
 import { testIdentity } from './certificate.ts';
 import { Controller, type Fields } from './controller.ts';

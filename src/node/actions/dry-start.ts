@@ -1,0 +1,43 @@
+/** Whether an instance could be started on its node, found out there without touching its disks or a running guest. */
+import type { StateView } from '../../config/api.ts';
+import type { Instance } from '../../config/model.ts';
+import { DriverError } from '../../drivers/types.ts';
+import { guestSpec } from '../guests/guest-spec.ts';
+import { type Drivers, hypervisorOf } from '../host/drivers.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+
+export interface DryStart {
+  /** Why the instance would not start; null if nothing was found. */
+  readonly problem: string | null;
+  /** What could not be checked, as sentences. */
+  readonly unchecked: readonly string[];
+}
+
+interface Host {
+  readonly state: StateView;
+  readonly drivers: Drivers;
+}
+
+export async function dryStartHere({ state, drivers }: Host, instance: Instance): Promise<DryStart> {
+  const paths = instance.disks.map(() => '');
+  const guest = guestSpec(state, instance, {}, paths);
+  try {
+    const unchecked = (await hypervisorOf(drivers, instance.hypervisor).dryStart?.(guest)) ?? [];
+    return { problem: null, unchecked };
+  } catch (error) {
+    if (!(error instanceof DriverError)) throw error;
+    return { problem: error.hint ? `${error.message} (${error.hint})` : error.message, unchecked: [] };
+  }
+}
+
+/** @param host `catchUp` waits until this node has applied the changes that the caller may just have made */
+export function serveDryStarts(
+  host: Host & { readonly mesh: Pick<Mesh, 'handle'>; readonly catchUp: () => Promise<unknown> },
+): void {
+  host.mesh.handle('instance.dry-start', async (_from, params) => {
+    await host.catchUp();
+    const instance = host.state.get('instances', (params as { instance: string }).instance);
+    if (!instance) throw new Error('its node does not know the instance');
+    return await dryStartHere(host, instance);
+  });
+}

@@ -1,0 +1,37 @@
+/**
+ * Tells the host of a guest that is to be migrated here where its copy waits, and the key. Only that host is told, and
+ * only while the applied state has the migration: the key goes over the mesh, which is private, and nowhere else.
+ * A copy that goes on while its memory still comes listens once more when that host asks, which has the key already.
+ */
+import type { StateView } from '../../config/api.ts';
+import { type Drivers, hypervisorOf } from '../host/drivers.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+
+export interface MigrationDoorDeps {
+  readonly state: StateView;
+  readonly drivers: Drivers;
+  readonly mesh: Pick<Mesh, 'handle'>;
+  readonly node_uuid: string;
+  readonly boot: number;
+}
+
+export function serveMigrationDoors({ state, drivers, mesh, node_uuid, boot }: MigrationDoorDeps): void {
+  mesh.handle('migration.door', async (from, params) => {
+    const instance = state.get('instances', (params as { instance: string }).instance);
+    const migration = instance?.migration;
+    if (!instance || migration?.node !== node_uuid || migration.boot !== boot)
+      throw new Error('it is not being migrated here');
+    if (state.get('nodes', instance.owner.node)?.member !== from)
+      throw new Error(`member ${from} does not own ${instance.name}`);
+    return hypervisorOf(drivers, instance.hypervisor).door(instance.name);
+  });
+  mesh.handle('migration.listen', async (from, params) => {
+    const instance = state.get('instances', (params as { instance: string }).instance);
+    const { owner, memory_from } = instance ?? {};
+    if (!instance || !memory_from || owner?.node !== node_uuid || owner.boot !== boot)
+      throw new Error('none of its memory is to come here');
+    if (state.get('nodes', memory_from.node)?.member !== from)
+      throw new Error(`member ${from} does not have the memory of ${instance.name}`);
+    return hypervisorOf(drivers, instance.hypervisor).listenAgain(instance.name);
+  });
+}

@@ -1,0 +1,60 @@
+/** `host.check`: whether this host is ready, with the cluster's settings where it is a member. */
+import { z } from 'zod';
+import type { Cluster } from '../../config/model.ts';
+import type { HostCheckSettings } from '../../drivers/host/host-check.ts';
+import type { AgentOptions } from '../agent-options.ts';
+import type { Host } from '../host/host.ts';
+import type { HostDrivers } from '../host/make-drivers.ts';
+import { ApiFailure, type ApiHandler } from './api-server.ts';
+import { default_host_settings } from './api-types.ts';
+
+interface HostCheckDeps {
+  readonly host: Host;
+  readonly options: AgentOptions;
+  readonly drivers: HostDrivers;
+}
+
+const settings_schema = z.object({
+  bridge: z.exactOptional(z.string().min(1).max(15).nullable()),
+  file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
+  shared_file_storage_dir: z.exactOptional(z.string().startsWith('/').nullable()),
+  qemu: z.exactOptional(z.boolean()),
+});
+
+function settingsOf(cluster: Cluster): HostCheckSettings {
+  const { mode = 'bridged', link = default_host_settings.bridge } = cluster.nicparams;
+  const enabled = (...templates: string[]): boolean =>
+    cluster.enabled_disk_templates.some((template) => templates.includes(template));
+  return {
+    bridge: mode === 'bridged' ? String(link) : null,
+    file_storage_dir: enabled('file', 'mirror') ? cluster.file_storage_dir : null,
+    shared_file_storage_dir: enabled('sharedfile') ? cluster.shared_file_storage_dir : null,
+    qemu: cluster.enabled_hypervisors.includes('kvm'),
+  };
+}
+
+/** @param cluster undefined while this host is not a member */
+export function hostCheckMethod(
+  { host, options, drivers }: HostCheckDeps,
+  cluster: () => Cluster | undefined,
+): ApiHandler {
+  async function kvmProblem(): Promise<string> {
+    const found = await drivers.hypervisors.get('kvm')?.capabilities();
+    if (found?.details['accel'] === 'kvm') return '';
+    return String(found?.details['accel_reason'] || found?.reason || 'no reason is known');
+  }
+  return async (params) => {
+    const given = settings_schema.safeParse(params);
+    if (!given.success)
+      throw new ApiFailure(
+        'invalid',
+        z.prettifyError(given.error).replaceAll('\n', ' '),
+        'skein host check --help',
+      );
+    const joined = cluster();
+    const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given.data };
+    // A member listens on these ports itself.
+    const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
+    return { findings: (await host.check?.(settings, { ports, kvmProblem })) ?? [] };
+  };
+}

@@ -1,0 +1,228 @@
+/**
+ * Why an instance is where it is, and why nobody starts it where it does not run: the first line says how it stands,
+ * each other one names a reason. Pure. It must name every rule that keeps repair from starting what is declared up on a
+ * node that is gone (docs/ha.md, "Repair"); an unexplained standstill is a bug.
+ */
+import type { StateView } from '../../config/api.ts';
+import { doubtedCopy } from '../../config/apply/apply-mirror.ts';
+import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { openChoice } from '../../config/ha/good-replica.ts';
+import {
+  type AutorepairPolicy,
+  autorepairPolicy,
+  isReachableEverywhere,
+  nodesInSync,
+  outlivesItsHost,
+  permitsFailover,
+  permitsFixStorage,
+  permitsReinstall,
+} from '../../config/ha/protected.ts';
+import { remakeProblem, remakeView } from '../../config/ha/recreate.ts';
+import { waitsForHost } from '../../config/ha/waits-for-host.ts';
+import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
+import { cluster_key, meta_key } from '../../config/keys.ts';
+import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../../config/model.ts';
+import { copyPatienceMs } from '../ha/secondary-replicas.ts';
+import { powerOffText, wordText } from './events.ts';
+
+const not_guarded =
+  'not guarded: when its node falls silent it waits for it; what decides is how things stood when it was started (skein instance reboot starts it anew)';
+
+const most_named = 8;
+
+/** @param time Unix seconds, for suspensions that end */
+export function whyLines(state: StateView, instance: Instance, time: number): readonly string[] {
+  const { owner } = instance;
+  const node = state.get('nodes', owner.node);
+  const lines = [
+    `${instance.name}: admin state ${instance.admin_state}, owned by ${node?.name ?? owner.node} (boot ${owner.boot}, epoch ${owner.epoch})`,
+  ];
+  if (node) lines.push(...ofNode(state, node));
+  if (isWatcherPaused(state.get('cluster', cluster_key)?.tags ?? [], time))
+    lines.push('the watcher is paused: nothing is started by itself (gnt-cluster watcher continue)');
+  if (!instance.guarded) {
+    const away = node !== undefined && node.health === 'lost' && node.word === undefined;
+    lines.push(
+      away
+        ? `${not_guarded}; if the host is off for certain: skein node vouch-off ${node.name}`
+        : not_guarded,
+    );
+  }
+  const home = instance.home === undefined ? undefined : state.get('nodes', instance.home);
+  if (home !== undefined && home !== node)
+    lines.push(
+      `it left node ${home.name} when that was drained: skein node undrain ${home.name} brings it back`,
+    );
+  if (node !== undefined && waitsForHost(instance, node))
+    lines.push(
+      `node ${node.name} was shut down in order: it is started when that is back; to start it elsewhere now: skein instance failover ${instance.name}`,
+    );
+  if (instance.released !== undefined) lines.push(`released: ${instance.released.text}`);
+  return [...lines, ...staying(state, instance, node, time)];
+}
+
+function ofNode(state: StateView, node: Node): readonly string[] {
+  const { name, health, health_reason } = node;
+  const word = unseenNodes(state.get('meta', meta_key)?.recovery).get(node.uuid);
+  return [
+    ...(health === 'member' ? [] : [`node ${name} is ${health}: ${health_reason}`]),
+    ...(word === false && node.word === undefined
+      ? [
+          `node ${name} was not seen since the cluster was recovered: nothing of it is started elsewhere until it follows or is off (skein cluster recover --off ${name})`,
+        ]
+      : []),
+    ...(node.word === undefined
+      ? []
+      : [
+          `node ${name} ${wordText(node.word)}; it counts once the node has been silent for T, and is dropped when it is heard`,
+        ]),
+    ...(node.ailing === undefined ? [] : [`node ${name} is ailing: ${node.ailing.text}`]),
+    ...(node.power_off?.boot === node.boot ? [`node ${name} ${powerOffText(node.power_off)}`] : []),
+    ...(node.disarmed === undefined
+      ? []
+      : [
+          `node ${name} is disarmed, or was and has not said since that it guards its guests: its silence proves nothing (skein ha status)`,
+        ]),
+    ...(node.offline ? [`node ${name} is marked offline: repair starts nothing there`] : []),
+    ...(node.vm_capable ? [] : [`node ${name} is not vm_capable: repair starts nothing there`]),
+  ];
+}
+
+/** What keeps it from being started on another node. */
+function staying(
+  state: StateView,
+  instance: Instance,
+  node: Node | undefined,
+  time: number,
+): readonly string[] {
+  const lines: string[] = [];
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  if (!outlivesItsHost(instance, disks))
+    lines.push(`its disks (${instance.disk_template}) are on its node alone: it is started nowhere else`);
+  else if (instance.admin_state === 'down' && node !== undefined && node.health !== 'member')
+    lines.push(
+      `it is to be down, so repair lets it be; to have it run elsewhere: skein instance failover ${instance.name}, then skein instance startup ${instance.name}`,
+    );
+  lines.push(...behind(state, instance, disks));
+  const cluster = state.get('cluster', 'cluster');
+  const group = (node && state.get('groups', node.group)) ?? null;
+  const policy =
+    cluster === undefined ? null : autorepairPolicy(cluster, group, instance, time, node ?? null);
+  if (cluster && policy !== null) lines.push(...lostCopy(state, instance, disks, cluster, policy));
+  if (cluster && policy !== null && permitsReinstall(policy) && node && node.health !== 'member')
+    lines.push(...remaking(state, instance, cluster, time));
+  if (policy !== null && !permitsFailover(policy))
+    lines.push(
+      'repair may not start it elsewhere: the autorepair policy, of a tag or of the cluster, permits no failover',
+    );
+  if (node !== undefined && node.health !== 'member' && instance.admin_state === 'up')
+    lines.push(...nowhereToGo(state, node));
+  return [...lines, ...lastRepair(state, instance)];
+}
+
+/** Repair does not even try while no other node is well. */
+function nowhereToGo(state: StateView, node: Node): readonly string[] {
+  const others = state.list('nodes').filter(({ uuid }) => uuid !== node.uuid);
+  const problems = others.flatMap(({ name, offline, vm_capable, health }) => {
+    if (offline) return [`${name} is marked offline`];
+    if (!vm_capable) return [`${name} is not vm_capable`];
+    return health === 'member' || health === 'returning' ? [] : [`${name} is ${health}`];
+  });
+  if (problems.length < others.length) return [];
+  const more = problems.length > most_named ? `; and ${problems.length - most_named} more` : '';
+  return [
+    `there is no node to start it on: ${problems.slice(0, most_named).join('; ') || 'there are no others'}${more}`,
+  ];
+}
+
+/** What keeps it from being made anew, where the policy would have it. */
+function remaking(state: StateView, instance: Instance, cluster: Cluster, time: number): readonly string[] {
+  if (isReachableEverywhere(instance, [])) return [];
+  const problem = remakeProblem(remakeView(cluster, state), instance, time);
+  return [
+    problem === null ? 'its data is given up: it is made anew from its OS definition' : `it ${problem}`,
+  ];
+}
+
+/** Mirrored disks whose second copy does not count. */
+function behind(state: StateView, instance: Instance, disks: readonly Disk[]): readonly string[] {
+  if (nodesInSync(disks)?.size !== 1) return [];
+  const name = (uuid: string) => state.get('nodes', uuid)?.name ?? uuid;
+  const choice = openChoice(state, instance);
+  if (choice !== null) return [choice];
+  const doubted = doubtedCopy(disks);
+  if (doubted !== null)
+    return [
+      `its copy on ${name(doubted)} may lack what was written last before the cluster was recovered; to go on from it, and give that up: skein instance failover --ignore-consistency ${instance.name}`,
+    ];
+  return disks.flatMap(({ iv_name, mirror }) => {
+    if (mirror === undefined || mirror.in_sync.length > 1) return [];
+    if (mirror.nodes.length < 2)
+      return [`${iv_name} has no second copy: skein instance replace-disks ${instance.name}`];
+    const others = mirror.nodes.filter((uuid) => !mirror.in_sync.includes(uuid)).map(name);
+    return [
+      `${iv_name} is not up to date on ${others.join(' and ')}: ${instance.name} is started there only once it is`,
+    ];
+  });
+}
+
+/** What becomes of a second copy whose host is lost. */
+function lostCopy(
+  state: StateView,
+  instance: Instance,
+  disks: readonly Disk[],
+  cluster: Cluster,
+  policy: AutorepairPolicy,
+): readonly string[] {
+  const second = disks[0]?.mirror?.nodes.find((uuid) => uuid !== instance.owner.node);
+  const node = second === undefined ? undefined : state.get('nodes', second);
+  if (node?.health !== 'lost' && node?.health !== 'fenced') return [];
+  const lost = `node ${node.name}, which has its second copy, is ${node.health}`;
+  if (!permitsFixStorage(policy))
+    return [
+      `${lost}; the autorepair policy does not permit fix-storage: skein instance replace-disks ${instance.name}`,
+    ];
+  if (instance.admin_state !== 'up') return [`${lost}; it gets another one when it is up again`];
+  const patience_s = Math.round(copyPatienceMs(cluster.ha) / 1000);
+  return [
+    `${lost}; after ${patience_s} s of silence another is made elsewhere (at once: skein instance replace-disks ${instance.name})`,
+  ];
+}
+
+const starts: ReadonlySet<string> = new Set(['OP_INSTANCE_STARTUP', 'OP_INSTANCE_REBOOT']);
+
+interface Tried {
+  readonly job: Job;
+  readonly op: JobOp;
+}
+
+/**
+ * What was tried last, if it failed: no node has the memory, say. Repair tries again, at most 5 minutes later. What repair met with
+ * is told also when somebody has tried since: to start it where it was, mostly, which says nothing of other nodes.
+ */
+function lastRepair(state: StateView, { name }: Instance): readonly string[] {
+  const last: { repair: Tried | null; somebody: Tried | null } = { repair: null, somebody: null };
+  for (const job of state.list('jobs'))
+    for (const op of job.ops) {
+      const who = op.input.skein_repair === true ? 'repair' : 'somebody';
+      if (who === 'somebody' && !starts.has(op.input.OP_ID)) continue;
+      if (op.input.instance_name === name && job.id > (last[who]?.job.id ?? 0)) last[who] = { job, op };
+    }
+  const { repair, somebody } = last;
+  const latest = (somebody?.job.id ?? 0) > (repair?.job.id ?? 0) ? somebody : repair;
+  if (latest?.op.status === 'success' && latest.op.input.OP_ID === 'OP_INSTANCE_REPLACE_DISKS')
+    return [`repair gave it another second copy with job ${latest.job.id}: ${latest.job.reason.at(-1)?.[1]}`];
+  if (latest?.op.status !== 'error') return [];
+  const failed = (who: string, { job, op }: Tried) =>
+    `${who} tried it last with job ${job.id}, which failed: ${errorText(op.result)}`;
+  return [
+    ...(repair?.op.status === 'error' ? [failed('repair', repair)] : []),
+    ...(latest === somebody ? [failed('somebody', latest)] : []),
+  ];
+}
+
+/** The words of Ganeti's `[class, [message, code]]`. */
+function errorText(result: unknown): string {
+  const message: unknown = Array.isArray(result) && Array.isArray(result[1]) ? result[1][0] : null;
+  return typeof message === 'string' ? message : JSON.stringify(result);
+}

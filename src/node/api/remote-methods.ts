@@ -1,0 +1,58 @@
+/** API methods that have something done on the host of another member. The API's socket is root's alone. */
+import { z } from 'zod';
+import { findNamed } from '../../ops/engine/full-names.ts';
+import type { Member } from '../member.ts';
+import { ApiFailure, type ApiHandler } from './api-server.ts';
+import type { ApiMethods } from './api-types.ts';
+import { awaitLink } from './await-link.ts';
+
+/** For the answer to come back after the command's own time limit. */
+const answer_grace_ms = 15_000;
+const part_timeout_ms = 60_000;
+
+const command_schema = z.object({
+  node: z.string().min(1),
+  command: z.string().min(1).max(100_000),
+  timeout_s: z.number().positive().max(86_400),
+});
+const copy_schema = z.object({ node: z.string().min(1), path: z.string().startsWith('/').max(4_096) });
+
+export function remoteMethods(here: Member): ReadonlyMap<string, ApiHandler> {
+  const { state, mesh, drivers } = here;
+  const methods = new Map<string, ApiHandler>();
+  const on = <M extends keyof ApiMethods, P>(
+    name: M,
+    schema: z.ZodType<P>,
+    handler: (params: P, signal: AbortSignal) => Promise<ApiMethods[M]['result']>,
+  ) =>
+    methods.set(name, async (params, { signal }) => {
+      const parsed = schema.safeParse(params);
+      if (parsed.success) return handler(parsed.data, signal);
+      throw new ApiFailure('invalid', `${name}: ${z.prettifyError(parsed.error).replaceAll('\n', ' ')}`);
+    });
+  const reach = async (name: string): Promise<number> => {
+    const node = findNamed(state.list('nodes'), name);
+    if (!node)
+      throw new ApiFailure('not-found', `there is no node ${JSON.stringify(name)}`, 'skein node list');
+    await awaitLink(here, node.member);
+    return node.member;
+  };
+
+  on('node.command', command_schema, async ({ node, command, timeout_s }, signal) => {
+    const timeout_ms = timeout_s * 1000;
+    const options = { timeout_ms: timeout_ms + answer_grace_ms, signal };
+    const answer = await mesh.call(await reach(node), 'command.run', { command, timeout_ms }, options);
+    return answer as ApiMethods['node.command']['result'];
+  });
+
+  on('node.copy-file', copy_schema, async ({ node, path }, signal) => {
+    const member = await reach(node);
+    for (let offset = 0; ; ) {
+      const part = await drivers.commands.readPart(path, offset);
+      await mesh.call(member, 'file.put', part, { timeout_ms: part_timeout_ms, signal });
+      if (part.end !== null) return null;
+      offset += part.bytes.byteLength;
+    }
+  });
+  return methods;
+}

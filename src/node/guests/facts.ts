@@ -1,0 +1,93 @@
+/**
+ * What this host is and has: read when a lease is renewed, so it must be cheap.
+ */
+import type { BackupDriver, HypervisorDriver, OsDefinition, OsDriver } from '../../drivers/types.ts';
+import type { LiveNode } from '../../ops/types.ts';
+import type { Measures } from '../host/host.ts';
+import type { Env } from '../host/real-env.ts';
+import { lastKnown } from '../lease/last-known.ts';
+import type { EndedGuests } from './ended-guests.ts';
+
+/** How long the lists may be old. */
+const os_max_age_ms = 30_000;
+const backups_max_age_ms = 2_000;
+
+export interface Facts {
+  collect(storage_dir: string): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
+}
+
+/** Of the valid ones: `debian`, or `debian+small` for each of its variants. */
+export function usableNames(definitions: readonly OsDefinition[]): readonly string[] {
+  return definitions
+    .filter(({ valid }) => valid)
+    .flatMap(({ name, variants }) =>
+      variants.length > 0 ? variants.map((variant) => `${name}+${variant}`) : [name],
+    );
+}
+
+export function createFacts(
+  env: Pick<Env, 'now_ms' | 'after' | 'log'>,
+  measures: Measures,
+  hypervisors: ReadonlyMap<string, HypervisorDriver>,
+  os: OsDriver,
+  backup: Pick<BackupDriver, 'list'>,
+  ailing: () => string,
+  lookForEnded: EndedGuests['look'],
+): Facts {
+  const { now_ms } = env;
+  const patience_ms = measures.storage_patience_ms;
+  const listBackups = lastKnown(env, patience_ms, 'the list of backups', [], () => backup.list());
+  const listOs = lastKnown(env, patience_ms, 'the OS definitions', [], () => os.list());
+  const spaceIn = lastKnown(env, patience_ms, 'the free disk space', { total: 0, free: 0 }, (dir: string) =>
+    measures.disk(dir),
+  );
+  let names: readonly string[] = [];
+  let backups: readonly string[] = [];
+  let backups_at_ms = Number.NEGATIVE_INFINITY;
+  let names_at_ms = Number.NEGATIVE_INFINITY;
+  return {
+    async collect(storage_dir) {
+      if (now_ms() - backups_at_ms > backups_max_age_ms) {
+        backups_at_ms = now_ms();
+        backups = await listBackups();
+      }
+      if (now_ms() - names_at_ms > os_max_age_ms) {
+        names_at_ms = now_ms();
+        names = usableNames(await listOs());
+      }
+      const ended = lookForEnded();
+      const guests = [];
+      for (const driver of hypervisors.values()) guests.push(...(await driver.list()));
+      const memory = measures.memory();
+      const disk = await spaceIn(storage_dir);
+      const wrong = ailing();
+      const accelerator = hypervisors.get('kvm')?.accelerator?.();
+      // After the guests were listed: what is missing there has told of its end by now.
+      const gone = ended(new Set(guests.map(({ uuid }) => uuid)));
+      return {
+        total_memory_mib: memory.total,
+        free_memory_mib: memory.free,
+        cpus: measures.cpus,
+        ...measures.topology,
+        total_disk_mib: disk.total,
+        free_disk_mib: disk.free,
+        os: names,
+        ...(accelerator && { accelerator }),
+        ...(backups.length === 0 ? {} : { backups }),
+        ...(wrong === '' ? {} : { ailing: wrong }),
+        ...(gone.length === 0 ? {} : { ended: gone }),
+        guests: guests.map((guest) => ({
+          name: guest.name,
+          uuid: guest.uuid,
+          epoch: guest.epoch,
+          state: guest.state,
+          memory_mib: guest.memory_mib,
+          vcpus: guest.vcpus,
+          ...(guest.accel && { accel: guest.accel }),
+          ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
+          ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),
+        })),
+      };
+    },
+  };
+}

@@ -1,0 +1,92 @@
+/**
+ * From the configuration's objects to what drivers take: parameters filled, disks and NICs in order. Pure.
+ */
+import type { StateView } from '../../config/api.ts';
+import type { Instance, Network } from '../../config/model.ts';
+import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
+import type { DiskSpec, GuestMirror, GuestSpec, NicNetwork, NicSpec } from '../../drivers/types.ts';
+import { exclusiveCpus } from '../../placement/rules/rule-tags.ts';
+
+export type FilledParams = Record<string, string | number | boolean | null>;
+
+/** The instance's disks in order; throws when the configuration contradicts itself. */
+export function diskSpecs(state: StateView, instance: Pick<Instance, 'name' | 'disks'>): readonly DiskSpec[] {
+  return instance.disks.map((uuid, index) => {
+    const disk = state.get('disks', uuid);
+    if (!disk) throw new Error(`instance ${instance.name} names disk ${uuid}, which does not exist`);
+    return {
+      uuid,
+      instance_name: instance.name,
+      index,
+      size: disk.size,
+      mode: disk.mode,
+      logical_id: disk.logical_id,
+    };
+  });
+}
+
+/** NICs as they are on `node`, by whose group it is decided how they reach their networks. */
+export function nicSpecs(
+  state: StateView,
+  instance: Pick<Instance, 'nics'>,
+  node: string,
+): readonly NicSpec[] {
+  const cluster = state.get('cluster', 'cluster');
+  if (!cluster) throw new Error('this host has no cluster configuration');
+  const group = state.get('groups', state.get('nodes', node)?.group ?? '');
+  return instance.nics.map((nic, index) => {
+    const { mode, link, vlan } = fillNicParams(cluster, nic, group);
+    const { uuid, name, mac, ip, more_ips, slot } = nic;
+    const own = { uuid, index, name, mac, ip, mode, link, vlan };
+    const network = nic.network === null ? undefined : state.get('networks', nic.network);
+    return {
+      ...own,
+      ...(more_ips === undefined ? {} : { more_ips }),
+      ...(slot === undefined ? {} : { wanted_slot: slot }),
+      ...(network === undefined ? {} : { network: networkOf(network) }),
+    };
+  });
+}
+
+function networkOf(all: Network): NicNetwork {
+  const { name, uuid, network, gateway, network6, gateway6, mac_prefix, tags } = all;
+  return { name, uuid, network, gateway, network6, gateway6, mac_prefix, tags };
+}
+
+/**
+ * What to start: the applied configuration, with a start's temporary `hvparams` on top.
+ * @param disk_paths where the storage driver has each disk on this host
+ * @param mirrors of mirrored disks, by uuid: where their replicas are written to
+ */
+export function guestSpec(
+  state: StateView,
+  instance: Instance,
+  hvparams: FilledParams,
+  disk_paths: readonly string[],
+  mirrors: ReadonlyMap<string, GuestMirror> = new Map(),
+): GuestSpec {
+  const cluster = state.get('cluster', 'cluster');
+  if (!cluster) throw new Error('this host has no cluster configuration');
+  const backend = fillBeParams(cluster, instance);
+  const exclusive = exclusiveCpus(instance.tags);
+  return {
+    uuid: instance.uuid,
+    name: instance.name,
+    epoch: instance.owner.epoch,
+    memory_mib: Number(backend['maxmem']),
+    ...(backend.minmem < backend.maxmem ? { balloon: true } : {}),
+    vcpus: Number(backend['vcpus']),
+    hvparams: { ...fillHvParams(cluster, instance), ...hvparams },
+    disks: diskSpecs(state, instance).map((disk, index) => {
+      const mirror = mirrors.get(disk.uuid);
+      const own = { path: disk_paths[index]!, mode: disk.mode, uuid: disk.uuid };
+      if (instance.disk_template === 'sharedfile') return { ...own, shared: true };
+      return mirror === undefined ? own : { ...own, mirror };
+    }),
+    nics: nicSpecs(state, instance, instance.owner.node),
+    tags: instance.tags,
+    protected: instance.guarded,
+    ...(cluster.uid_pool && { uid_pool: cluster.uid_pool }),
+    ...(exclusive === null ? {} : { exclusive }),
+  };
+}

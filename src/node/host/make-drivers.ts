@@ -1,0 +1,144 @@
+/**
+ * The real drivers of this host.
+ */
+
+import { join } from 'node:path';
+import type { StateView } from '../../config/api.ts';
+import { createBackupDriver } from '../../drivers/backup/backup-driver.ts';
+import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
+import { createHealthDriver } from '../../drivers/health/health-driver.ts';
+import { createHookDriver } from '../../drivers/hooks/hook-driver.ts';
+import { createFakeDriver } from '../../drivers/hypervisor/fake/fake-driver.ts';
+import { createKvmDriver } from '../../drivers/hypervisor/kvm/kvm-driver.ts';
+import { createMasterIpDriver } from '../../drivers/master-ip/master-ip-driver.ts';
+import { createMirrorDriver } from '../../drivers/mirror/mirror-driver.ts';
+import { createBridgedNetworkDriver } from '../../drivers/network/bridged.ts';
+import { createOpenvswitchNetworkDriver } from '../../drivers/network/openvswitch.ts';
+import { createRoutedNetworkDriver } from '../../drivers/network/routed.ts';
+import { createUserNetworkDriver } from '../../drivers/network/user.ts';
+import { default_os_paths } from '../../drivers/os/os-definition.ts';
+import { createOsDriver } from '../../drivers/os/os-driver.ts';
+import { createPowerDriver } from '../../drivers/power/power-driver.ts';
+import { createDisklessDriver } from '../../drivers/storage/diskless.ts';
+import { createFileStorageDriver } from '../../drivers/storage/file.ts';
+import { createMirrorStorageDriver } from '../../drivers/storage/mirror.ts';
+import { createSharedFileStorageDriver } from '../../drivers/storage/sharedfile.ts';
+import { createTransferDriver } from '../../drivers/transfer/transfer-driver.ts';
+import type { HypervisorDriver, NetworkDriver, StorageDriver } from '../../drivers/types.ts';
+import type { AgentOptions } from '../agent-options.ts';
+import { ssconfDir } from '../hooks/ssconf-files.ts';
+import type { KeeperClient } from '../keeper/keeper-client.ts';
+import { guardedKeeper } from '../lease/guarded-keeper.ts';
+import { mirror_patience_ms } from '../mirror/decide.ts';
+import type { Drivers } from './drivers.ts';
+import type { Env } from './real-env.ts';
+
+const master_script_timeout_ms = 10_000;
+const power_program_timeout_ms = 60_000;
+const health_program_timeout_ms = 30_000;
+
+export interface HostDrivers extends Drivers {
+  /**
+   * A member follows its configuration: it says where disks may be, and, with the lease, what may start.
+   * @param mayStart why this `uuid:epoch` may not start here in this moment; null: it may.
+   */
+  follow(state: StateView, mayStart: (tag: string) => string | null): void;
+  /** Has these hypervisors find out now what they find out once in a boot (KVM's is tried for seconds): no guest waits for it. */
+  warmUp?(hypervisors: readonly string[]): void;
+}
+
+/** @param gate_argv how the gate of mirrored disks is started */
+export function createDrivers(
+  options: AgentOptions,
+  keeper: KeeperClient,
+  env: Env,
+  gate_argv: readonly string[],
+): HostDrivers {
+  let state: StateView | null = null;
+  const warm = new Set<string>();
+  let refusal: (tag: string) => string | null = () => 'this host is in no cluster';
+  const cluster = () => state?.get('cluster', 'cluster');
+  const directory = (field: 'file_storage_dir' | 'shared_file_storage_dir') => () => {
+    const path = cluster()?.[field] ?? '';
+    return path === '' ? [] : [path];
+  };
+  const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
+  const network = new Map<string, NetworkDriver>(
+    [
+      createBridgedNetworkDriver(taps),
+      createRoutedNetworkDriver(taps),
+      createOpenvswitchNetworkDriver(taps),
+      createUserNetworkDriver(),
+    ].map((driver) => [driver.mode, driver]),
+  );
+  const hypervisors = new Map<string, HypervisorDriver>(
+    [
+      createKvmDriver({
+        run_dir: join(options.run_dir, 'kvm'),
+        spice_dir: options.data_dir,
+        emulation_allowed: options.emulation_allowed === true,
+        keeper: guardedKeeper(keeper, (spec) => refusal(spec.tag)),
+        network,
+        onWarning: (text) => env.log('warn', 'guests', { text }),
+      }),
+      createFakeDriver({ dir: options.fake_dir, boot_id: keeper.boot_id }),
+    ].map((driver) => [driver.name, driver]),
+  );
+  const storage = new Map<string, StorageDriver>(
+    [
+      createDisklessDriver(),
+      createFileStorageDriver({ allowedDirs: directory('file_storage_dir') }),
+      createMirrorStorageDriver({ allowedDirs: directory('file_storage_dir') }),
+      createSharedFileStorageDriver({ allowedDirs: directory('shared_file_storage_dir') }),
+    ].map((driver) => [driver.template, driver]),
+  );
+  return {
+    hypervisors,
+    storage,
+    network,
+    backup: createBackupDriver(join(options.data_dir, 'export')),
+    transfer: createTransferDriver(join(options.data_dir, 'transfer')),
+    mirror: createMirrorDriver({
+      data_dir: join(options.data_dir, 'mirror'),
+      run_dir: join(options.run_dir, 'mirror'),
+      log_dir: options.log_dir,
+      keeper,
+      listen: options.gate_listen,
+      gate_argv,
+      patience_ms: mirror_patience_ms,
+      uniqueName: () => env.uuid(),
+    }),
+    os: createOsDriver({ paths: [...options.os_paths, ...default_os_paths], log_dir: options.log_dir }),
+    master_ip: createMasterIpDriver({
+      timeout_ms: master_script_timeout_ms,
+      onWarning: (text) => env.log('warn', 'master IP script', { text }),
+    }),
+    power: createPowerDriver({
+      reboot_program: options.reboot_program,
+      timeout_ms: power_program_timeout_ms,
+    }),
+    health: createHealthDriver({
+      program: options.health_program,
+      program_timeout_ms: health_program_timeout_ms,
+      onWarning: (text) => env.log('warn', 'the health of this host', { text }),
+      now_ms: env.now_ms,
+    }),
+    commands: createCommandDriver({ restricted_dir: options.restricted_dir }),
+    hooks: createHookDriver({ dir: options.hooks_dir, data_dir: ssconfDir(options.run_dir) }),
+    keeper,
+    follow(view, mayStart) {
+      state = view;
+      refusal = mayStart;
+    },
+    warmUp(names) {
+      for (const name of names) {
+        if (warm.has(name)) continue;
+        warm.add(name);
+        hypervisors
+          .get(name)
+          ?.capabilities()
+          .catch((error: Error) => env.log('info', 'hypervisor', { name, error: error.message }));
+      }
+    },
+  };
+}

@@ -1,0 +1,161 @@
+/**
+ * What only the cluster's nodes are to read (private and secret OS parameters) is sealed by the leader before it is
+ * proposed: neither the log nor the state ever has it in the clear. It is sealed to the cluster's key. The log has that
+ * key's public half, and its private half once for each node, sealed to the node's own identity; so it is where the log
+ * is, and no host has a file of it.
+ *
+ * The key is made with the first secret, or when a domain secret is first needed, in one entry with all that may read it, and never replaced: what was sealed to
+ * it would be lost. A node that joins later is given it by the first that has it.
+ */
+import { createHash } from 'node:crypto';
+import type { StateView } from '../../config/api.ts';
+import type { Command } from '../../config/commands.ts';
+import { cluster_key } from '../../config/keys.ts';
+import { limits, most_secret_bytes } from '../../config/limits.ts';
+import type { Node, OpInput } from '../../config/model.ts';
+import { mapSecrets } from '../../config/secrets.ts';
+import type { Sealer } from '../host/host.ts';
+import type { Env } from '../host/real-env.ts';
+
+export interface ClusterKeyDeps {
+  readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;
+  readonly state: Pick<StateView, 'get' | 'list'>;
+  readonly sealer: Sealer | undefined;
+  readonly node_uuid: string;
+  /** Resolves when it is applied here. */
+  propose(command: Command): Promise<void>;
+}
+
+export interface ClusterKey {
+  /** On the leader alone. @throws an error with code `invalid` that names the parameter, and not its value */
+  sealJobs<J extends { readonly ops: readonly OpInput[] }>(jobs: readonly J[]): Promise<readonly J[]>;
+  unseal(sealed: string): string;
+  /** Nodes were changed, or a lease was granted. */
+  wake(): void;
+  stop(): void;
+}
+
+const retry_ms = 2_000;
+
+const needsDomainSecret = ({ OP_ID, mode }: OpInput): boolean =>
+  (OP_ID === 'OP_BACKUP_PREPARE' && mode === 'remote') ||
+  (OP_ID === 'OP_INSTANCE_CREATE' && mode === 'remote-import');
+
+export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
+  const { env, state, sealer, node_uuid } = deps;
+  let making: Promise<void> | null = null;
+  let giving = false;
+  let cancel: () => void = () => undefined;
+
+  const publicKey = () => state.get('cluster', cluster_key)?.secrets_key;
+
+  function needSealer(): Sealer {
+    if (sealer === undefined) throw new Error('this host has no key that anything could be sealed to');
+    return sealer;
+  }
+
+  function privateKey(): string {
+    const sealed = state.get('nodes', node_uuid)?.secrets_key;
+    if (sealed === undefined)
+      throw new Error('this host was not given the key of the cluster’s secrets yet: try again');
+    return needSealer().unseal(null, sealed);
+  }
+
+  const giveTo = ({ uuid, peer_id }: Node, private_key: string): Command => ({
+    ...{ type: 'node-set', time: env.wall_s(), uuid },
+    changes: { secrets_key: needSealer().seal({ peer_id }, private_key) },
+  });
+
+  async function make(): Promise<void> {
+    const { public_key, private_key } = needSealer().makeKey();
+    const time = env.wall_s();
+    // In the key's own entry, so that it cannot replace a domain secret that somebody has given.
+    const random = createHash('sha256').update(`domain secret ${private_key}`).digest('hex');
+    const cluster_domain_secret = needSealer().seal({ public_key }, random);
+    const changes = { secrets_key: public_key, cluster_domain_secret };
+    const publish: Command = { type: 'cluster-set', time, changes };
+    const nodes = state.list('nodes').map((node) => giveTo(node, private_key));
+    await deps.propose({ type: 'batch', time, commands: [publish, ...nodes] });
+  }
+
+  /** One at a time, and none once the state has one: a second key is refused by the state as well. */
+  async function needPublicKey(): Promise<string> {
+    if (publicKey() === undefined) {
+      making ??= make().finally(() => {
+        making = null;
+      });
+      await making.catch((error: unknown) => {
+        // An earlier one, whose outcome was not known, may have been applied after all.
+        if (publicKey() === undefined) throw error;
+      });
+    }
+    return publicKey()!;
+  }
+
+  function sealed(value: unknown, name: string, public_key: string): string | null {
+    // In sets that are merged: not set any more.
+    if (value === 'default' && name !== 'osparams_secret') return null;
+    const text = needSealer().seal({ public_key }, String(value));
+    if (text.length <= limits.sealed_chars) return text;
+    throw Object.assign(
+      new Error(`a value in ${name} is too long: expected at most ${most_secret_bytes} bytes`),
+      { code: 'invalid' },
+    );
+  }
+
+  /** The first that has the key gives it to whoever lacks it; two who both think so do no harm. */
+  function wake(): void {
+    if (giving || publicKey() === undefined) return;
+    const nodes = state.list('nodes');
+    const lacking = nodes.filter((node) => node.secrets_key === undefined);
+    if (lacking.length === 0) return;
+    const [giver] = nodes
+      .filter((node) => node.secrets_key !== undefined && node.health === 'member')
+      .sort((a, b) => a.member - b.member);
+    if (giver?.uuid !== node_uuid) return;
+    giving = true;
+    Promise.resolve()
+      .then(() => {
+        const key = privateKey();
+        const commands = lacking.map((node) => giveTo(node, key));
+        return deps.propose({ type: 'batch', time: env.wall_s(), commands });
+      })
+      .then(
+        () => {
+          giving = false;
+          wake();
+        },
+        (error: Error) => {
+          env.log('info', 'a node was not given the key of the cluster’s secrets', { error: error.message });
+          cancel = env.after(retry_ms, () => {
+            giving = false;
+            wake();
+          });
+        },
+      );
+  }
+
+  return {
+    async sealJobs(jobs) {
+      const ops = jobs.flatMap((job) => job.ops);
+      let has_some = ops.some(needsDomainSecret);
+      for (const op of ops)
+        mapSecrets(op, (value) => {
+          has_some = true;
+          return value;
+        });
+      if (!has_some) return jobs;
+      const public_key = await needPublicKey();
+      return jobs.map((job) => ({
+        ...job,
+        ops: job.ops.map((op) => mapSecrets(op, (value, name) => sealed(value, name, public_key))),
+      }));
+    },
+    unseal: (text) => needSealer().unseal(privateKey(), text),
+    wake,
+    stop() {
+      giving = true;
+      cancel();
+    },
+  };
+}
