@@ -5,11 +5,11 @@
 import { Command, CommanderError } from 'commander';
 import { ApiCallError } from '../src/node/api/api-client.ts';
 import { version } from '../src/node/host/version.ts';
-import { expectCommand } from './asked-command.ts';
-import { adviceOfCode, CliError, exit_status, exitOfCode } from './exit-status.ts';
-import type { Action, Register, Wrap } from './register.ts';
-import { type GlobalOptions, Session } from './session.ts';
-import { escaping, type Terminal } from './terminal.ts';
+import { expectCommand } from './runtime/asked-command.ts';
+import { adviceOfCode, CliError, exit_status, exitOfCode } from './runtime/exit-status.ts';
+import type { Action, Register, Wrap } from './runtime/register.ts';
+import { type GlobalOptions, Session } from './runtime/session.ts';
+import { escaping, type Terminal } from './runtime/terminal.ts';
 
 export interface Group {
   readonly name: string;
@@ -22,93 +22,105 @@ export const groups: readonly Group[] = [
   {
     name: 'instance',
     summary: 'virtual machines',
-    load: async () => (await import('./instance.ts')).register,
+    load: async () => (await import('./commands/instance/instance.ts')).register,
   },
-  { name: 'node', summary: 'hosts of the cluster', load: async () => (await import('./node.ts')).register },
+  {
+    name: 'node',
+    summary: 'hosts of the cluster',
+    load: async () => (await import('./commands/node/node.ts')).register,
+  },
   {
     name: 'job',
     summary: 'what was asked for and what became of it',
-    load: async () => (await import('./job.ts')).register,
+    load: async () => (await import('./commands/job.ts')).register,
   },
   {
     name: 'cluster',
     summary: 'the cluster as a whole',
-    load: async () => (await import('./cluster.ts')).register,
+    load: async () => (await import('./commands/cluster/cluster.ts')).register,
   },
-  { name: 'group', summary: 'node groups', load: async () => (await import('./group.ts')).register },
+  { name: 'group', summary: 'node groups', load: async () => (await import('./commands/group.ts')).register },
   {
     name: 'tag',
     summary: 'tags of the cluster, groups, nodes, instances and networks',
-    load: async () => (await import('./tag.ts')).register,
+    load: async () => (await import('./commands/tag.ts')).register,
   },
   {
     name: 'filter',
     summary: 'rules of the job queue: hold, refuse, or so many at a time',
-    load: async () => (await import('./filter.ts')).register,
+    load: async () => (await import('./commands/filter.ts')).register,
   },
   {
     name: 'token',
     summary: 'tokens of the remote API, and their rights',
-    load: async () => (await import('./token.ts')).register,
+    load: async () => (await import('./commands/token.ts')).register,
   },
   {
     name: 'repair',
     summary: 'what the cluster repairs by itself: suspend it, let it go on',
-    load: async () => (await import('./repair.ts')).register,
+    load: async () => (await import('./commands/repair.ts')).register,
   },
   {
     name: 'maintenance',
     summary: 'reboot hosts group after group',
-    load: async () => (await import('./maintenance.ts')).register,
+    load: async () => (await import('./commands/maintenance.ts')).register,
   },
-  { name: 'disk', summary: 'disks, attached or not', load: async () => (await import('./disk.ts')).register },
+  {
+    name: 'disk',
+    summary: 'disks, attached or not',
+    load: async () => (await import('./commands/disk.ts')).register,
+  },
   {
     name: 'network',
     summary: 'networks and their addresses',
-    load: async () => (await import('./network.ts')).register,
+    load: async () => (await import('./commands/network.ts')).register,
   },
   {
     name: 'backup',
     summary: 'backups of instances, and instances made from them',
-    load: async () => (await import('./backup.ts')).register,
+    load: async () => (await import('./commands/backup.ts')).register,
   },
-  { name: 'os', summary: 'OS definitions', load: async () => (await import('./os.ts')).register },
+  { name: 'os', summary: 'OS definitions', load: async () => (await import('./commands/os.ts')).register },
   {
     name: 'join',
     summary: 'make this host a member, with a token from `skein node add`',
-    load: async () => (await import('./join.ts')).register,
+    load: async () => (await import('./commands/join.ts')).register,
   },
   {
     name: 'status',
     summary: 'this host’s agent: role, leader, lease, guests',
-    load: async () => (await import('./status.ts')).register,
+    load: async () => (await import('./commands/status.ts')).register,
   },
   {
     name: 'logs',
     summary: 'show the log of a node’s agent',
-    load: async () => (await import('./logs.ts')).register,
+    load: async () => (await import('./commands/logs.ts')).register,
   },
   {
     name: 'host',
     summary: 'check whether this host is ready to run guests',
-    load: async () => (await import('./host.ts')).register,
+    load: async () => (await import('./commands/host.ts')).register,
   },
   {
     name: 'watch',
     summary: 'events of the cluster as they happen',
-    load: async () => (await import('./watch.ts')).register,
+    load: async () => (await import('./commands/watch.ts')).register,
   },
   {
     name: 'list',
     summary: 'short for `instance list`',
-    load: async () => (await import('./instance.ts')).registerShortList,
+    load: async () => (await import('./commands/instance/instance.ts')).registerShortList,
   },
   {
     name: 'ha',
     summary: 'high availability: its state; off for a while, for work on the network',
-    load: async () => (await import('./ha.ts')).register,
+    load: async () => (await import('./commands/ha.ts')).register,
   },
-  { name: 'raft', summary: 'the consensus group', load: async () => (await import('./raft.ts')).register },
+  {
+    name: 'raft',
+    summary: 'the consensus group',
+    load: async () => (await import('./commands/raft.ts')).register,
+  },
   {
     name: 'lab',
     summary: 'a cluster of several agents on this one machine, to try and to hurt',
@@ -117,29 +129,29 @@ export const groups: readonly Group[] = [
   {
     name: 'sim',
     summary: 'a simulated cluster in virtual time, with faults',
-    load: async () => (await import('./sim.ts')).register,
+    load: async () => (await import('./commands/sim.ts')).register,
   },
   {
     name: 'htools',
     summary: 'hbal, hail, hspace, hroller, hcheck, hinfo: Ganeti’s placement tools',
-    load: async () => (await import('./htools.ts')).register,
+    load: async () => (await import('./commands/htools.ts')).register,
   },
   {
     name: 'import',
     summary: 'take over the configuration of a Ganeti cluster',
-    load: async () => (await import('./import.ts')).register,
+    load: async () => (await import('./commands/import.ts')).register,
   },
   {
     name: 'export',
     summary: 'this cluster for Ganeti’s tools',
-    load: async () => (await import('./export.ts')).register,
+    load: async () => (await import('./commands/export.ts')).register,
   },
   {
     name: 'completion',
     summary: 'shell completion: bash, zsh or fish',
-    load: async () => (await import('./completion.ts')).register,
+    load: async () => (await import('./completion/completion.ts')).register,
   },
-  { name: '__complete', summary: '', load: async () => (await import('./complete.ts')).register },
+  { name: '__complete', summary: '', load: async () => (await import('./completion/complete.ts')).register },
 ];
 
 /** Options of every command that take a value. */

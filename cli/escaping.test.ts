@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type FakeAgent, FakeError, rowsHandler, runCli, startFakeAgent } from './fake-agent.ts';
 import { hbal } from './htools/hbal.ts';
-import { runHtool } from './htools/test-world.ts';
+import { runHtool } from './htools/testing/world.ts';
+import { type FakeAgent, FakeError, rowsHandler, runCli, startFakeAgent } from './testing/fake-agent.ts';
 
 let agent: FakeAgent;
 before(async () => {

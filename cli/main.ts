@@ -4,7 +4,7 @@
 
 import { printable } from '../src/text/escape.ts';
 import { runCommandLine } from './command-line.ts';
-import { processTerminal, releaseStdin } from './terminal.ts';
+import { processTerminal, releaseStdin } from './runtime/terminal.ts';
 
 // A reader that has seen enough (`| head`) ends the command quietly, like other programs.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {

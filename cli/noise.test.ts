@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { randomFrom } from '../src/placement/model/random.ts';
-import { commandTree } from './command-tree.ts';
-import { exit_status } from './exit-status.ts';
-import { runCli, startFakeAgent } from './fake-agent.ts';
+import { commandTree } from './completion/command-tree.ts';
+import { exit_status } from './runtime/exit-status.ts';
+import { runCli, startFakeAgent } from './testing/fake-agent.ts';
 
 const lines = 3_000;
 const seed = 20_261_223;

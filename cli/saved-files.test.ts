@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { savedForms, untidyForms } from '../src/text/test-variants.ts';
-import { type FakeAgent, FakeError, runCli, startFakeAgent } from './fake-agent.ts';
+import { type FakeAgent, FakeError, runCli, startFakeAgent } from './testing/fake-agent.ts';
 
 let agent: FakeAgent;
 before(async () => {

@@ -42,7 +42,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/node/', may: [all('src/')] },
   {
     folder: 'cli/htools/',
-    may: [all('src/placement/'), typesOf('src/config/'), all('cli/htools-agent.ts')],
+    may: [all('src/placement/'), typesOf('src/config/'), all('cli/runtime/htools-agent.ts')],
   },
   {
     folder: 'cli/',

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { hbal } from '../../cli/htools/hbal.ts';
-import { runHtool } from '../../cli/htools/test-world.ts';
+import { runHtool } from '../../cli/htools/testing/world.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import { generateCluster } from './generate.ts';
 import { measuredRun } from './measured-run.ts';

@@ -1,10 +1,10 @@
 /** `gnt-debug iallocator`. */
 import type { Command } from 'commander';
 import type { OpInput } from '../../src/config/model.ts';
-import { parseWhole } from '../key-values.ts';
-import type { Wrap } from '../register.ts';
-import { parseSize } from '../sizes.ts';
-import { addSubmitOptions, type SubmitOptions, submitJobs } from '../submit.ts';
+import { parseWhole } from '../options/key-values.ts';
+import { parseSize } from '../options/sizes.ts';
+import type { Wrap } from '../runtime/register.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 
 type Options = SubmitOptions &
   Record<

@@ -1,12 +1,12 @@
 /** What `gnt-cluster` has beside `skein cluster`. */
 import type { Command } from 'commander';
 import type { Job } from '../../src/config/model.ts';
-import { CliError, type ExitStatus, exit_status, usageError } from '../exit-status.ts';
-import type { Wrap } from '../register.ts';
-import { resumeRepair, suspendRepair } from '../repair.ts';
-import type { Session } from '../session.ts';
-import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../submit.ts';
-import { searchTags } from '../tag.ts';
+import { resumeRepair, suspendRepair } from '../commands/repair.ts';
+import { searchTags } from '../commands/tag.ts';
+import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 import { ctime } from './ctime.ts';
 import { addEpo } from './epo.ts';
 

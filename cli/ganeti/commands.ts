@@ -1,8 +1,8 @@
 /** What Ganeti's programs have beside the commands of Skein's nouns. */
 import { Command } from 'commander';
-import { CliError } from '../exit-status.ts';
-import type { Wrap } from '../register.ts';
-import { registerTags } from '../tag.ts';
+import { registerTags } from '../commands/tag.ts';
+import { CliError } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
 import { addClusterCommands } from './cluster.ts';
 import { addDebugCommands } from './debug.ts';
 import { addGroupCommands } from './group.ts';

@@ -1,14 +1,14 @@
 /** `gnt-debug`: what of it means anything here. */
 import type { Command } from 'commander';
 import type { OpInput } from '../../src/config/model.ts';
-import { collect } from '../collect.ts';
-import { usageError } from '../exit-status.ts';
-import { parseWhole } from '../key-values.ts';
-import { addListOptions, type ListOptions, printList } from '../list.ts';
-import { type OsParameterOptions, osParametersOf } from '../os-parameters.ts';
-import type { Wrap } from '../register.ts';
-import type { Session } from '../session.ts';
-import { addSubmitOptions, type SubmitOptions, submitJobs } from '../submit.ts';
+import { collect } from '../options/collect.ts';
+import { parseWhole } from '../options/key-values.ts';
+import { type OsParameterOptions, osParametersOf } from '../options/os-parameters.ts';
+import { addListOptions, type ListOptions, printList } from '../output/list.ts';
+import { usageError } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 import { addAllocatorCommand } from './allocator.ts';
 import { readJsonList } from './json-file.ts';
 import { repeatEvery } from './repeat.ts';

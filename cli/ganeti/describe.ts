@@ -1,6 +1,7 @@
 /** What Ganeti's `info` commands tell of an object, under the words that scripts look for. Pure. */
-import { formatTime, type Row } from '../fields.ts';
-import { formatSize } from '../sizes.ts';
+
+import { formatSize } from '../options/sizes.ts';
+import { formatTime, type Row } from '../output/fields.ts';
 import { pythonText } from './job-lines.ts';
 
 export type Dict = Readonly<Record<string, unknown>>;

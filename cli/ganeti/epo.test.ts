@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
-import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../fake-agent.ts';
-import { resetFakeCluster, serveRows } from '../fake-rows.ts';
+import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../testing/fake-agent.ts';
+import { resetFakeCluster, serveRows } from '../testing/fake-rows.ts';
 
 let agent: FakeAgent;
 before(async () => {

@@ -3,14 +3,14 @@
  * themselves. Never so many at once that the rest could not take the command that switches them on again.
  */
 import type { Command } from 'commander';
-import { confirm } from '../confirm.ts';
-import { CliError, type ExitStatus, exit_status, usageError } from '../exit-status.ts';
-import type { Row } from '../fields.ts';
-import { type PowerOptions, powerCommand } from '../node-power.ts';
-import type { Wrap } from '../register.ts';
-import type { Session } from '../session.ts';
-import { parseDuration } from '../sizes.ts';
-import { type SubmitOptions, submitJobs } from '../submit.ts';
+import { type PowerOptions, powerCommand } from '../commands/node/node-power.ts';
+import { parseDuration } from '../options/sizes.ts';
+import type { Row } from '../output/fields.ts';
+import { confirm } from '../runtime/confirm.ts';
+import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+import { type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 
 interface EpoOptions extends SubmitOptions {
   readonly on?: boolean;

@@ -1,10 +1,10 @@
 /** `gnt-group evacuate`: every instance of a node group into another, each by a job of its own, while it runs if it can. */
 import type { Command } from 'commander';
-import { collect } from '../collect.ts';
-import type { ExitStatus } from '../exit-status.ts';
-import type { Wrap } from '../register.ts';
-import type { Session } from '../session.ts';
-import { addSubmitOptions, type SubmitOptions, submitJobs } from '../submit.ts';
+import { collect } from '../options/collect.ts';
+import type { ExitStatus } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 
 interface EvacuateOptions extends SubmitOptions {
   readonly to?: readonly string[];

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../fake-agent.ts';
-import { jobs, resetFakeCluster, serveRows } from '../fake-rows.ts';
+import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../testing/fake-agent.ts';
+import { jobs, resetFakeCluster, serveRows } from '../testing/fake-rows.ts';
 
 let agent: FakeAgent;
 before(async () => {

@@ -1,9 +1,9 @@
 /** The `info` commands of Ganeti's programs: what Skein's say, under the words that scripts look for. */
 import type { Command } from 'commander';
-import type { Row } from '../fields.ts';
-import { printInfo } from '../info.ts';
-import type { Wrap } from '../register.ts';
-import type { Session } from '../session.ts';
+import type { Row } from '../output/fields.ts';
+import { printInfo } from '../output/info.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
 import { describeCluster, described } from './describe.ts';
 import { layoutLines } from './layout.ts';
 import { networkLines, osLines } from './plain-info.ts';

@@ -1,7 +1,7 @@
 /** `gnt-cluster init NAME`: addresses that were not given are those of the names, as Ganeti has it. */
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 
 async function addressOf(name: string, option: string): Promise<string> {
   const { lookup } = await import('node:dns/promises');

@@ -1,8 +1,8 @@
 /** Standard output of commands that need several nodes, which the comparison with a Ganeti of one node cannot see. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
-import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../fake-agent.ts';
-import { resetFakeCluster, serveRows } from '../fake-rows.ts';
+import { type FakeAgent, fakeJob, runCli, startFakeAgent } from '../testing/fake-agent.ts';
+import { resetFakeCluster, serveRows } from '../testing/fake-rows.ts';
 
 let agent: FakeAgent;
 before(async () => {

@@ -3,8 +3,8 @@
 import { parseJson } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';
-import { CliError, usageError } from '../exit-status.ts';
-import { ownTemplates } from '../own-templates.ts';
+import { ownTemplates } from '../options/own-templates.ts';
+import { CliError, usageError } from '../runtime/exit-status.ts';
 
 /** @throws CliError that names the file and shows an example */
 export function readJsonList(path: string, example: string): readonly Readonly<Record<string, unknown>>[] {

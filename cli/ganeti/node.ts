@@ -1,11 +1,11 @@
 /** What `gnt-node` has beside `skein node`. */
 import type { Command } from 'commander';
-import { confirm } from '../confirm.ts';
-import { type ExitStatus, exit_status } from '../exit-status.ts';
-import { type FailoverOptions, failoverOp } from '../instance-change.ts';
-import type { Wrap } from '../register.ts';
-import type { Session } from '../session.ts';
-import { addSubmitOptions, submitJobs } from '../submit.ts';
+import { type FailoverOptions, failoverOp } from '../commands/instance/instance-change.ts';
+import { confirm } from '../runtime/confirm.ts';
+import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+import { addSubmitOptions, submitJobs } from '../runtime/submit.ts';
 
 /** One job for each instance that the node owns. */
 async function failover(session: Session, name: string, options: FailoverOptions): Promise<ExitStatus> {

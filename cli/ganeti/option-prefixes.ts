@@ -1,6 +1,6 @@
 /** Ganeti's programs take any unambiguous prefix of a long option, as Python's optparse does: `--no-header`. */
 import type { Command, Option } from 'commander';
-import { usageError } from '../exit-status.ts';
+import { usageError } from '../runtime/exit-status.ts';
 
 function optionsOf(command: Command): readonly Option[] {
   return [...command.options, ...(command.parent ? optionsOf(command.parent) : [])];

@@ -4,15 +4,15 @@
  */
 
 import { type Command, Option } from 'commander';
-import { CliError } from '../exit-status.ts';
 import {
   parseHypervisorParams,
   parseIdentKeyValues,
   parseKeyValues,
   parseWhole,
   parseYesNo,
-} from '../key-values.ts';
-import { diskParams, parseBackendParams } from '../param-types.ts';
+} from '../options/key-values.ts';
+import { diskParams, parseBackendParams } from '../options/param-types.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import type { GanetiNoun } from './program.ts';
 
 /** What an option does: sets a parameter; nothing, since it holds anyway; or nothing can be done for it. */

@@ -1,8 +1,8 @@
 /** `gnt-os diagnose`, `gnt-storage diagnose` and `gnt-storage info`: what the nodes have of definitions and providers. */
 import type { Command } from 'commander';
-import { CliError, type ExitStatus, exit_status } from '../exit-status.ts';
-import type { Wrap } from '../register.ts';
-import type { Session } from '../session.ts';
+import { CliError, type ExitStatus, exit_status } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
 
 /** @param told what the node says: path, valid, why not, variants, parameters, API versions, trusted */
 function statusOn(valid: boolean, told: readonly unknown[] | undefined): string {

@@ -1,5 +1,5 @@
 /** `gnt-network info` and `gnt-os info`, which have layouts of their own in Ganeti. Pure. */
-import type { Row } from '../fields.ts';
+import type { Row } from '../output/fields.ts';
 import { pythonText } from './job-lines.ts';
 
 const list = (value: unknown): readonly unknown[] => (value ?? []) as readonly unknown[];

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { after, before, beforeEach, test } from 'node:test';
 import { createProgram, groups } from '../command-line.ts';
-import { type FakeAgent, FakeError, runCli, startFakeAgent } from '../fake-agent.ts';
-import { resetFakeCluster, serveRows } from '../fake-rows.ts';
-import { processTerminal } from '../terminal.ts';
+import { processTerminal } from '../runtime/terminal.ts';
+import { type FakeAgent, FakeError, runCli, startFakeAgent } from '../testing/fake-agent.ts';
+import { resetFakeCluster, serveRows } from '../testing/fake-rows.ts';
 import { ganeti_nouns, ganetiProgram } from './program.ts';
 
 let agent: FakeAgent;

@@ -4,10 +4,10 @@
  */
 import { type Command, Option } from 'commander';
 import { ganeti_version } from '../../src/node/api/api-types.ts';
-import { expectCommand } from '../asked-command.ts';
 import type { Group } from '../command-line.ts';
-import { usageError } from '../exit-status.ts';
-import type { Wrap } from '../register.ts';
+import { expectCommand } from '../runtime/asked-command.ts';
+import { usageError } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
 
 export { expandOptionPrefixes } from './option-prefixes.ts';
 

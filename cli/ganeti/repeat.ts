@@ -1,6 +1,6 @@
 /** `--interval`: the same listing again and again. */
-import { type ExitStatus, exit_status, usageError } from '../exit-status.ts';
-import type { Session } from '../session.ts';
+import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
+import type { Session } from '../runtime/session.ts';
 
 const most_s = 86_400;
 const clear_screen = Buffer.from('\u001b[H\u001b[2J');

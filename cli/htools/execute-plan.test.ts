@@ -6,7 +6,7 @@ import { smallCluster } from '../../src/placement/testing/small-cluster.ts';
 import { type Agent, AgentError, type AgentJob, type EndedJob } from './agent.ts';
 import { hbal } from './hbal.ts';
 import { runProgram } from './program.ts';
-import { type TestWorld, testWorld } from './test-world.ts';
+import { type TestWorld, testWorld } from './testing/world.ts';
 
 const names = ['1', '2', '3', '4'];
 /** Two nodes with four instances each, and two with none: two sets of two jobs. */

@@ -13,7 +13,7 @@ import { hcheck } from './hcheck.ts';
 import { hinfo } from './hinfo.ts';
 import type { CommonOptions } from './options.ts';
 import { type Program, runProgram } from './program.ts';
-import { testWorld } from './test-world.ts';
+import { testWorld } from './testing/world.ts';
 
 const programs: ReadonlyMap<string, Program<CommonOptions>> = new Map(
   [hbal, hcheck, hinfo].map((program) => [program.name, program]),

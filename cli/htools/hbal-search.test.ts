@@ -5,7 +5,7 @@ import { generateCluster } from '../../bench/placement/generate.ts';
 import { planCost } from '../../bench/placement/plan-cost.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import { hbal } from './hbal.ts';
-import { runHtool } from './test-world.ts';
+import { runHtool } from './testing/world.ts';
 
 const cluster = generateCluster({ nodes: 6, instances: 36, seed: 21 });
 const run = (...more: readonly string[]) =>

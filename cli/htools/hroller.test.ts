@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import { type SmallCluster, smallCluster } from '../../src/placement/testing/small-cluster.ts';
 import { hroller } from './hroller.ts';
-import { runHtool, type Said } from './test-world.ts';
+import { runHtool, type Said } from './testing/world.ts';
 
 const usual: SmallCluster = {
   nodes: [['a', { master: true, tags: ['x'] }], ['b'], ['c', { tags: ['x'] }], ['d']],

@@ -5,7 +5,7 @@ import { rapi_answers } from '../../src/placement/testing/rapi.ts';
 import { loadCluster, openTable } from './load.ts';
 import { type CommonOptions, common_defaults } from './options.ts';
 import { Failure } from './program.ts';
-import { type TestWorldParts, testWorld } from './test-world.ts';
+import { type TestWorldParts, testWorld } from './testing/world.ts';
 
 const file = [
   'g|u|preferred||',

@@ -27,7 +27,7 @@ export const real_world: World = {
   },
   get,
   // Loaded when it is needed: most runs ask no agent.
-  openAgent: async (socket) => (await import('../htools-agent.ts')).openAgent(socket),
+  openAgent: async (socket) => (await import('../runtime/htools-agent.ts')).openAgent(socket),
   onSignal: (signal, handler) => {
     process.on(signal, handler);
     return () => process.removeListener(signal, handler);

@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import { killHost, removeGroups } from './host.ts';
 import { canonicalDir, labHash, type NodeLayout, nodeLayout } from './layout.ts';
 import { labNamespaces, removeNetwork } from './network.ts';

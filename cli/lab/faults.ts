@@ -4,7 +4,7 @@
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import {
   continueHost,
   killHost,

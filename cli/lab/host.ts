@@ -18,7 +18,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connectApi } from '../../src/node/api/api-client.ts';
 import type { AgentStatus } from '../../src/node/api/api-types.ts';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import {
   cgroupDirs,
   fileDir,

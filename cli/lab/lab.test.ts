@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import { labDown } from './down.ts';
 import { labCut, labFreeze, labHeal, labPowerOff, labPowerOn, labThaw } from './faults.ts';
 import { hostProcesses, logFile } from './host.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { SpecRange } from '../../src/config/model.ts';
 import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/api-client.ts';
 import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';
-import { CliError, usageError } from '../exit-status.ts';
+import { CliError, usageError } from '../runtime/exit-status.ts';
 import { packageRoot, startHost, waitForAgent } from './host.ts';
 import {
   canonicalDir,

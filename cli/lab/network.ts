@@ -3,7 +3,7 @@
  * the switch by a pair of veths, one for a client. Touches nothing outside namespaces of this lab's name.
  */
 import { existsSync, readdirSync } from 'node:fs';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import { type NodeLayout, namespaceFile, namespaceName } from './layout.ts';
 import type { Cut, LabRecord } from './record.ts';
 import { runTool, ToolError } from './run-tool.ts';

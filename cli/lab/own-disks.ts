@@ -3,7 +3,7 @@
  * being so. It lies below the lab's directory: `down` unmounts it as whatever else is mounted there.
  */
 import { mkdirSync, readFileSync, statfsSync } from 'node:fs';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import type { NodeLayout } from './layout.ts';
 import type { LabRecord } from './record.ts';
 import { runTool } from './run-tool.ts';

@@ -5,7 +5,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 import type { NodeLayout } from './layout.ts';
 import type { ProcessId } from './proc.ts';
 

@@ -1,6 +1,6 @@
 /** Runs a program of the system to its end: an argument list, a time limit, its standard error in the error. */
 import { spawn } from 'node:child_process';
-import { CliError } from '../exit-status.ts';
+import { CliError } from '../runtime/exit-status.ts';
 
 /** Debian packages of the programs that the lab uses. */
 const packages: Readonly<Record<string, string>> = {

@@ -2,8 +2,8 @@
 
 import { ApiCallError } from '../../src/node/api/api-client.ts';
 import type { AgentStatus } from '../../src/node/api/api-types.ts';
-import type { Session } from '../session.ts';
-import { type Column, formatTable } from '../table.ts';
+import { type Column, formatTable } from '../output/table.ts';
+import type { Session } from '../runtime/session.ts';
 import { agentStatus, hostProcesses } from './host.ts';
 import type { Lab } from './lab.ts';
 import { isAlive } from './proc.ts';

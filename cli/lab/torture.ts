@@ -5,9 +5,9 @@
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import type { Command } from 'commander';
-import { exit_status } from '../exit-status.ts';
-import { parseWhole } from '../key-values.ts';
-import type { Session } from '../session.ts';
+import { parseWhole } from '../options/key-values.ts';
+import { exit_status } from '../runtime/exit-status.ts';
+import type { Session } from '../runtime/session.ts';
 import type { Lab, LabLog } from './lab.ts';
 import { in_flight, type RunContext, readSurely, runClient } from './torture/clients.ts';
 import {

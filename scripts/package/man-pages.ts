@@ -1,7 +1,7 @@
 /** Manual pages, generated from the same definitions as `--help`: one for `skein`, one for each command group. */
 import type { Command } from 'commander';
 import { createProgram, registerGroups } from '../../cli/command-line.ts';
-import { processTerminal } from '../../cli/terminal.ts';
+import { processTerminal } from '../../cli/runtime/terminal.ts';
 import { version } from '../../src/node/host/version.ts';
 
 /** Text that roff prints as it is. */

@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { type ClusterRequest, generateCluster } from '../../bench/placement/generate.ts';
 import { hail } from '../../cli/htools/hail.ts';
-import { runHtool, type Said } from '../../cli/htools/test-world.ts';
+import { runHtool, type Said } from '../../cli/htools/testing/world.ts';
 import type { AllocatorRequest } from '../../src/placement/formats/iallocator-format.ts';
 import { formatAllocatorInput } from '../../src/placement/formats/iallocator-format-write.ts';
 import type { DiskTemplate, PlacementCluster } from '../../src/placement/model/cluster.ts';

@@ -12,7 +12,7 @@ import { unbalancedRequests } from '../../bench/placement/unbalanced.ts';
 import { hbal } from '../../cli/htools/hbal.ts';
 import { hcheck } from '../../cli/htools/hcheck.ts';
 import { hinfo } from '../../cli/htools/hinfo.ts';
-import { runHtool } from '../../cli/htools/test-world.ts';
+import { runHtool } from '../../cli/htools/testing/world.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import {
   firstGroup,

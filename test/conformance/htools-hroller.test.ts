@@ -10,7 +10,7 @@ import { basename, join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { type ClusterRequest, generateCluster } from '../../bench/placement/generate.ts';
 import { hroller } from '../../cli/htools/hroller.ts';
-import { runHtool, type Said } from '../../cli/htools/test-world.ts';
+import { runHtool, type Said } from '../../cli/htools/testing/world.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import { type RebootOptions, rebootGroups } from '../../src/placement/maintenance/reboot-groups.ts';
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';

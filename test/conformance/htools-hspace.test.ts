@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { type ClusterRequest, generateCluster } from '../../bench/placement/generate.ts';
 import { hspace } from '../../cli/htools/hspace.ts';
-import { runHtool, type Said } from '../../cli/htools/test-world.ts';
+import { runHtool, type Said } from '../../cli/htools/testing/world.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
 import {
   commonHelp,

@@ -7,7 +7,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
-import type { Said } from '../../cli/htools/test-world.ts';
+import type { Said } from '../../cli/htools/testing/world.ts';
 
 /** Debian's ganeti-testsuite. */
 const packaged = '/usr/share/ganeti/testsuite/test';

@@ -13,7 +13,7 @@ import { hinfo } from '../../cli/htools/hinfo.ts';
 import { hroller } from '../../cli/htools/hroller.ts';
 import { hspace } from '../../cli/htools/hspace.ts';
 import type { Program } from '../../cli/htools/program.ts';
-import { runHtool, type Said } from '../../cli/htools/test-world.ts';
+import { runHtool, type Said } from '../../cli/htools/testing/world.ts';
 import { sampleFolder, samples_missing, shellTestFolder } from './htools-peer.ts';
 import { type Expectation, parseShellTests, type ShellTest } from './shelltest.ts';
 

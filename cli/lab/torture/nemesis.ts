@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
-import { CliError } from '../../exit-status.ts';
+import { CliError } from '../../runtime/exit-status.ts';
 import { labCut, labFreeze, labHeal, labThaw } from '../faults.ts';
 import { agentStatus, hostProcesses, waitForAgent } from '../host.ts';
 import type { Lab, LabNode } from '../lab.ts';

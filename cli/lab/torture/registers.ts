@@ -10,7 +10,7 @@ import type { Command } from '../../../src/config/commands.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
 import type { ApiMethods } from '../../../src/node/api/api-types.ts';
-import { CliError } from '../../exit-status.ts';
+import { CliError } from '../../runtime/exit-status.ts';
 import type { Lab, LabNode } from '../lab.ts';
 
 export const initial_value = 0;

@@ -1,5 +1,5 @@
 /** What a run found, as data and as a table. */
-import { formatTable } from '../../table.ts';
+import { formatTable } from '../../output/table.ts';
 import type { FaultKind } from './nemesis.ts';
 import type { CheckResult, Outcome } from './oracle.ts';
 import type { OpKind, Tally } from './tally.ts';

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { createProgram, groups } from '../../../cli/command-line.ts';
 import { ganetiProgram } from '../../../cli/ganeti/program.ts';
-import { processTerminal } from '../../../cli/terminal.ts';
+import { processTerminal } from '../../../cli/runtime/terminal.ts';
 import {
   default_beparams,
   default_hvparams,

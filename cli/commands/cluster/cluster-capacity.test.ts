@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { ClusterReport } from '../../../src/placement/capacity/cluster-report.ts';
+import { capacityLines } from './cluster-capacity.ts';
+
+const size = { memory_mib: 2_048, disk_mib: 10_240, vcpus: 1, spindles: 1 };
+const group = {
+  name: 'default',
+  alloc_policy: 'preferred',
+  nodes: 3,
+  usable: 2,
+  standard: { size, count: 7 },
+  tiered: [{ size: { ...size, memory_mib: 32_768, vcpus: 8 }, count: 1 }],
+  stopped: null,
+} as const;
+const text = 'web1 needs 2048 MiB of memory, the most that is free is 512 MiB on n3 (1536 MiB short)';
+const homeless = [{ name: 'web1', short_memory_mib: 1_536, short_disk_mib: 0, text }];
+
+test('cluster capacity: what fits in each group, and whose loss leaves instances without a place', () => {
+  const report: ClusterReport = {
+    template: 'sharedfile',
+    groups: [
+      group,
+      {
+        ...group,
+        name: 'old',
+        usable: 0,
+        standard: { size, count: 0 },
+        tiered: [],
+        stopped: 'no node of it takes instances',
+      },
+    ],
+    losses: [
+      { name: 'node n1', nodes: ['n1'], instances: 2, homeless },
+      { name: 'node n2', nodes: ['n2'], instances: 1, homeless: [] },
+      { name: 'rack r7 (n1, n2)', nodes: ['n1', 'n2'], instances: 3, homeless },
+    ],
+    borne: [],
+  };
+  assert.deepEqual(capacityLines(report, false), [
+    'Group default (preferred): 2 of 3 nodes take instances',
+    '  7 of 2.0G memory, 10.0G disk, 1 CPU (the standard size)',
+    '  or 1 of 32.0G memory, 10.0G disk, 8 CPUs',
+    'Group old (preferred): 0 of 3 nodes take instances',
+    '  nothing more fits: no node of it takes instances',
+    'If node n1 is lost, 1 of its 2 instances find no place:',
+    `  ${text}`,
+    'If rack r7 (n1, n2) are lost, 1 of their 3 instances find no place:',
+    `  ${text}`,
+  ]);
+  const fine = { name: 'node n2', nodes: ['n2'], instances: 1, homeless: [] };
+  const safe = { ...report, groups: [], losses: [fine], borne: ['any one node', 'any rack'] };
+  assert.deepEqual(capacityLines(safe, false), [
+    'Any one node may be lost: each instance would find a place.',
+    'Any rack may be lost: each instance would find a place.',
+  ]);
+  assert.deepEqual(capacityLines({ ...safe, borne: [] }, true), [
+    'If node n2 is lost, each of its 1 instances finds a place.',
+  ]);
+});

@@ -1,0 +1,94 @@
+/** `skein cluster renew-crypto`: certificates of the remote API, and the secret that clusters have in common between which instances move (docs/moving-in.md). */
+import { randomBytes } from 'node:crypto';
+import type { Command } from 'commander';
+import type { OpInput } from '../../../src/config/model.ts';
+import { cleanPem, filledLines } from '../../../src/text/decode.ts';
+import { input_limits } from '../../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../../src/text/read-file.ts';
+import { confirmAsGaneti } from '../../runtime/confirm.ts';
+import { usageError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+
+interface SecretOptions extends SubmitOptions {
+  readonly clusterDomainSecret?: string;
+  readonly newClusterDomainSecret?: boolean;
+  readonly newRapiCertificate?: boolean;
+  readonly rapiCertificate?: string;
+}
+
+const example = '--cluster-domain-secret FILE, with the one line that the other cluster has';
+
+function readText(option: string, path: string, hint: string): string {
+  try {
+    return readTextFileSync(path, input_limits.small_file);
+  } catch (error) {
+    throw usageError(`${option} ${path}: ${(error as Error).message}`, hint);
+  }
+}
+
+/** @throws CliError that does not tell what is in the file */
+function readSecret(path: string): string {
+  const [first, ...more] = filledLines(readText('--cluster-domain-secret', path, example));
+  if (first === undefined || more.length > 0)
+    throw usageError(`${path}: expected one line`, 'openssl rand -hex 20');
+  const secret = first.line.trim();
+  // Blanks cannot belong to a hexadecimal number, but they might belong to a passphrase.
+  if (secret === first.line || /^[0-9a-f]+$/i.test(secret)) return secret;
+  throw usageError(
+    `${path}: the secret begins or ends with a blank, which may or may not be part of it`,
+    'remove the blank, in the files of both clusters',
+  );
+}
+
+function secretOf({
+  clusterDomainSecret: path,
+  newClusterDomainSecret: fresh = false,
+}: SecretOptions): string {
+  if (fresh === (path !== undefined))
+    throw usageError(
+      fresh ? 'a new secret, or that of a file: expected one of them' : 'no secret was given',
+      example,
+    );
+  return path === undefined ? randomBytes(20).toString('hex') : readSecret(path);
+}
+
+function opsOf(options: SecretOptions): OpInput[] {
+  const secret = () => ({ OP_ID: 'OP_CLUSTER_SET_PARAMS', cluster_domain_secret: secretOf(options) });
+  const { newRapiCertificate: fresh = false, rapiCertificate: path } = options;
+  if (!fresh && path === undefined) return [secret()];
+  const given = path !== undefined && {
+    rapi_pem_secret: cleanPem(readText('--rapi-certificate', path, 'cat certificate chain key > FILE')),
+  };
+  const both = options.newClusterDomainSecret || options.clusterDomainSecret !== undefined;
+  return [
+    ...(both ? [secret()] : []),
+    { OP_ID: 'OP_CLUSTER_RENEW_CRYPTO', rapi_certificate: fresh, ...given },
+  ];
+}
+
+export function registerSecret(cluster: Command, wrap: Wrap): void {
+  addSubmitOptions(cluster.command('renew-crypto'))
+    .description(
+      'new certificates for the remote API; the secret shared with clusters that instances move between',
+    )
+    .option('--new-rapi-certificate', 'a new authority, at once: clients that pin the present one fail')
+    .option('--rapi-certificate <file>', 'your own for all nodes: certificate, chain and key (PEM)')
+    .option(
+      '--cluster-domain-secret <file>',
+      'that of the other cluster: Ganeti has it in cluster-domain-secret',
+    )
+    .option('--new-cluster-domain-secret', 'one that nobody knows: nothing moves any more')
+    .option('-f, --force', 'gnt-cluster does not ask')
+    .action(
+      wrap(async (session, options: SecretOptions & { readonly force?: boolean }) => {
+        const ops = opsOf(options);
+        await confirmAsGaneti(
+          session,
+          'This will lock out whoever relies on the certificate or secret that is replaced.',
+          options.force,
+        );
+        return submitJobs(session, [ops], options);
+      }),
+    );
+}

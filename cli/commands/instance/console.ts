@@ -1,0 +1,197 @@
+/**
+ * `skein instance console`: joins the terminal to a guest's serial console, wherever it runs. ^] (or ~. at the start
+ * of a line) leaves; the terminal is put back however it ends.
+ */
+import { isIP } from 'node:net';
+import { stripVTControlCharacters } from 'node:util';
+import type { Command } from 'commander';
+import type { ConsoleData } from '../../../src/node/api/api-types.ts';
+import { shellWord } from '../../../src/text/escape.ts';
+import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import { Session } from '../../runtime/session.ts';
+
+interface ConsoleOptions {
+  readonly showCmd?: boolean;
+  readonly log?: boolean;
+  readonly stdin: boolean;
+  readonly follow?: boolean;
+  readonly seconds?: string;
+}
+
+/** Finds the escape in typed bytes. Holds a `~` at the start of a line back until the next byte decides. */
+export class EscapeFilter {
+  private at_line_start = true;
+  private tilde = false;
+
+  /** The bytes to send on, and whether the escape came. */
+  push(bytes: Uint8Array): { readonly send: Uint8Array; readonly leave: boolean } {
+    const send: number[] = [];
+    for (const byte of bytes) {
+      if (byte === 0x1d) return { send: Uint8Array.from(send), leave: true };
+      if (this.tilde) {
+        this.tilde = false;
+        if (byte === 0x2e) return { send: Uint8Array.from(send), leave: true };
+        send.push(0x7e);
+        // ~~ at the start of a line sends one ~.
+        if (byte === 0x7e) {
+          this.at_line_start = false;
+          continue;
+        }
+      }
+      if (byte === 0x7e && this.at_line_start) {
+        this.tilde = true;
+        continue;
+      }
+      send.push(byte);
+      this.at_line_start = byte === 0x0d || byte === 0x0a;
+    }
+    return { send: Uint8Array.from(send), leave: false };
+  }
+}
+
+/** As in Ganeti, the console starts a guest that was started `--paused`. A job does it, with the checks of any start. */
+async function wake({ terminal, globals }: Session, name: string): Promise<void> {
+  // The first connection has become the console.
+  const session = new Session(terminal, globals);
+  try {
+    const ops = [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: name, no_remember: true }];
+    const { jobs } = await session.callAgain('submit', { request_id: crypto.randomUUID(), jobs: [{ ops }] });
+    terminal.err(`${name} was started paused; job ${jobs[0]} resumes it.\r\n`);
+  } finally {
+    await session.disconnect();
+  }
+}
+
+/** Keeps the text only: a guest's escape sequences would clear the screen, or make the terminal type an answer. */
+export function plainText(output: string): string {
+  return stripVTControlCharacters(output).replace(/[^\P{Cc}\n\t]/gu, '');
+}
+
+async function printLog(session: Session, name: string): Promise<ExitStatus> {
+  const { node, base64 } = await session.call(
+    'instance.console-log',
+    { instance: name },
+    { timeout_ms: 60_000 },
+  );
+  const text = plainText(Buffer.from(base64, 'base64').toString());
+  if (session.globals.json) session.printJson({ node, text });
+  else if (text === '')
+    session.terminal.err(`${name} has written nothing to its serial console on ${node}.\n`);
+  else session.print(text.trimEnd());
+  return exit_status.ok;
+}
+
+/** Prints a command for each console that the instance has. */
+async function printCommands(session: Session, name: string): Promise<ExitStatus> {
+  const where = await session.call('instance.console', { instance: name, attach: false });
+  const [row] = await session.query('instance', [name], false, ['name', 'hvparams', 'network_port']);
+  const { serial_console, spice_bind, vnc_bind_address } = (row?.hvparams ?? {}) as Record<string, unknown>;
+  const commands =
+    serial_console === false ? [] : [`skein instance console ${shellWord(String(row?.name ?? name))}`];
+  const bind = String(spice_bind || vnc_bind_address || '');
+  if (bind !== '' && typeof row?.network_port === 'number') {
+    const port = row.network_port;
+    // A wildcard or the name of an interface says nothing to a client.
+    const address = isIP(bind) !== 0 && !['0.0.0.0', '::'].includes(bind) ? bind : where.node;
+    const url = `${spice_bind ? 'spice' : 'vnc'}://${address.includes(':') ? `[${address}]` : address}:${port}`;
+    const local = /^(127\.|::1$|lo$)/.test(bind) ? `   # on ${where.node} only` : '';
+    commands.push(`remote-viewer ${shellWord(url)}${local}`);
+  }
+  if (session.globals.json) session.printJson({ ...where, commands });
+  else if (commands.length > 0) session.printLines(commands);
+  else
+    throw new CliError(
+      `instance ${name} has no serial console, and no graphical console on a port`,
+      `skein instance modify -H serial_console=true ${shellWord(name)}`,
+    );
+  return exit_status.ok;
+}
+
+async function attach(session: Session, name: string, options: ConsoleOptions): Promise<ExitStatus> {
+  const seconds = options.seconds === undefined ? null : Number(options.seconds);
+  if (seconds !== null && !(seconds > 0))
+    throw usageError(`--seconds: "${options.seconds}" is no time`, '--seconds 5');
+  const { terminal } = session;
+  const client = await session.connect();
+  const { result, stream } = await client.attachConsole(name, 30_000);
+  const typing = options.stdin && !options.follow;
+  if (typing && terminal.stdin_is_tty) terminal.err(`Connected to ${name} on ${result.node}; ^] leaves.\r\n`);
+
+  const done = Promise.withResolvers<'guest' | 'user'>();
+  const typed = new EscapeFilter();
+  const onTyped = (bytes: Uint8Array): void => {
+    const { send, leave } = typed.push(bytes);
+    if (send.length > 0) stream.write(send);
+    if (leave) done.resolve('user');
+  };
+  const undo = terminal.onInterrupt(() => done.resolve('user'));
+  const timer = seconds === null ? null : setTimeout(() => done.resolve('user'), seconds * 1000);
+  stream.onData((bytes) => terminal.out(bytes));
+  stream.onClose(() => done.resolve('guest'));
+  if (typing) {
+    if (terminal.stdin_is_tty) terminal.stdin.setRawMode?.(true);
+    terminal.stdin.on('data', onTyped);
+    terminal.stdin.resume();
+  }
+  try {
+    if (result.started_paused) await wake(session, name);
+    const who = await done.promise;
+    if (typing && terminal.stdin_is_tty)
+      terminal.err(`\r\n${who === 'guest' ? 'The guest’s console ended' : 'Left'}.\r\n`);
+    return exit_status.ok;
+  } finally {
+    undo();
+    if (timer) clearTimeout(timer);
+    if (typing) {
+      terminal.stdin.removeListener('data', onTyped);
+      terminal.stdin.pause();
+      if (terminal.stdin_is_tty) terminal.stdin.setRawMode?.(false);
+    }
+    stream.close();
+  }
+}
+
+/** What `gnt-instance console` prints in the place of a serial console; null: there is one, and it is wanted. */
+async function lineOfGaneti(
+  session: Session,
+  name: string,
+  { showCmd }: ConsoleOptions,
+): Promise<string | null> {
+  const [row] = await session.query('instance', [name], false, ['console']);
+  const found = (row?.console ?? null) as ConsoleData | null;
+  if (found === null) {
+    // A guest that is just being started is not reported yet: its node knows.
+    if (!showCmd) return null;
+    throw new CliError(`instance ${name} is not known to run`, `skein instance why ${name}`);
+  }
+  if (found.kind === 'msg') return found.message;
+  if (found.kind === 'ssh')
+    return showCmd ? `ssh -t ${found.user}@${found.host} ${found.command.join(' ')}` : null;
+  const where = `${found.host}:${found.port}`;
+  const more = found.kind === 'vnc' ? ` (display ${found.display}), URL <vnc://${where}/>` : '';
+  return `Instance ${found.instance} has ${found.kind.toUpperCase()} listening on ${where}${more}`;
+}
+
+export function registerConsole(parent: Command, wrap: Wrap): void {
+  parent
+    .command('console')
+    .description('the serial console of a running instance; ^] leaves')
+    .argument('<instance>')
+    .option('--show-cmd', 'print the commands that open its serial and graphical consoles')
+    .option('--log', 'print the recent output, such as the boot messages, and exit')
+    .option('--no-stdin', 'only show what the guest prints')
+    .option('--follow', 'the same as --no-stdin')
+    .option('--seconds <n>', 'leave after so many seconds')
+    .action(
+      wrap(async (session, name: string, options: ConsoleOptions) => {
+        if (options.log) return printLog(session, name);
+        const line = session.globals.ganeti ? await lineOfGaneti(session, name, options) : null;
+        if (line !== null) {
+          session.print(line);
+          return exit_status.ok;
+        }
+        return options.showCmd ? printCommands(session, name) : attach(session, name, options);
+      }),
+    );
+}

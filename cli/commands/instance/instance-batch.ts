@@ -1,0 +1,68 @@
+/** `skein instance batch-create`: many instances from a file, in the form of gnt-instance's and of the remote API. */
+import type { Command } from 'commander';
+import type { Job, OpInput } from '../../../src/config/model.ts';
+import { parseJson } from '../../../src/text/decode.ts';
+import { input_limits } from '../../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../../src/text/read-file.ts';
+import { ownTemplates } from '../../options/own-templates.ts';
+import { exit_status, usageError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+
+const example =
+  '[{"name": "web1", "disk_template": "file", "disks": [{"size": "1g"}], "nics": [{}], "os": "noop"}]';
+/** As the remote API has them. */
+const names: Readonly<Record<string, string>> = { name: 'instance_name', os: 'os_type' };
+
+export function batchCreateOp(text: string, file: string): OpInput {
+  let given: unknown;
+  try {
+    given = parseJson(text, ownTemplates);
+  } catch (error) {
+    throw usageError(`${file} is no JSON: ${(error as Error).message}`, example);
+  }
+  const isObject = (each: unknown) => typeof each === 'object' && each !== null && !Array.isArray(each);
+  if (!Array.isArray(given) || !given.every(isObject))
+    throw usageError(`${file} has no list of objects`, example);
+  const instances = (given as readonly Record<string, unknown>[]).map((one) =>
+    Object.fromEntries(Object.entries(one).map(([key, value]) => [names[key] ?? key, value])),
+  );
+  return { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances };
+}
+
+function readText(file: string): string {
+  try {
+    return readTextFileSync(file, input_limits.job_file);
+  } catch (error) {
+    throw usageError(
+      `${file} cannot be read: ${(error as Error).message}`,
+      'skein instance batch-create FILE',
+    );
+  }
+}
+
+export function registerBatchCreate(parent: Command, wrap: Wrap): void {
+  addSubmitOptions(parent.command('batch-create'))
+    .description('place the instances that a JSON file lists as a set, and create each by a job of its own')
+    .argument('<file>')
+    .option('-I, --iallocator <name>', 'hail chooses their nodes, the default')
+    .addHelpText('after', `\nThe file: ${example}`)
+    .action(
+      wrap(async (session, file: string, options: SubmitOptions & { readonly iallocator?: string }) => {
+        const { iallocator } = options;
+        const op = {
+          ...batchCreateOp(readText(file), file),
+          ...(iallocator === undefined ? {} : { iallocator }),
+        };
+        const failed: string[] = [];
+        const left = (job: Job): readonly number[] => {
+          failed.push(...((job.ops[0]?.result as { readonly failed?: string[] } | null)?.failed ?? []));
+          return childJobs(job);
+        };
+        const status = await submitJobs(session, [[op]], options, { left });
+        if (failed.length === 0) return status;
+        session.terminal.err(`not created, for want of room: ${failed.join(', ')}\n`);
+        return exit_status.failure;
+      }),
+    );
+}

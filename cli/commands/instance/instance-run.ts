@@ -1,0 +1,219 @@
+/** `skein instance startup|shutdown|reboot`: one job for each instance named or selected, as Ganeti does. */
+import type { Command } from 'commander';
+import type { OpInput } from '../../../src/config/model.ts';
+import { parseHypervisorParams } from '../../options/key-values.ts';
+import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
+import { parseDuration } from '../../options/sizes.ts';
+import type { Row } from '../../output/fields.ts';
+import { confirm } from '../../runtime/confirm.ts';
+import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+
+/** Options that say what the arguments are, and whose instances are meant then. */
+const selectors = {
+  instance: 'the arguments are instances (the default)',
+  node: 'the arguments are nodes: all instances that run there or have second copies there',
+  primary: 'only those that run there, or would',
+  secondary: 'only those with second copies there',
+  tags: 'the arguments are tags: all instances with one of them',
+  nodeTags: 'the arguments are tags of nodes: as --node',
+  priNodeTags: 'as --primary',
+  secNodeTags: 'as --secondary',
+  all: 'all instances',
+} as const;
+type Selector = keyof typeof selectors;
+
+export interface SelectOptions extends SubmitOptions, Partial<Readonly<Record<Selector, boolean>>> {
+  readonly forceMultiple?: boolean;
+}
+
+const flagOf = (selector: string): string =>
+  `--${selector.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+
+/** Options that say whose instances are meant: those named, of nodes, with tags, all. */
+export function addSelectOptions(command: Command): Command {
+  addSubmitOptions(command);
+  for (const [selector, help] of Object.entries(selectors)) command.option(flagOf(selector), help);
+  return command.option('--force-multiple', 'do not ask when more than one instance is concerned');
+}
+
+/** The one selector given, `instance` if none is. */
+export function selectorOf(options: SelectOptions): Selector {
+  const given = (Object.keys(selectors) as Selector[]).filter((selector) => options[selector] === true);
+  if (given.length > 1)
+    throw usageError(`${given.map(flagOf).join(' and ')} exclude each other`, 'one of them');
+  return given[0] ?? 'instance';
+}
+
+const some = (value: unknown, wanted: readonly string[]): boolean =>
+  Array.isArray(value) && (value as unknown[]).some((one) => wanted.includes(String(one)));
+
+/** Names of the instances that a selector other than `instance` means. */
+async function matching(
+  session: Session,
+  selector: Selector,
+  args: readonly string[],
+): Promise<readonly string[]> {
+  const by_tag = selector.endsWith('odeTags');
+  const of_nodes = by_tag || ['node', 'primary', 'secondary'].includes(selector);
+  const hosts = of_nodes ? await session.query('node', by_tag ? [] : args, false, ['name', 'tags']) : [];
+  const nodes = hosts.filter((row) => !by_tag || some(row.tags, args)).map((row) => String(row.name));
+  const means: Readonly<Record<string, (row: Row) => boolean>> = {
+    all: () => true,
+    tags: (row) => some(row.tags, args),
+    primary: (row) => nodes.includes(String(row.pnode)),
+    secondary: (row) => some(row.snodes, nodes),
+    node: (row) => nodes.includes(String(row.pnode)) || some(row.snodes, nodes),
+  };
+  const like = { nodeTags: 'node', priNodeTags: 'primary', secNodeTags: 'secondary' } as const;
+  const fits = means[by_tag ? like[selector as keyof typeof like] : selector]!;
+  const rows = await session.query('instance', [], false, ['name', 'pnode', 'snodes', 'tags']);
+  return rows.filter(fits).map((row) => String(row.name));
+}
+
+const spoken: Readonly<Record<string, string>> = { startup: 'start', shutdown: 'shut down' };
+
+/** Names of the instances that arguments and selectors mean; asks when selectors found more than one. */
+async function selectInstances(
+  session: Session,
+  verb: string,
+  args: readonly string[],
+  options: SelectOptions,
+): Promise<readonly string[]> {
+  const selector = selectorOf(options);
+  if (selector === 'all' && args.length > 0)
+    throw usageError(`--all takes no names, but "${args[0]}" was given`, 'without names');
+  if (selector !== 'all' && args.length === 0)
+    throw usageError(`${verb}: nothing was named`, `skein instance ${verb} NAME, or --all`);
+  const chosen = selector === 'instance' ? args : await matching(session, selector, args);
+  if (chosen.length === 0 || (selector === 'instance' && chosen.length === 1)) return chosen;
+  const many = `${chosen.length} instance${chosen.length === 1 ? '' : 's'}`;
+  const loss = `This will ${spoken[verb] ?? verb} ${many}: ${chosen.join(', ')}.${verb === 'reinstall' ? ' What is on their disks is lost.' : ''}`;
+  await confirm(session.terminal, loss, options.forceMultiple === true, '--force-multiple');
+  return chosen;
+}
+
+/** One job of one op for each instance that the arguments mean. */
+export async function runOnAll(
+  session: Session,
+  verb: string,
+  args: readonly string[],
+  options: SelectOptions,
+  op: (name: string) => OpInput,
+): Promise<ExitStatus> {
+  const names = await selectInstances(session, verb, args, options);
+  if (names.length === 0) {
+    session.terminal.err('skein: no instance matches: nothing to do\n');
+    // Ganeti's scripts take success to mean that the guests are down, or up.
+    return session.globals.ganeti && !options.all ? exit_status.failure : exit_status.ok;
+  }
+  return submitJobs(
+    session,
+    names.map((name) => [op(name)]),
+    options,
+  );
+}
+
+interface StartupOptions extends SelectOptions {
+  readonly hypervisorParameters?: string;
+  readonly backendParameters?: string;
+  readonly ignoreOffline?: boolean;
+  readonly remember: boolean;
+  readonly paused?: boolean;
+  readonly force?: boolean;
+}
+
+export function startupOp(name: string, options: StartupOptions): OpInput {
+  const op: Record<string, unknown> & { OP_ID: string } = {
+    OP_ID: 'OP_INSTANCE_STARTUP',
+    instance_name: name,
+  };
+  if (options.force) op.force = true;
+  if (options.hypervisorParameters !== undefined) {
+    op.hvparams = typeHypervisorParams(parseHypervisorParams(options.hypervisorParameters, '-H').values);
+  }
+  if (options.backendParameters !== undefined) op.beparams = parseBackendParams(options.backendParameters);
+  if (options.ignoreOffline) op.ignore_offline_nodes = true;
+  if (!options.remember) op.no_remember = true;
+  if (options.paused) op.startup_paused = true;
+  return op;
+}
+
+interface ShutdownOptions extends SelectOptions {
+  readonly timeout?: string;
+  readonly ignoreOffline?: boolean;
+  readonly remember: boolean;
+  readonly force?: boolean;
+}
+
+export function shutdownOp(name: string, options: ShutdownOptions): OpInput {
+  const op: Record<string, unknown> & { OP_ID: string } = {
+    OP_ID: 'OP_INSTANCE_SHUTDOWN',
+    instance_name: name,
+  };
+  if (options.force) op.force = true;
+  if (options.timeout !== undefined) op.timeout = parseDuration(options.timeout, '--timeout');
+  if (options.ignoreOffline) op.ignore_offline_nodes = true;
+  if (!options.remember) op.no_remember = true;
+  return op;
+}
+
+interface RebootOptions extends SelectOptions {
+  readonly type: string;
+  readonly shutdownTimeout?: string;
+}
+
+export function rebootOp(name: string, options: RebootOptions): OpInput {
+  if (!['soft', 'hard', 'full'].includes(options.type)) {
+    throw usageError(`reboot type "${options.type}" is not known`, 'soft, hard or full');
+  }
+  const op: Record<string, unknown> & { OP_ID: string } = {
+    OP_ID: 'OP_INSTANCE_REBOOT',
+    instance_name: name,
+    reboot_type: options.type,
+  };
+  if (options.shutdownTimeout !== undefined)
+    op.shutdown_timeout = parseDuration(options.shutdownTimeout, '--shutdown-timeout');
+  return op;
+}
+
+export function registerInstanceRun(parent: Command, wrap: Wrap): void {
+  addSelectOptions(parent.command('startup').alias('start'))
+    .description('start instances')
+    .argument('[instances...]')
+    .option('-f, --force', 'even if a secondary node is not reachable')
+    .option('-H, --hypervisor-parameters <params>', 'only for this start')
+    .option('-B, --backend-parameters <params>', 'only for this start')
+    .option('--ignore-offline', 'of an offline node: only record that it should run')
+    .option('--no-remember', 'do not record that it should run')
+    .option('--paused', 'created, but its CPUs do not run')
+    .action(
+      wrap(async (session, names: string[], options: StartupOptions) =>
+        runOnAll(session, 'startup', names, options, (name) => startupOp(name, options)),
+      ),
+    );
+  addSelectOptions(parent.command('shutdown').alias('stop'))
+    .description('power instances off: asks the guest first, then ends it')
+    .argument('[instances...]')
+    .option('-f, --force', 'even if it is marked offline')
+    .option('--timeout <time>', 'how long the guest may take (2m)')
+    .option('--ignore-offline', 'of an offline node: only record that it should not run')
+    .option('--no-remember', 'do not record that it should not run')
+    .action(
+      wrap(async (session, names: string[], options: ShutdownOptions) =>
+        runOnAll(session, 'shutdown', names, options, (name) => shutdownOp(name, options)),
+      ),
+    );
+  addSelectOptions(parent.command('reboot'))
+    .description('reboot instances; those that do not run are started')
+    .argument('[instances...]')
+    .option('-t, --type <type>', 'hard or full (shut down, then start), soft (reset at once)', 'hard')
+    .option('--shutdown-timeout <time>', 'unless soft: how long the guest may take (2m)')
+    .action(
+      wrap(async (session, names: string[], options: RebootOptions) =>
+        runOnAll(session, 'reboot', names, options, (name) => rebootOp(name, options)),
+      ),
+    );
+}

@@ -1,0 +1,64 @@
+/** `skein logs`: an agent's log as readable lines. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ApiMethods } from '../../src/node/api/api-types.ts';
+import { parseWhole } from '../options/key-values.ts';
+import type { Register } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+
+interface LogsOptions {
+  readonly follow?: boolean;
+  readonly lines: string;
+}
+
+const poll_interval_ms = 500;
+
+function parseRecord(line: string): Record<string, unknown> | null {
+  try {
+    const record: unknown = JSON.parse(line);
+    return typeof record === 'object' && record !== null && 'message' in record ? record : null;
+  } catch {
+    // A full disk can leave half a line.
+    return null;
+  }
+}
+
+/** `2026-01-31 12:00:00.123 WARN  message key=value`, in UTC like all times, and always on one line. */
+export function formatLogLine(line: string): string {
+  const record = parseRecord(line);
+  if (record === null) return line;
+  const { time, level, agent: _agent, message, ...fields } = record;
+  const when = String(time).replace('T', ' ').replace('Z', '');
+  const pairs = Object.entries(fields).map(
+    ([key, value]) =>
+      `${key}=${typeof value === 'string' && /^[^\s"]+$/.test(value) ? value : JSON.stringify(value)}`,
+  );
+  return [when, String(level).toUpperCase().padEnd(5), String(message).replaceAll('\n', ' '), ...pairs].join(
+    ' ',
+  );
+}
+
+async function showLog(session: Session, node: string | undefined, options: LogsOptions): Promise<void> {
+  const lines = parseWhole(options.lines, '--lines', 0);
+  let request: ApiMethods['node.log']['params'] = { lines, ...(node === undefined ? {} : { node }) };
+  for (;;) {
+    // While following, an agent that restarts is asked again.
+    const page = await (request.cursor
+      ? session.callAgain('node.log', request)
+      : session.call('node.log', request));
+    for (const line of page.lines) session.print(session.globals.json ? line : formatLogLine(line));
+    if (!options.follow) return;
+    request = { ...request, cursor: page.cursor };
+    if (page.lines.length === 0) await sleep(poll_interval_ms);
+  }
+}
+
+export const register: Register = (program, wrap) => {
+  program
+    .command('logs')
+    .description('show the log of a node’s agent')
+    .argument('[node]', 'default: this node')
+    .option('-f, --follow', 'keep printing new lines')
+    .option('-n, --lines <count>', 'how many of the last lines to print', '50')
+    .addHelpText('after', '\nExample:\n  skein logs host2 -f')
+    .action(wrap(showLog));
+};

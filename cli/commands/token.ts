@@ -1,0 +1,50 @@
+/** `skein token`: who may do what over the remote API (docs/rapi.md). */
+
+import { parseDuration } from '../options/sizes.ts';
+import { formatTable } from '../output/table.ts';
+import type { Register } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+
+async function add(
+  session: Session,
+  name: string,
+  rights: string[],
+  { expires }: { expires: string },
+): Promise<void> {
+  const expires_s = expires === 'never' ? null : parseDuration(expires, '--expires');
+  const answer = await session.call('api-token.add', { name, rights, expires_s });
+  if (session.globals.json) session.printJson(answer);
+  else session.print(answer.token);
+}
+
+async function list(session: Session): Promise<void> {
+  const { tokens } = await session.call('api-token.list', {});
+  if (session.globals.json) return session.printJson(tokens);
+  const columns = ['Token', 'Expires', 'Rights'].map((title) => ({ title, align: 'left' as const }));
+  const rows = tokens.map(({ name, expires, rights }) => [
+    name,
+    expires === null ? 'never' : `${new Date(expires * 1000).toISOString().slice(0, 19)}Z`,
+    rights.join(' '),
+  ]);
+  for (const line of formatTable(columns, rows, { headers: true, separator: null })) session.print(line);
+}
+
+export const register: Register = (program, wrap) => {
+  const token = program.command('token').description('tokens of the remote API, and their rights');
+  token
+    .command('add')
+    .description('make a token; prints it, this once')
+    .argument('<name>')
+    .argument(
+      '<rights...>',
+      "each KIND:VERB,…[:NAME], such as '*:read' or 'instance:read,power:*.example.com'",
+    )
+    .option('--expires <time>', 'such as 12h, or never', '90d')
+    .action(wrap(add));
+  token.command('list').description('table of tokens, also those that have expired').action(wrap(list));
+  token
+    .command('remove')
+    .description('revoke a token, on every node at once')
+    .argument('<name>')
+    .action(wrap((session, name: string) => session.call('api-token.remove', { name })));
+};

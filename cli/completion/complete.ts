@@ -1,0 +1,47 @@
+/**
+ * `skein __complete KIND`: the names of a kind, one a line, for shell completion. Quick or nothing: a shell that waits
+ * for completion is worse than one that does not complete, and an error message has no place in it.
+ */
+import { ApiCallError } from '../../src/node/api/api-client.ts';
+import { isPlainWord, oneLine } from '../../src/text/escape.ts';
+import { osNames } from '../commands/os.ts';
+import { CliError } from '../runtime/exit-status.ts';
+import { labNodeNames } from '../runtime/locate-agent.ts';
+import type { Register } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+import { type NameKind, name_kinds } from './command-tree.ts';
+
+const patience_ms = 1_500;
+
+async function namesOf(session: Session, kind: NameKind): Promise<readonly string[]> {
+  if (kind === 'labnode') return labNodeNames(session.terminal.cwd, session.terminal.env);
+  const client = await session.connect();
+  const answer = await client.call(
+    'query',
+    { resource: kind, names: [], stale: true },
+    { timeout_ms: patience_ms },
+  );
+  return answer.rows.flatMap((row) =>
+    kind === 'os' ? osNames(row) : [String(kind === 'job' ? row.id : row.name)],
+  );
+}
+
+export const register: Register = (program, wrap) => {
+  program
+    .command('__complete', { hidden: true })
+    .argument('<kind>')
+    .option('--all', 'also names that need quoting; older completion scripts would expand them')
+    .action(
+      wrap(async (session, kind: string, { all = false }: { readonly all?: boolean }) => {
+        const known = name_kinds.find((name) => name === kind);
+        if (!known) return;
+        try {
+          const names = await namesOf(session, known);
+          session.printLines(names.filter((name) => (all ? name === oneLine(name) : isPlainWord(name))));
+        } catch (error) {
+          // No agent, no names: the user sees no completion, and the command itself will say why.
+          if (!(error instanceof ApiCallError || error instanceof CliError)) throw error;
+        }
+      }),
+    );
+};

@@ -1,0 +1,34 @@
+/** What `instance migrate` and `node migrate` have in common. */
+import type { Command } from 'commander';
+import { usageError } from '../runtime/exit-status.ts';
+import { addSubmitOptions, type SubmitOptions } from '../runtime/submit.ts';
+
+export interface MigrationOptions extends SubmitOptions {
+  readonly force?: boolean;
+  readonly targetNode?: string;
+  readonly nonLive?: boolean;
+  readonly migrationMode?: string;
+  readonly ignoreIpolicy?: boolean;
+}
+
+export function addMigrationOptions(command: Command): Command {
+  return addSubmitOptions(command)
+    .option('-f, --force', 'do not ask')
+    .option('-n, --target-node <node>', 'left out: the cluster chooses')
+    .option('--non-live', 'it stands still from the beginning, as with --migration-mode non-live')
+    .option('--migration-mode <mode>', 'live or non-live; left out: hypervisor parameter migration_mode')
+    .option('--ignore-ipolicy', 'beyond the limits of the instance policy');
+}
+
+/** The parameters of the opcode that the options mean. */
+export function migrationParams(options: MigrationOptions): Readonly<Record<string, unknown>> {
+  const { targetNode, nonLive, migrationMode, ignoreIpolicy } = options;
+  if (nonLive && migrationMode !== undefined)
+    throw usageError('--non-live and --migration-mode exclude each other', 'one of them');
+  const mode = nonLive ? 'non-live' : migrationMode;
+  return {
+    ...(targetNode === undefined ? {} : { target_node: targetNode }),
+    ...(mode === undefined ? {} : { mode }),
+    ...(ignoreIpolicy ? { ignore_ipolicy: true } : {}),
+  };
+}

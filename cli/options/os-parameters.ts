@@ -1,0 +1,91 @@
+/** Options for the parameters that scripts of OS definitions get: open, private and secret ones, as Ganeti's. */
+import type { Command } from 'commander';
+import { filledLines } from '../../src/text/decode.ts';
+import { input_limits } from '../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../src/text/read-file.ts';
+import { usageError } from '../runtime/exit-status.ts';
+import { type KeyValues, parseKeyValues } from './key-values.ts';
+
+export interface OsParameterOptions {
+  readonly osParameters?: string;
+  readonly osParametersPrivate?: string;
+  readonly osParametersSecret?: string;
+}
+
+/** @param secret whether there is an installation that such ones could be for */
+export function addOsParameterOptions(command: Command, what: string, secret: boolean): Command {
+  command
+    .option('-O, --os-parameters <params>', `key=value,… ${what}`)
+    .option(
+      '--os-parameters-private <params>',
+      'the same, kept where nobody can read them; @FILE: a line for each',
+    );
+  if (secret)
+    command.option(
+      '--os-parameters-secret <params>',
+      'the same, for this installation alone, and kept nowhere; @FILE: a line for each',
+    );
+  return command;
+}
+
+/** What is wrong with it is told without the text: errors end up in logs and mails. */
+function parseQuietly(text: string, option: string): KeyValues {
+  try {
+    return parseKeyValues(text, option);
+  } catch {
+    throw usageError(`${option}: a key is missing, or given twice`, `${option} key=value[,key=value…]`);
+  }
+}
+
+/** Every user of a host sees what commands are called with: values may come from a file. */
+function hiddenValues(text: string, option: string): KeyValues {
+  if (!text.startsWith('@')) return parseQuietly(text, option);
+  const path = text.slice(1);
+  let content: string;
+  try {
+    content = readTextFileSync(path, input_limits.small_file);
+  } catch (error) {
+    throw usageError(
+      `${option}: ${path}: ${(error as Error).message}`,
+      `${option} @FILE, a file with lines key=value`,
+    );
+  }
+  const pairs = new Map<string, string>();
+  for (const { number, line } of filledLines(content)) {
+    const where = `${option}: line ${number} of ${path}`;
+    const end = line.indexOf('=');
+    const key = line.slice(0, Math.max(end, 0)).trimStart();
+    const value = line.slice(end + 1);
+    if (key === '') throw usageError(`${where} has no name and value`, 'key=value');
+    if (pairs.has(key)) throw usageError(`${where} repeats an earlier name`, 'one line for each name');
+    // Keeping the blank and dropping it could each install a password that nobody knows.
+    if (value !== value.trimEnd())
+      throw usageError(
+        `${where} ends with a blank, which may or may not be part of the value`,
+        `remove the blank; if it is part of the value: ${option} 'key=value '`,
+      );
+    pairs.set(key, value);
+  }
+  return Object.fromEntries(pairs);
+}
+
+/** Parameters of the opcode; what was not given is left out. */
+export function osParametersOf({
+  osParameters,
+  osParametersPrivate,
+  osParametersSecret,
+}: OsParameterOptions): {
+  readonly osparams?: KeyValues;
+  readonly osparams_private?: KeyValues;
+  readonly osparams_secret?: KeyValues;
+} {
+  return {
+    ...(osParameters !== undefined && { osparams: parseKeyValues(osParameters, '-O') }),
+    ...(osParametersPrivate !== undefined && {
+      osparams_private: hiddenValues(osParametersPrivate, '--os-parameters-private'),
+    }),
+    ...(osParametersSecret !== undefined && {
+      osparams_secret: hiddenValues(osParametersSecret, '--os-parameters-secret'),
+    }),
+  };
+}

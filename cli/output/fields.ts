@@ -1,0 +1,97 @@
+/**
+ * How the fields of rows are shown: default columns, and one cell as text. Which fields there are, the agent says.
+ */
+import type { Cell, FieldDefinition, QueryKind } from '../../src/node/api/api-types.ts';
+import { formatSize, type SizeUnit } from '../options/sizes.ts';
+
+export type Row = Readonly<Record<string, unknown>>;
+
+/** Ganeti's default columns. */
+const default_fields = {
+  instance: ['name', 'hypervisor', 'os', 'pnode', 'status', 'oper_ram'],
+  node: ['name', 'dtotal', 'dfree', 'mtotal', 'mnode', 'mfree', 'pinst_cnt', 'sinst_cnt'],
+  group: ['name', 'node_cnt', 'pinst_cnt', 'alloc_policy', 'ndparams'],
+  network: ['name', 'network', 'gateway', 'mac_prefix', 'group_list', 'tags'],
+  disk: ['uuid', 'name', 'dev_type', 'size', 'instance.name', 'node'],
+  job: ['id', 'status', 'summary'],
+  filter: ['uuid', 'watermark', 'priority', 'predicates', 'action', 'reason_trail'],
+  export: ['node', 'export'],
+  os: ['name'],
+  lock: ['name', 'mode', 'owner', 'pending'],
+} as const satisfies Partial<Record<QueryKind, readonly string[]>>;
+
+export type ListResource = keyof typeof default_fields;
+
+/** Fields for `-o`: `a,b` replaces the defaults, `+a,b` adds to them. */
+export function selectFields(
+  resource: ListResource,
+  option: string | undefined,
+  beside: readonly string[] = [],
+): readonly string[] {
+  const defaults: readonly string[] = [...default_fields[resource], ...beside];
+  if (option === undefined || option === '') return defaults;
+  const names = option
+    .replace(/^\+/, '')
+    .split(',')
+    .filter((name) => name !== '');
+  return option.startsWith('+')
+    ? [...defaults.filter((name) => !(beside.includes(name) && names.includes(name))), ...names]
+    : names;
+}
+
+/** `2026-11-22 15:41:06`, in UTC so that hosts' outputs compare; takes seconds or Ganeti's [seconds, microseconds]. */
+export function formatTime(value: unknown): string {
+  const seconds = Array.isArray(value) ? Number(value[0]) + Number(value[1]) / 1e6 : Number(value);
+  if (value === null || value === undefined || !Number.isFinite(seconds)) return '-';
+  return new Date(seconds * 1000).toISOString().slice(0, 19).replace('T', ' ');
+}
+
+export interface CellOptions {
+  readonly unit: SizeUnit;
+  /** Spells out why there is no value. */
+  readonly verbose: boolean;
+}
+
+/** Why there is no value, by status: short, and in full. */
+const special_cells = {
+  1: ['??', '(unknown)'],
+  2: ['?', '(nodata)'],
+  3: ['-', '(unavail)'],
+  4: ['*', '(offline)'],
+} as const;
+
+/** Times of jobs, which are of no kind of their own. */
+const moments: ReadonlySet<string> = new Set(['received_ts', 'start_ts', 'end_ts']);
+/** Rules of the job queue: lists within lists, which commas alone would mix up. */
+const written_as_json: ReadonlySet<string> = new Set(['predicates', 'reason_trail']);
+const lists_of_moments: ReadonlySet<string> = new Set(['opstart', 'opexec', 'opend']);
+
+/** Where a network is connected: `default (bridged, br0, )`. */
+const formatConnection = ([group, ...how]: readonly unknown[]): string =>
+  `${group} (${how.map((part) => part ?? '').join(', ')})`;
+
+export function formatCell({ name, kind }: FieldDefinition, cell: Cell, options: CellOptions): string {
+  // Not taken apart by a pattern: that makes an iterator of each of tens of thousands.
+  const status = cell[0];
+  const value = cell[1];
+  if (status !== 0) return special_cells[status][options.verbose ? 1 : 0];
+  if (kind === 'text' && typeof value === 'string') return value;
+  if (kind === 'unit' && typeof value === 'number') return formatSize(value, options.unit);
+  if (kind === 'bool') return value === true ? 'Y' : 'N';
+  if (kind === 'timestamp' || moments.has(name)) return formatTime(value);
+  if (lists_of_moments.has(name)) return (value as unknown[]).map(formatTime).join(',');
+  if (written_as_json.has(name)) return JSON.stringify(value);
+  if (name === 'group_list') return (value as unknown[][]).map(formatConnection).join(', ');
+  return formatOther(value);
+}
+
+function formatOther(value: unknown): string {
+  if (value === null || value === undefined) return '-';
+  if (Array.isArray(value)) return value.map(formatOther).join(',');
+  if (typeof value === 'object') {
+    return Object.entries(value)
+      .map(([key, item]) => `${key}=${formatOther(item)}`)
+      .join(', ');
+  }
+  return String(value);
+}

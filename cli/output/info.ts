@@ -1,0 +1,54 @@
+/** The info command of every resource: each row in full. */
+import type { QueryKind } from '../../src/node/api/api-types.ts';
+import { CliError, usageError } from '../runtime/exit-status.ts';
+import type { Session } from '../runtime/session.ts';
+import { dumpLines } from './dump.ts';
+import { formatTime, type Row } from './fields.ts';
+
+const times = new Set([
+  'ctime',
+  'mtime',
+  'health_since',
+  'unknown_since',
+  'received_ts',
+  'start_ts',
+  'end_ts',
+]);
+
+/** Name first, times readable. */
+function readable(row: Row): Record<string, unknown> {
+  const shown: Record<string, unknown> = { name: row.name };
+  for (const [key, value] of Object.entries(row)) shown[key] = times.has(key) ? formatTime(value) : value;
+  if (shown.name === undefined) delete shown.name;
+  return shown;
+}
+
+/** Rows by name; every name must exist. `all` permits no names. `shown`: the lines of a row. `between`: those between two rows. */
+export async function printInfo(
+  session: Session,
+  resource: QueryKind,
+  names: readonly string[],
+  all: boolean,
+  stale: boolean,
+  shown: (row: Row) => readonly string[] = (row) => dumpLines(readable(row)),
+  between: readonly string[] = [''],
+): Promise<void> {
+  if (names.length === 0 && !all) {
+    throw usageError(`${resource} info: nothing was named`, `skein ${resource} info NAME, or --all`);
+  }
+  const rows = await session.query(resource, names, stale);
+  const known = new Set(rows.flatMap((row) => [String(row.name), String(row.uuid), String(row.id)]));
+  const missing = names.find((name) => !known.has(name));
+  // A short name that the agent resolved is no missing one: then there are as many rows as names.
+  if (missing !== undefined && rows.length < names.length) {
+    throw new CliError(`there is no ${resource} "${missing}"`, `skein ${resource} list`);
+  }
+  if (session.globals.json) {
+    session.printJson(rows);
+    return;
+  }
+  rows.forEach((row, at) => {
+    for (const line of at > 0 ? between : []) session.print(line);
+    session.printLines(shown(row));
+  });
+}

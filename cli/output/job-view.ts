@@ -1,0 +1,194 @@
+/**
+ * The live view of a job: its log lines as they come, and on a terminal one status line below them with the step, a
+ * bar and the time left. Ctrl-C detaches: the job goes on.
+ */
+
+import type { Job } from '../../src/config/model.ts';
+import { ApiCallError } from '../../src/node/api/api-client.ts';
+import type { JobEvent } from '../../src/node/api/api-types.ts';
+import { printable } from '../../src/text/escape.ts';
+import { ctime } from '../ganeti/ctime.ts';
+import { CliError, type ExitStatus, exit_status } from '../runtime/exit-status.ts';
+import { retry_pauses_ms, type Session } from '../runtime/session.ts';
+import type { Terminal } from '../runtime/terminal.ts';
+import { isFinal, jobSummary, logText, opAdvice, opError } from './job-text.ts';
+
+type Progress = Extract<JobEvent, { type: 'progress' }>;
+
+const isWait = ({ text }: Progress): boolean => text.startsWith('waiting ');
+
+/** `[#####.....]  50 %  12 s left`; without a total only the text. */
+export function progressText(progress: Progress, columns: number): string {
+  const { step, text, done, total, eta_s } = progress;
+  let line = [...new Set([isWait(progress) ? '' : step, text])].filter((part) => part !== '').join(': ');
+  if (done !== null && total !== null && total > 0) {
+    const share = Math.min(1, Math.max(0, done / total));
+    const filled = Math.round(share * 20);
+    line += ` [${'#'.repeat(filled)}${'.'.repeat(20 - filled)}] ${String(Math.floor(share * 100)).padStart(3)} %`;
+  }
+  if (eta_s !== null) line += `, ${Math.ceil(eta_s)} s left`;
+  const clean = line.replaceAll(/[\u0000-\u001f\u007f]/g, ' ');
+  return clean.length < columns ? clean : `${clean.slice(0, columns - 2)}…`;
+}
+
+/** Prints what is new in each event; keeps one status line at the bottom of a terminal. */
+export class JobView {
+  private readonly terminal: Terminal;
+  private readonly live: boolean;
+  private readonly show_log: boolean;
+  private readonly as_ganeti: boolean;
+  private readonly seen = new Map<number, number>();
+  private readonly waits = new Set<string>();
+  private status: string | null = null;
+  private shown = '';
+
+  /** @param as_ganeti the log goes to standard output, in Ganeti's form */
+  constructor(terminal: Terminal, show_log = true, as_ganeti = false) {
+    this.as_ganeti = as_ganeti;
+    this.terminal = terminal;
+    this.show_log = show_log;
+    this.live = terminal.err_is_tty;
+  }
+
+  event(event: JobEvent): void {
+    if (event.type === 'progress') {
+      if (this.live) this.setShown(progressText(event, this.terminal.columns));
+      else if (this.show_log && isWait(event) && !this.waits.has(event.text)) {
+        // Without a status line each wait is told once.
+        this.waits.add(event.text);
+        this.line(logText(event.text));
+      }
+      return;
+    }
+    this.job(event.job);
+  }
+
+  /** New log lines, and the state when it changed. */
+  job(job: Job): void {
+    for (const [at, op] of this.show_log ? job.ops.entries() : []) {
+      const last = this.seen.get(at) ?? 0;
+      for (const [serial, [seconds], kind, text] of op.log) {
+        if (serial <= last) continue;
+        this.seen.set(at, serial);
+        if (this.as_ganeti) {
+          this.line(`${ctime(seconds)} ${kind === 'warning' ? ' - WARNING: ' : ''}${logText(text)}`, 'out');
+          continue;
+        }
+        const time = new Date(seconds * 1000).toISOString().slice(11, 19);
+        this.line(`${time} ${kind === 'warning' ? 'WARNING: ' : ''}${logText(text)}`);
+      }
+    }
+    if (job.status === this.status) return;
+    this.status = job.status;
+    if (this.live && !isFinal(job.status)) this.setShown(`job ${job.id} ${job.status}: ${jobSummary(job)}`);
+  }
+
+  /** A line above the status line. */
+  line(text: string, stream: 'out' | 'err' = 'err'): void {
+    const shown = this.shown;
+    this.setShown('');
+    this.terminal[stream](`${text}\n`);
+    this.setShown(shown);
+  }
+
+  /** Removes the status line. */
+  end(): void {
+    this.setShown('');
+  }
+
+  private setShown(text: string): void {
+    if (!this.live || text === this.shown) return;
+    this.terminal.err(Buffer.from(`\r\u001b[K${printable(text)}`));
+    this.shown = text;
+  }
+}
+
+export type Watched = { readonly type: 'ended'; readonly job: Job } | { readonly type: 'detached' };
+
+/** Follows a job to its end, over new connections when one breaks (bounded), or until Ctrl-C. `show_log`: its log lines too. `prints_data`: never on standard output. */
+export async function watchJob(
+  session: Session,
+  id: number,
+  show_log = true,
+  prints_data = false,
+): Promise<Watched> {
+  const { ganeti = false, json = false } = session.globals;
+  const view = new JobView(session.terminal, show_log, ganeti && !json && !prints_data);
+  const detached = Promise.withResolvers<Watched>();
+  const state = { detached: false };
+  const undo = session.terminal.onInterrupt(() => {
+    state.detached = true;
+    detached.resolve({ type: 'detached' });
+  });
+  try {
+    return await Promise.race([followJob(session, id, view, state), detached.promise]);
+  } finally {
+    view.end();
+    undo();
+  }
+}
+
+/** Follows a job to its end, or until somebody sets `state.detached`, over new connections when one breaks (bounded). */
+export async function followJob(
+  session: Session,
+  id: number,
+  view: JobView,
+  state: { detached: boolean },
+): Promise<Watched> {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      const onEvent = (event: unknown): void => {
+        if (state.detached) return;
+        attempt = 0;
+        view.event(event as JobEvent);
+      };
+      const job = await session.call('job.watch', { job: id }, { timeout_ms: null, onEvent });
+      view.job(job);
+      return { type: 'ended', job };
+    } catch (error) {
+      // After Ctrl-C the connection is ended by this side: no reason to look again.
+      if (state.detached) return { type: 'detached' };
+      const pause_ms = retry_pauses_ms[attempt];
+      const lost =
+        error instanceof ApiCallError &&
+        (error.code === 'unknown-outcome' ||
+          error.code === 'no-quorum' ||
+          (error.code === 'unavailable' && attempt > 0));
+      if (!lost) throw error;
+      if (pause_ms === undefined) {
+        throw new CliError(
+          `lost sight of job ${id}: ${error.message}; it may go on`,
+          `skein job watch ${id}`,
+        );
+      }
+      view.line(`lost sight of job ${id} (${error.message}); looking again in ${pause_ms / 1000} s`);
+      await session.disconnect();
+      await new Promise((resolve) => setTimeout(resolve, pause_ms));
+    }
+  }
+}
+
+/** Prints how a job ended; its exit status. `quiet` says nothing of success. */
+export function reportEnd(session: Session, job: Job, quiet: boolean): ExitStatus {
+  if (job.status === 'success') {
+    const why = job.ops.flatMap(({ result }) => (result as { restarted?: string } | null)?.restarted ?? []);
+    if (why.length > 0) {
+      const text = `job ${job.id} restarted the guest instead of migrating it: ${why.join('; ')}`;
+      session.terminal.err(`WARNING: ${logText(text)}\n`);
+      return exit_status.ok;
+    }
+    if (!quiet) session.terminal.err(`job ${job.id} ended well: ${jobSummary(job)}\n`);
+    return exit_status.ok;
+  }
+  if (job.status === 'canceled') {
+    session.terminal.err(
+      `skein: job ${job.id} was canceled: ${jobSummary(job)}\nTry: skein job info ${job.id}\n`,
+    );
+    return exit_status.failure;
+  }
+  const failed = job.ops.find((op) => op.status === 'error');
+  const why = (failed && opError(failed)) ?? 'no reason given';
+  const advice = failed ? opAdvice(failed, job.id) : `skein job info ${job.id}`;
+  session.terminal.err(`skein: job ${job.id} failed: ${why}\nTry: ${advice}\n`);
+  return exit_status.failure;
+}

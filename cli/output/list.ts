@@ -1,0 +1,172 @@
+/**
+ * The list and list-fields commands of every resource: Ganeti's options, filters, default columns and special cells.
+ */
+import type { Command } from 'commander';
+import type { FieldDefinition, FieldKind, QueryKind } from '../../src/node/api/api-types.ts';
+import type { SizeUnit } from '../options/sizes.ts';
+import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
+import type { Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
+import { formatCell, type ListResource, selectFields } from './fields.ts';
+import { type Column, formatTable } from './table.ts';
+
+export interface ListOptions {
+  readonly output?: string;
+  readonly headers: boolean;
+  readonly separator?: string;
+  readonly units?: string;
+  readonly verbose?: boolean;
+  readonly filter?: boolean;
+  readonly stale?: boolean;
+  /** Of jobs. */
+  readonly archived?: boolean;
+}
+
+/** Adds the options of a list command. */
+export function addListOptions(command: Command): Command {
+  return command
+    .option('-o, --output <fields>', 'columns: a,b instead of the usual ones, +a,b beside them')
+    .option('-F, --filter', 'the argument is a filter, even if it looks like a name')
+    .option('--no-headers', 'no titles')
+    .option('--separator <text>', 'between fields, which are then not aligned')
+    .option('--units <unit>', 'h (readable), m, g or t')
+    .option('-v, --verbose', 'say why a field has no value')
+    .option('--stale', 'answer from this node’s own copy, without asking the leader');
+}
+
+/** The environment variable that holds the default columns of some lists. */
+const field_variables: Partial<Record<ListResource, string>> = {
+  instance: 'GNT_INSTANCE_LIST',
+  node: 'GNT_NODE_LIST',
+  group: 'GNT_GROUP_LIST',
+};
+
+/** @param raw where scripts read: MiB unless said otherwise */
+export function parseUnit(text: string | undefined, raw: boolean): SizeUnit {
+  if (text === undefined) return raw ? 'm' : 'h';
+  if (text === 'h' || text === 'm' || text === 'g' || text === 't') return text;
+  throw usageError(`--units "${text}" is not known`, 'h, m, g or t');
+}
+
+/** No name has any of these (Ganeti's rule). */
+const in_filters_only = /[()=/!~'"\\\s]/;
+
+/** The one argument that is a filter, if it is; otherwise all are names, and may be globs. */
+function filterOf(args: readonly string[], forced: boolean): string | null {
+  const [first = ''] = args;
+  if (!forced && !(args.length === 1 && in_filters_only.test(first))) return null;
+  if (args.length === 1) return first;
+  throw usageError(
+    `-F: there are ${args.length} arguments, but a filter is one`,
+    `-F 'status == "running" and "web" in tags'`,
+  );
+}
+
+/** Says on standard error which fields do not exist; Ganeti's exit status for it. */
+function reportUnknown(session: Session, what: QueryKind, fields: readonly FieldDefinition[]): ExitStatus {
+  const unknown = fields.filter(({ kind }) => kind === 'unknown').map(({ name }) => `"${name}"`);
+  if (unknown.length === 0) return exit_status.ok;
+  session.terminal.err(
+    `skein: no field of ${what}s: ${unknown.join(', ')}\nTry: skein ${what} list-fields\n`,
+  );
+  return exit_status.unknown_field;
+}
+
+/**
+ * @param args names, globs, or one filter
+ * @param only a filter for where no argument is one
+ * @param beside columns of our own behind Ganeti's default ones
+ */
+export async function printList(
+  session: Session,
+  what: ListResource,
+  args: readonly string[],
+  options: ListOptions,
+  only: readonly unknown[] | null = null,
+  beside: readonly string[] = [],
+): Promise<ExitStatus> {
+  const { headers, output } = options;
+  const separator = options.separator ?? null;
+  const unit = parseUnit(options.units, separator !== null);
+  const variable = field_variables[what];
+  const asked = output ?? (variable && session.terminal.env[variable]);
+  const chosen = selectFields(what, asked, beside);
+  const written = filterOf(args, options.filter === true);
+  if (written !== null && only !== null)
+    throw usageError('a filter was given beside an option that is one', 'one of both');
+  const everything = session.globals.json === true && output === undefined;
+  const { fields, data } = await session.cells({
+    what,
+    ...(everything ? {} : { fields: chosen }),
+    filter: written ?? only,
+    names: written === null ? args : [],
+    stale: options.stale === true,
+    ...(options.archived ? { archived: true } : {}),
+  });
+  if (session.globals.json) {
+    session.printJson(
+      data.map((cells) => Object.fromEntries(cells.map(([, value], at) => [fields[at]!.name, value]))),
+    );
+    return reportUnknown(session, what, fields);
+  }
+  const right: ReadonlySet<FieldKind> = new Set(['number', 'float', 'unit']);
+  const columns = fields.map(
+    ({ title, kind }): Column => ({ title, align: right.has(kind) ? 'right' : 'left' }),
+  );
+  const how = { unit, verbose: options.verbose === true };
+  const rows = data.map((cells) => cells.map((cell, at) => formatCell(fields[at]!, cell, how)));
+  session.printLines(formatTable(columns, rows, { headers, separator }));
+  return reportUnknown(session, what, fields);
+}
+
+/** Ganeti's words. */
+const kind_names: Readonly<Record<FieldKind, string>> = {
+  unknown: 'Unknown',
+  text: 'Text',
+  bool: 'Boolean',
+  number: 'Number',
+  float: 'Floating-point number',
+  unit: 'Storage size',
+  timestamp: 'Timestamp',
+  other: 'Custom',
+};
+
+interface FieldsOptions {
+  readonly headers: boolean;
+  readonly separator?: string;
+}
+
+async function printFields(
+  session: Session,
+  what: QueryKind,
+  names: readonly string[],
+  { headers, separator }: FieldsOptions,
+): Promise<ExitStatus> {
+  const { fields } = await session.call('query.fields', {
+    what,
+    ...(names.length > 0 ? { fields: names } : {}),
+  });
+  if (session.globals.json) {
+    session.printJson(fields);
+  } else {
+    const columns = ['Name', 'Type', 'Title', 'Description'].map(
+      (title): Column => ({ title, align: 'left' }),
+    );
+    const rows = fields.map(({ name, kind, title, doc }) => [name, kind_names[kind], title, doc]);
+    session.printLines(formatTable(columns, rows, { headers, separator: separator ?? null }));
+  }
+  return reportUnknown(session, what, fields);
+}
+
+/** Adds `list-fields` to a noun. */
+export function addListFields(parent: Command, wrap: Wrap, what: QueryKind): void {
+  parent
+    .command('list-fields')
+    .description('what list -o and filters may name')
+    .argument('[fields...]')
+    .option('--no-headers', 'no titles')
+    .option('--separator <text>', 'between fields, which are then not aligned')
+    .action(
+      wrap((session, names: string[], options: FieldsOptions) => printFields(session, what, names, options)),
+    );
+}

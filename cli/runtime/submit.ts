@@ -1,0 +1,142 @@
+/**
+ * Hands jobs in and follows them. Every submission carries one request id, kept over all its retries, so that a broken
+ * connection never makes a job twice.
+ */
+import type { Command } from 'commander';
+import type { Job, OpInput } from '../../src/config/model.ts';
+import type { JobLines } from '../ganeti/job-lines.ts';
+import { reportEnd, watchJob } from '../output/job-view.ts';
+import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
+import type { Session } from './session.ts';
+
+export interface SubmitOptions {
+  readonly submit?: boolean;
+  readonly printJobid?: boolean;
+  readonly priority?: string;
+  readonly reason?: string;
+  readonly dryRun?: boolean;
+  /** Ganeti says `JobID: 17` on standard error for --submit, and scripts look for that. */
+  readonly sayJobId?: boolean;
+  /** Parameters of the opcodes that no option of Skein's sets, but one of Ganeti's. */
+  readonly params?: Readonly<Record<string, unknown>>;
+}
+
+const priorities: Readonly<Record<string, number>> = { low: 10, normal: 0, high: -10 };
+
+/** Ganeti's options of a command that submits jobs. @param dry_run what --dry-run does, if the command has one */
+export function addSubmitOptions(command: Command, dry_run = 'only see whether it would begin'): Command {
+  return command
+    .option('--submit', 'print the job id and do not wait')
+    .option('--print-jobid', 'print the job id first, and wait')
+    .option('--priority <priority>', 'low, normal or high')
+    .option('--reason <text>', 'recorded with the job')
+    .option('--dry-run', dry_run);
+}
+
+export function parsePriority(text: string): number {
+  const value = priorities[text];
+  if (value !== undefined) return value;
+  throw usageError(`--priority "${text}" is not known`, `one of ${Object.keys(priorities).join(', ')}`);
+}
+
+/** How jobs are waited for. */
+export interface Following {
+  /** Prints what a job brought; not with --json, which prints the jobs. */
+  readonly onSuccess?: (job: Job) => void;
+  /** false: nothing else is shown. */
+  readonly show_log?: boolean;
+  /** Ids of jobs that a job which ended well has left behind: they are waited for, too. */
+  readonly left?: (job: Job) => readonly number[];
+}
+
+/** Jobs that a job has made, in Ganeti's form of them in its result: `{jobs: [[true, id], …]}`. Most have made none. */
+export function childJobs({ ops }: Job): readonly number[] {
+  const result = ops[0]?.result as { readonly jobs?: readonly (readonly [boolean, number])[] } | null;
+  return result?.jobs?.map(([, id]) => id) ?? [];
+}
+
+/** Submits one job for each list of opcodes and, unless --submit, waits for all. */
+export async function submitJobs(
+  session: Session,
+  jobs: readonly (readonly OpInput[])[],
+  options: SubmitOptions,
+  following: Following = {},
+): Promise<ExitStatus> {
+  const priority = options.priority === undefined ? null : parsePriority(options.priority);
+  const { terminal } = session;
+  const [program, ...command] = session.called;
+  const time_ns = terminal.now_ms() * 1_000_000;
+  const reason: [string, string, number][] = [[`gnt:client:${program}`, command.join(' '), time_ns]];
+  if (options.reason !== undefined) reason.unshift(['gnt:user', options.reason, time_ns]);
+  const answer = await session.callAgain('submit', {
+    // Not by node:crypto, which takes 8 ms to load: a tenth of a command.
+    request_id: process
+      .getBuiltinModule('node:fs')
+      .readFileSync('/proc/sys/kernel/random/uuid', 'latin1')
+      .trim(),
+    jobs: jobs.map((ops) => ({
+      ops: ops.map((op) => ({ ...op, ...options.params, ...(options.dryRun ? { dry_run: true } : {}) })),
+      ...(priority === null ? {} : { priority }),
+      reason,
+    })),
+  });
+  const { ganeti, json } = session.globals;
+  const lines =
+    ganeti && !json ? (await import('../ganeti/job-lines.ts')).jobLines(session.called, jobs) : {};
+  if (options.submit || options.printJobid) {
+    const { submitted = String } = options.printJobid ? {} : lines;
+    if (options.submit && json) session.printJson({ jobs: answer.jobs });
+    else session.printLines(answer.jobs.map((id, at) => submitted(id, at)));
+  }
+  if (options.submit) {
+    if (options.sayJobId) for (const id of answer.jobs) terminal.err(`JobID: ${id}\n`);
+    return exit_status.ok;
+  }
+  const status = await (options.dryRun
+    ? waitForJobs(session, answer.jobs, {}, {})
+    : waitForJobs(session, answer.jobs, following, lines));
+  if (options.dryRun && status === exit_status.ok) terminal.err('this was a dry run: nothing was changed\n');
+  return status;
+}
+
+async function waitForJobs(
+  session: Session,
+  submitted: readonly number[],
+  { onSuccess, show_log = true, left }: Following,
+  lines: JobLines,
+): Promise<ExitStatus> {
+  const say = (said: readonly string[] = []): void => {
+    for (const line of said) session.print(line);
+  };
+  // A table or a document on standard output is not mixed with the log.
+  const prints_data = onSuccess !== undefined && lines.result === undefined;
+  say(lines.begun?.(submitted, false));
+  const ids = [...submitted];
+  const ended: Job[] = [];
+  let status: ExitStatus = exit_status.ok;
+  for (const [at, id] of ids.entries()) {
+    say(lines.waiting?.(id, at));
+    const watched = await watchJob(session, id, show_log, prints_data);
+    if (watched.type === 'detached') {
+      const rest = ids.slice(at);
+      session.terminal.err(
+        `\nThe job goes on. To see it again:\n${rest.map((job) => `  skein job watch ${job}\n`).join('')}`,
+      );
+      return exit_status.failure;
+    }
+    ended.push(watched.job);
+    const own = reportEnd(session, watched.job, session.globals.json === true || onSuccess !== undefined);
+    if (own !== exit_status.ok) {
+      status = own;
+      continue;
+    }
+    if (lines.result) say(lines.result(watched.job));
+    else if (!session.globals.json) onSuccess?.(watched.job);
+    const more = left?.(watched.job) ?? [];
+    say(lines.begun?.(more, true));
+    ids.push(...more);
+  }
+  say(lines.closing?.(ended));
+  if (session.globals.json) session.printJson(ids.length === 1 ? ended[0] : ended);
+  return status;
+}

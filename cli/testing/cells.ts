@@ -1,0 +1,62 @@
+/** Answers of the stand-in agent to queries with filters: the agent's own code for them, over fixed rows. */
+import { field, offline } from '../../src/node/query/field.ts';
+import { parseFilter } from '../../src/node/query/filter-text.ts';
+import { fieldsOf } from '../../src/node/query/query.ts';
+import { createResource } from '../../src/node/query/resource.ts';
+import { QueryError, type QueryKind, type QueryWorld, UnknownNames } from '../../src/node/query/types.ts';
+import { FakeError, type FakeHandler } from './fake-agent.ts';
+
+type Row = Readonly<Record<string, unknown>>;
+
+/** null: there is no such thing; a field that the row lacks: no data. */
+function cellValue(row: Row, name: string): unknown {
+  return row[name] === null && row['offline'] === true ? offline : row[name];
+}
+
+/** `query2` over rows by resource. */
+export function cellsHandler(tables: Readonly<Record<string, readonly Row[]>>): FakeHandler {
+  return ({ params }) => {
+    const {
+      what,
+      fields,
+      filter = null,
+      names = [],
+      stale,
+    } = params as {
+      what: QueryKind;
+      fields?: string[];
+      filter?: string | unknown[] | null;
+      names?: string[];
+      stale?: boolean;
+    };
+    const rows = tables[what] ?? [];
+    const resource = createResource<Row>({
+      what,
+      fields: fieldsOf(what, null).map(({ name, title, kind, doc }) =>
+        field(name, title, kind, doc, (row) => cellValue(row, name)),
+      ),
+      rows: () => rows,
+      names: (row) =>
+        [row['name'], row['uuid'], row['id']].flatMap((name) => (name === undefined ? [] : String(name))),
+      ordered: true,
+    });
+    try {
+      const wanted = typeof filter === 'string' ? parseFilter(filter) : filter;
+      const all = [...new Set(rows.flatMap((row) => Object.keys(row)))];
+      const answer = resource
+        .prepare(fields ?? all, wanted, names)
+        .run({ live: new Map() } as unknown as QueryWorld);
+      return { ...answer, stale_ms: stale ? 1_500 : null, index: 7 };
+    } catch (error) {
+      if (error instanceof QueryError)
+        throw new FakeError('invalid', error.message, `skein ${what} list-fields`);
+      if (error instanceof UnknownNames)
+        throw new FakeError('not-found', error.message, `skein ${what} list`);
+      throw error;
+    }
+  };
+}
+
+export const fieldsHandler: FakeHandler = ({ params }) => ({
+  fields: fieldsOf(params['what'] as QueryKind, (params['fields'] as string[] | undefined) ?? null),
+});
