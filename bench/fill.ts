@@ -7,7 +7,7 @@ import type { Command } from '../src/config/commands.ts';
 import { known_levels } from '../src/config/levels.ts';
 import { parseDocument } from '../src/ganeti/document.ts';
 import { planImport } from '../src/ganeti/import-plan.ts';
-import { ganetiDocument } from '../src/ganeti/test-document.ts';
+import { ganetiDocument } from '../src/ganeti/testing/document.ts';
 import { connectApi } from '../src/node/api/api-client.ts';
 import type { JoinAnswer } from '../src/node/membership/join-server.ts';
 import { parseJoinToken } from '../src/node/membership/join-token.ts';

@@ -4,7 +4,7 @@ import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { savedForms, untidyForms } from '../src/text/test-variants.ts';
+import { savedForms, untidyForms } from '../src/text/testing/variants.ts';
 import { type FakeAgent, FakeError, runCli, startFakeAgent } from './testing/fake-agent.ts';
 
 let agent: FakeAgent;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import type { Command } from '../../src/config/commands.ts';
 import { parseDocument } from '../../src/ganeti/document.ts';
-import { ganetiDocument, presentIn, uuidOf } from '../../src/ganeti/test-document.ts';
+import { ganetiDocument, presentIn, uuidOf } from '../../src/ganeti/testing/document.ts';
 import { createFakeWorld, type FakeWorld } from '../../src/ops/testing/fake-world.ts';
 import { ended, lead, settle } from '../../src/ops/testing/harness.ts';
 import type { JobEngine, OpInput } from '../../src/ops/types.ts';

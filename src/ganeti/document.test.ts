@@ -6,7 +6,7 @@ import { createFakeWorld } from '../ops/testing/fake-world.ts';
 import { DocumentError, parseDocument } from './document.ts';
 import { planImport } from './import-plan.ts';
 import { takeoverSteps } from './takeover-steps.ts';
-import { ganetiDocument, group_uuid, presentIn, uuidOf } from './test-document.ts';
+import { ganetiDocument, group_uuid, presentIn, uuidOf } from './testing/document.ts';
 
 const problemsOf = (text: string): readonly string[] => {
   try {

@@ -15,7 +15,7 @@ import {
   network_uuid,
   presentIn,
   uuidOf,
-} from './test-document.ts';
+} from './testing/document.ts';
 
 type Document = ReturnType<typeof ganetiDocument>;
 

@@ -4,7 +4,7 @@ import type { Params } from '../config/model.ts';
 import { parseDocument } from './document.ts';
 import type { Notes } from './notes.ts';
 import { sameCdromType, takeHvParams } from './parameters.ts';
-import { ganetiDocument } from './test-document.ts';
+import { ganetiDocument } from './testing/document.ts';
 
 test('an empty cpu_type is imported as qemu64', () => {
   const notes = { add: () => assert.fail('nothing is left out') } as unknown as Notes;

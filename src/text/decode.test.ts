@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { decodeFile, decodeStream, decodeText, parseJson } from './decode.ts';
 import { readTextFileSync } from './read-file.ts';
-import { savedForms } from './test-variants.ts';
+import { savedForms } from './testing/variants.ts';
 
 const text = 'name=büro 😀 \n\nsecond\tline\n';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parseDocument } from '../../src/ganeti/document.ts';
 import { planImport } from '../../src/ganeti/import-plan.ts';
-import { presentIn } from '../../src/ganeti/test-document.ts';
+import { presentIn } from '../../src/ganeti/testing/document.ts';
 import { createFakeWorld } from '../../src/ops/testing/fake-world.ts';
 import { sampleFolder, samples_missing } from './htools-peer.ts';
 

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
 import { query } from '../../src/drivers/hypervisor/kvm/migration-info.ts';
-import { consoleOf, setUp, ticks } from '../../src/drivers/hypervisor/kvm/test-migration.ts';
+import { consoleOf, setUp, ticks } from '../../src/drivers/hypervisor/kvm/testing/migration.ts';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
 import { waitFor } from '../../src/drivers/testing/wait-for.ts';
 import { busy_mib, recordGuest } from './record-guest.ts';

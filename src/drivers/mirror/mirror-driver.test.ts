@@ -9,8 +9,11 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { NbdClient } from '../../node/gate/testing/nbd-client.ts';
-import { createLocalProcessKeeper, type LocalProcessKeeper } from '../process/local-process-keeper.ts';
 import { findProgram } from '../process/program-path.ts';
+import {
+  createLocalProcessKeeper,
+  type LocalProcessKeeper,
+} from '../process/testing/local-process-keeper.ts';
 import { waitFor } from '../testing/wait-for.ts';
 import type { MirrorDriver, MirrorSpec, MirrorStatus } from '../types.ts';
 import { createMirrorDriver } from './mirror-driver.ts';

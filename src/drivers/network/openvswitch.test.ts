@@ -5,7 +5,7 @@ import { inNamespaces } from '../testing/in-namespace.ts';
 import { waitFor } from '../testing/wait-for.ts';
 import { createOpenvswitchNetworkDriver } from './openvswitch.ts';
 import { tapName } from './tap.ts';
-import { answers, guest_programs, reached, said, startGuest } from './test-guest.ts';
+import { answers, guest_programs, reached, said, startGuest } from './testing/guest.ts';
 
 await inNamespaces(import.meta.url, [...guest_programs, 'ovs-vswitchd'], () => {
   test('a guest on a switch is reached in its VLAN and in no other; its port goes with it', async (t) => {

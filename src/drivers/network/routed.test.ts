@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import test from 'node:test';
-import { setUp } from '../hypervisor/kvm/test-migration.ts';
+import { setUp } from '../hypervisor/kvm/testing/migration.ts';
 import { nicSpec } from '../testing/guest-spec.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
 import { createRoutedNetworkDriver } from './routed.ts';
 import { tapName } from './tap.ts';
-import { guest_programs, reached, said, startGuest } from './test-guest.ts';
+import { guest_programs, reached, said, startGuest } from './testing/guest.ts';
 
 await inNamespaces(import.meta.url, guest_programs, () => {
   const network = createRoutedNetworkDriver({ onWarning: assert.fail });

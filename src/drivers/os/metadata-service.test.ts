@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
-import { said } from '../network/test-guest.ts';
+import { said } from '../network/testing/guest.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
 import { waitFor } from '../testing/wait-for.ts';
 import { communication_address as host } from '../types.ts';

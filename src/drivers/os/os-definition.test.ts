@@ -4,7 +4,7 @@ import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
-import { untidyForms } from '../../text/test-variants.ts';
+import { untidyForms } from '../../text/testing/variants.ts';
 import { commonApiVersion, default_os_paths, listOsDefinitions, readOsDefinition } from './os-definition.ts';
 
 const scripts = ['create', 'import', 'export', 'rename', 'verify'];

@@ -7,9 +7,12 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { createKvmDriver } from '../hypervisor/kvm/kvm-driver.ts';
 import { createUserNetworkDriver } from '../network/user.ts';
-import { createLocalProcessKeeper, type LocalProcessKeeper } from '../process/local-process-keeper.ts';
 import { findProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
+import {
+  createLocalProcessKeeper,
+  type LocalProcessKeeper,
+} from '../process/testing/local-process-keeper.ts';
 import { createSharedFileStorageDriver } from '../storage/sharedfile.ts';
 import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { waitFor } from '../testing/wait-for.ts';

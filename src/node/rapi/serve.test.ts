@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { createState } from '../../config/state.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
-import { savedForms } from '../../text/test-variants.ts';
+import { savedForms } from '../../text/testing/variants.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { createClusterApi } from './cluster-api.ts';

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { untidyForms } from '../../text/test-variants.ts';
+import { untidyForms } from '../../text/testing/variants.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { identify, mayAccess, parseUsers } from './users.ts';
 import { openUsersFile } from './users-file.ts';

@@ -6,8 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { createUserNetworkDriver } from '../../network/user.ts';
-import { createLocalProcessKeeper, type LocalProcessKeeper } from '../../process/local-process-keeper.ts';
 import { findProgram } from '../../process/program-path.ts';
+import {
+  createLocalProcessKeeper,
+  type LocalProcessKeeper,
+} from '../../process/testing/local-process-keeper.ts';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
 import type { DriverError, GuestSpec, HypervisorDriver, NetworkDriver } from '../../types.ts';

@@ -11,7 +11,7 @@ import { waitFor } from '../../testing/wait-for.ts';
 import type { DriverError, MigrationLimits } from '../../types.ts';
 import { bootSector } from './boot-sector.ts';
 import { createKvmDriver } from './kvm-driver.ts';
-import { consoleOf, type Rig, setUp, stateOn, ticks } from './test-migration.ts';
+import { consoleOf, type Rig, setUp, stateOn, ticks } from './testing/migration.ts';
 
 const skip =
   (await findProgram('qemu-system-x86_64')) === null

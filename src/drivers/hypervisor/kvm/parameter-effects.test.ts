@@ -11,7 +11,7 @@ import test, { type TestContext } from 'node:test';
 import { connect } from 'node:tls';
 import { createBridgedNetworkDriver } from '../../network/bridged.ts';
 import { run } from '../../network/tap.ts';
-import { createLocalProcessKeeper } from '../../process/local-process-keeper.ts';
+import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import { inNamespaces } from '../../testing/in-namespace.ts';
 import { waitFor } from '../../testing/wait-for.ts';

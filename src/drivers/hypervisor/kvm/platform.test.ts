@@ -4,7 +4,7 @@ import { readdir } from 'node:fs/promises';
 import test from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { cpuProblem } from './platform.ts';
-import { setUp } from './test-migration.ts';
+import { setUp } from './testing/migration.ts';
 
 const skip =
   (await findProgram('qemu-system-x86_64')) === null

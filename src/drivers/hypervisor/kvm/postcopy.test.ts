@@ -11,7 +11,7 @@ import { withMonitor } from './guest-monitor.ts';
 import { query } from './migration-info.ts';
 import { isHandedOver, isTimeForPostcopy, isWhole, sendRest } from './postcopy.ts';
 import type { QmpClient } from './qmp.ts';
-import { consoleOf, type Rig, type Side, setUp, stateOn, ticks } from './test-migration.ts';
+import { consoleOf, type Rig, type Side, setUp, stateOn, ticks } from './testing/migration.ts';
 
 const skip =
   (await findProgram('qemu-system-x86_64')) === null

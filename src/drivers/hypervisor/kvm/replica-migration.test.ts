@@ -7,7 +7,7 @@ import test from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { waitFor } from '../../testing/wait-for.ts';
 import type { GuestDisk, GuestMirror } from '../../types.ts';
-import { consoleOf, type Side, setUp, ticks } from './test-migration.ts';
+import { consoleOf, type Side, setUp, ticks } from './testing/migration.ts';
 
 const daemon = await findProgram('qemu-storage-daemon');
 const skip =

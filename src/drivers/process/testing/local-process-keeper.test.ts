@@ -5,8 +5,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { waitFor } from '../testing/wait-for.ts';
-import type { DriverError, ProcessSpec } from '../types.ts';
+import { waitFor } from '../../testing/wait-for.ts';
+import type { DriverError, ProcessSpec } from '../../types.ts';
 import { createLocalProcessKeeper, type LocalProcessKeeper } from './local-process-keeper.ts';
 
 async function setUp(

@@ -1,7 +1,7 @@
 /** Documents as Ganeti writes them, made up for tests, of any size. */
-import type { StateView } from '../config/api.ts';
-import { cluster_key } from '../config/keys.ts';
-import type { Present } from './trial.ts';
+import type { StateView } from '../../config/api.ts';
+import { cluster_key } from '../../config/keys.ts';
+import type { Present } from '../trial.ts';
 
 const time = 1_700_000_000.25;
 const item = { serial_no: 7, ctime: time, mtime: time + 60, tags: [] as string[] };

@@ -3,14 +3,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { createKvmDriver } from '../hypervisor/kvm/kvm-driver.ts';
-import { createLocalProcessKeeper } from '../process/local-process-keeper.ts';
-import { runCommand } from '../process/run-command.ts';
-import { guestSpec } from '../testing/guest-spec.ts';
-import { waitFor } from '../testing/wait-for.ts';
-import type { NetworkDriver, NicSpec } from '../types.ts';
+import { createKvmDriver } from '../../hypervisor/kvm/kvm-driver.ts';
+import { runCommand } from '../../process/run-command.ts';
+import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
+import { guestSpec } from '../../testing/guest-spec.ts';
+import { waitFor } from '../../testing/wait-for.ts';
+import type { NetworkDriver, NicSpec } from '../../types.ts';
 
-const make_initrd = new URL('../os/definitions/skein-busybox/make-initrd', import.meta.url).pathname;
+const make_initrd = new URL('../../os/definitions/skein-busybox/make-initrd', import.meta.url).pathname;
 const timeout_ms = 90_000;
 
 export const guest_programs = ['qemu-system-x86_64', 'busybox', 'cpio', 'ping'];

@@ -4,14 +4,17 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { createRoutedNetworkDriver } from '../../network/routed.ts';
-import { createUserNetworkDriver } from '../../network/user.ts';
-import { createLocalProcessKeeper, type LocalProcessKeeper } from '../../process/local-process-keeper.ts';
-import { guestSpec } from '../../testing/guest-spec.ts';
-import { waitFor } from '../../testing/wait-for.ts';
-import type { GuestSpec, HypervisorDriver } from '../../types.ts';
-import { type BootSectorThen, bootSector } from './boot-sector.ts';
-import { createKvmDriver } from './kvm-driver.ts';
+import { createRoutedNetworkDriver } from '../../../network/routed.ts';
+import { createUserNetworkDriver } from '../../../network/user.ts';
+import {
+  createLocalProcessKeeper,
+  type LocalProcessKeeper,
+} from '../../../process/testing/local-process-keeper.ts';
+import { guestSpec } from '../../../testing/guest-spec.ts';
+import { waitFor } from '../../../testing/wait-for.ts';
+import type { GuestSpec, HypervisorDriver } from '../../../types.ts';
+import { type BootSectorThen, bootSector } from '../boot-sector.ts';
+import { createKvmDriver } from '../kvm-driver.ts';
 
 export interface Side {
   readonly dir: string;
