@@ -67,9 +67,15 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
 const io_allowed: readonly RegExp[] = [
   /^src\/drivers\//,
   /^src\/text\/read-file\.ts$/,
-  /^src\/node\/(real-env|real-disk|real-host|image|identity|sealing|release-check|agent|agent-options|main|skeind-check|ssconf-files)\.ts$/,
-  /^src\/node\/(api-server|api-client|who-server|console|socket-stream|keeper-client|placement-worker|placement-thread)\.ts$/,
-  /^src\/node\/(job-archive|skeind-check)\.ts$/,
+  /^src\/node\/(agent|agent-options|main|skeind-check)\.ts$/,
+  /^src\/node\/api\/(api-server|api-client)\.ts$/,
+  /^src\/node\/guests\/console\.ts$/,
+  /^src\/node\/hooks\/ssconf-files\.ts$/,
+  /^src\/node\/host\/real-(env|disk|host)\.ts$/,
+  /^src\/node\/leader\/placement-(worker|thread)\.ts$/,
+  /^src\/node\/lease\/(release-check|who-server)\.ts$/,
+  /^src\/node\/secrets\/(identity|sealing)\.ts$/,
+  /^src\/node\/store\/(image|job-archive)\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
   /^src\/node\/rapi\/(answer|certificates|make-certificate|member-authority|server|users-file)\.ts$/,
   /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-link|replica-server|sockets|tls-identity)\.ts$/,
@@ -81,7 +87,7 @@ const io_allowed: readonly RegExp[] = [
 const allowsIo = (path: string): boolean => io_allowed.some((pattern) => pattern.test(path));
 
 /** Tests and what only tests use: free of both tables. */
-const test_file = /(\.test\.ts$|(^|\/)test-[^/]*\.ts$|[.-]test-helpers?\.ts$|(^|\/)testing\/)/;
+const test_file = /\.test\.ts$|(^|\/)testing\//;
 
 /** Modules of Node that compute and nothing else; a list of names where the module holds other things too. */
 const pure_modules: Readonly<Record<string, readonly string[] | 'all'>> = {

@@ -50,7 +50,13 @@ const commander_alone = {
 };
 
 /** Much is behind these commands, and whoever types others would pay for loading it. */
-const rare = ['completion', 'htools', 'import', 'lab/command', 'sim'].map((name) => `./cli/${name}.ts`);
+const rare = [
+  'completion/completion',
+  'commands/htools',
+  'commands/import',
+  'lab/command',
+  'commands/sim',
+].map((name) => `./cli/${name}.ts`);
 
 const bundles = [
   { entry: 'cli/start.ts', out: 'skein.cjs', ...cjs, banner: {} },

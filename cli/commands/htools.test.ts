@@ -14,7 +14,7 @@ import {
   startFakeAgent,
 } from '../testing/fake-agent.ts';
 
-const file = join(import.meta.dirname, 'htools', 'golden', 'lopsided.data');
+const file = join(import.meta.dirname, '../htools', 'golden', 'lopsided.data');
 /** Four instances on one node; the nodes in the engine's order, which is not that of their names. */
 const cluster = smallCluster({
   nodes: [['b'], ['a']],
@@ -163,7 +163,7 @@ test('-X: what the agent or a job says no with is shown, and is status 1', async
 test('-X: SIGTERM ends the process at once, whatever it waits for', {
   timeout: 60_000,
 }, async () => {
-  const program = join(import.meta.dirname, 'htools', 'main.ts');
+  const program = join(import.meta.dirname, '../htools', 'main.ts');
   const args = [program, 'hbal', `-L${agent.socket}`, '-X'];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let out = '';

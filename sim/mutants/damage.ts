@@ -7,9 +7,9 @@ export const damage_mutants: readonly Mutant[] = [
     danger: 'It helps somebody into the lead who lacks what it had acknowledged before the damage.',
     simulator: 'scenes',
     edits: [
-      consensus('election', 'if (s.listensOnly) {', 'if (s.now < 0) {'),
+      consensus('core/election', 'if (s.listensOnly) {', 'if (s.now < 0) {'),
       consensus(
-        'election',
+        'core/election',
         's.votes.set(m.from, m.granted && !s.faulty.has(m.from));',
         's.votes.set(m.from, m.granted);',
       ),
@@ -19,7 +19,7 @@ export const damage_mutants: readonly Mutant[] = [
     name: 'damaged-member-counted',
     danger: 'An entry is committed by a copy that the next election does not count.',
     simulator: 'scenes',
-    edits: [consensus('replication', '  if (s.faulty.has(id)) return undefined;\n', '')],
+    edits: [consensus('core/replication', '  if (s.faulty.has(id)) return undefined;\n', '')],
   },
   {
     name: 'damaged-member-answers-rounds',
@@ -27,7 +27,7 @@ export const damage_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'core',
+        'core/core',
         'if (!s.faulty.has(m.from)) s.lead.rounds.answered(m.from, m.round);',
         's.lead.rounds.answered(m.from, m.round);',
       ),

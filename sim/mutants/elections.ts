@@ -9,7 +9,7 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'outbox',
+        'core/outbox',
         "case 'vote-reply':\n      case 'append-reply':",
         "case 'vote-reply':\n        return false;\n      case 'append-reply':",
       ),
@@ -21,22 +21,22 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'explore',
     edits: [
       consensus(
-        'election',
+        'core/election',
         's.votes.clear();\n  ask(s, false, transfer);',
         's.votes.clear();\n  if (!isLoneVoter(s.configuration, s.id)) s.votes.set(s.id, true);\n  ask(s, false, transfer);',
       ),
       consensus(
-        'election',
+        'core/election',
         'const { term, vote } = s.outbox.durable;',
         'const { term, vote } = s.hard_state;',
       ),
       consensus(
-        'outbox',
+        'core/outbox',
         'return message.pre ? message.term - 1 > this.#durable.term : true;',
         'return false;',
       ),
       consensus(
-        'leader',
+        'core/leader',
         'invariant(s.outbox.durable.term === s.term && s.outbox.durable.vote === s.id, () => {',
         'invariant(s.vote === s.id, () => {',
       ),
@@ -48,17 +48,17 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'election',
+        'core/election',
         'const free = m.term > s.term || s.vote === m.from || (s.vote === 0 && s.leader === 0);',
         'const free = true;',
       ),
       consensus(
-        'core-state',
+        'core/core-state',
         'invariant(this.#vote === 0 || this.#vote === id, () => {',
         'invariant(id > 0, () => {',
       ),
       consensus(
-        'log-store',
+        'log/log-store',
         'if (after.term < before.term || changed_vote) {',
         'if (after.term < before.term) {',
       ),
@@ -69,9 +69,9 @@ export const election_mutants: readonly Mutant[] = [
     danger: 'Two leaders of one term: the member votes again in a term in which it has voted.',
     simulator: 'scenes',
     edits: [
-      consensus('core-state', 'this.#vote = behind ? 0 : hard_state.vote;', 'this.#vote = 0;'),
+      consensus('core/core-state', 'this.#vote = behind ? 0 : hard_state.vote;', 'this.#vote = 0;'),
       consensus(
-        'log-store',
+        'log/log-store',
         'if (after.term < before.term || changed_vote) {',
         'if (after.term < before.term) {',
       ),
@@ -82,8 +82,12 @@ export const election_mutants: readonly Mutant[] = [
     danger: 'A member whose image is of a newer term than its log takes part in terms that are over.',
     simulator: 'scenes',
     edits: [
-      consensus('replica-start', 'Math.max(hard_state.term, durable.term)', 'hard_state.term'),
-      consensus('core-state', 'const behind = snapshot.term > hard_state.term;', 'const behind = false;'),
+      consensus('replica/replica-start', 'Math.max(hard_state.term, durable.term)', 'hard_state.term'),
+      consensus(
+        'core/core-state',
+        'const behind = snapshot.term > hard_state.term;',
+        'const behind = false;',
+      ),
     ],
   },
   {
@@ -92,7 +96,7 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'entry-log',
+        'core/entry-log',
         'return last_term > this.lastTerm || (last_term === this.lastTerm && last_index >= this.lastIndex);',
         'return last_index >= this.lastIndex;',
       ),
@@ -104,7 +108,7 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'quorum',
+        'core/quorum',
         'const needed = Math.floor(voters.length / 2) + 1;',
         'const needed = Math.ceil(voters.length / 2);',
       ),
@@ -114,7 +118,7 @@ export const election_mutants: readonly Mutant[] = [
     name: 'pre-vote-spends-the-vote',
     danger: 'A member that may ask only whether it could win takes the votes away from those that can.',
     simulator: 'raft',
-    edits: [consensus('election', 'if (granted && !m.pre) {', 'if (granted) {')],
+    edits: [consensus('core/election', 'if (granted && !m.pre) {', 'if (granted) {')],
   },
   {
     name: 'pre-vote-rests-the-timer',
@@ -122,7 +126,7 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'election',
+        'core/election',
         'if (granted && !m.pre) {\n    s.voteFor(m.from);',
         'if (granted) {\n    if (!m.pre) s.voteFor(m.from);',
       ),
@@ -133,7 +137,11 @@ export const election_mutants: readonly Mutant[] = [
     danger: 'A member that cannot hear a live leader takes the lead from it, again and again.',
     simulator: 'raft',
     edits: [
-      consensus('election', 'const loyal = !s.leaderIsLost && s.leader !== m.from;', 'const loyal = false;'),
+      consensus(
+        'core/election',
+        'const loyal = !s.leaderIsLost && s.leader !== m.from;',
+        'const loyal = false;',
+      ),
     ],
   },
   {
@@ -141,7 +149,7 @@ export const election_mutants: readonly Mutant[] = [
     danger: 'A member that was cut off comes back with a higher term and ends a lead that everybody follows.',
     simulator: 'raft',
     edits: [
-      consensus('election', 'if (transfer || isLoneVoter(s.configuration, s.id)) {', 'if (s.id > 0) {'),
+      consensus('core/election', 'if (transfer || isLoneVoter(s.configuration, s.id)) {', 'if (s.id > 0) {'),
     ],
   },
   {
@@ -149,14 +157,24 @@ export const election_mutants: readonly Mutant[] = [
     danger: 'A leader that nobody answers goes on leading: those that hear it never elect another.',
     simulator: 'scenes',
     edits: [
-      consensus('leader', 'if (s.now - Math.min(heard_at, s.now) >= election_ticks) {', 'if (s.now < 0) {'),
+      consensus(
+        'core/leader',
+        'if (s.now - Math.min(heard_at, s.now) >= election_ticks) {',
+        'if (s.now < 0) {',
+      ),
     ],
   },
   {
     name: 'leads-on-after-standing-still',
     danger: 'A leader that was frozen for longer than an election timeout acts on a lead that is over.',
     simulator: 'raft',
-    edits: [consensus('replica', "this.stepDown('it stood still for longer than an election timeout');", '')],
+    edits: [
+      consensus(
+        'replica/replica',
+        "this.stepDown('it stood still for longer than an election timeout');",
+        '',
+      ),
+    ],
   },
   {
     name: 'stale-timeout-now-obeyed',
@@ -164,7 +182,7 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'core',
+        'core/core',
         "if (m.term === s.term && s.role !== 'leader' && mayCampaign(s)) campaign(s, true);",
         "if (m.term <= s.term && s.role !== 'leader' && mayCampaign(s)) campaign(s, true);",
       ),
@@ -176,7 +194,7 @@ export const election_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'core',
+        'core/core',
         'if (rounds.over_began_at === null || under_way?.told === true) return no_quorum_round;',
         'if (rounds.over_began_at === null) return no_quorum_round;',
       ),

@@ -8,7 +8,7 @@ export const membership_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'quorum',
+        'core/quorum',
         'return Math.min(majorityReached(halves.voters, reached), majorityReached(halves.voters_outgoing, reached));',
         'return majorityReached(halves.voters, reached);',
       ),
@@ -20,7 +20,7 @@ export const membership_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'quorum',
+        'core/quorum',
         'return Math.min(majorityReached(halves.voters, reached), majorityReached(halves.voters_outgoing, reached));',
         'return majorityReached(halves.voters_outgoing.length > 0 ? halves.voters_outgoing : halves.voters, reached);',
       ),
@@ -32,7 +32,7 @@ export const membership_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'quorum',
+        'core/quorum',
         'const outgoing = majorityVote(halves.voters_outgoing, vote);',
         'const outgoing = incoming;',
       ),
@@ -44,7 +44,7 @@ export const membership_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'membership',
+        'core/membership',
         'if (before.symmetricDifference(draft.voters).size > 1) return refused(too_many);',
         '',
       ),
@@ -56,7 +56,7 @@ export const membership_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'leader',
+        'core/leader',
         'const reached = quorumReached(s.configuration, (id) => matchOf(s, id));',
         'const { voters, learners } = s.configuration;\n  const reached = quorumReached({ ...s.configuration, voters: [...voters, ...learners] }, (id) => matchOf(s, id));',
       ),
@@ -68,12 +68,12 @@ export const membership_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'config-history',
+        'core/config-history',
         'while (this.#known.length > 1 && this.#newest().index >= first.index) this.#known.pop();',
         '',
       ),
       consensus(
-        'config-history',
+        'core/config-history',
         'invariant(this.#newest().index < first.index, () => {',
         'invariant(first.index > 0, () => {',
       ),
@@ -85,7 +85,11 @@ export const membership_mutants: readonly Mutant[] = [
       'The leader counts by the old voters what it has changed already (etcd’s way, without its other rules).',
     simulator: 'raft',
     edits: [
-      consensus('core-state', 'return this.configs.current;', 'return this.configs.committed(this.#commit);'),
+      consensus(
+        'core/core-state',
+        'return this.configs.current;',
+        'return this.configs.committed(this.#commit);',
+      ),
     ],
   },
   {
@@ -94,19 +98,23 @@ export const membership_mutants: readonly Mutant[] = [
       'The bug of single-server changes found in 2015: two leaders change one voter each, from the same base.',
     simulator: 'scenes',
     edits: [
-      consensus('proposals', 'if (!s.ownTermCommitted) return refused(', 'if (s.term < 0) return refused('),
+      consensus(
+        'core/proposals',
+        'if (!s.ownTermCommitted) return refused(',
+        'if (s.term < 0) return refused(',
+      ),
     ],
   },
   {
     name: 'second-change-before-the-first-is-committed',
     danger: 'Each change alone keeps majorities overlapping, two on top of each other do not.',
     simulator: 'scenes',
-    edits: [consensus('proposals', 'if (pending > s.applied)', 'if (pending > s.log.lastIndex)')],
+    edits: [consensus('core/proposals', 'if (pending > s.applied)', 'if (pending > s.log.lastIndex)')],
   },
   {
     name: 'campaigns-with-a-log-from-before-the-recovery',
     danger: 'Hosts that follow a recovery elect one of themselves while they read the old log again.',
     simulator: 'scenes',
-    edits: [consensus('core-state', 'this.term - this.log.lastTerm >= term_step', 'term_step < 0')],
+    edits: [consensus('core/core-state', 'this.term - this.log.lastTerm >= term_step', 'term_step < 0')],
   },
 ];

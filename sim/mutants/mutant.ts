@@ -47,7 +47,7 @@ export function filesOf(mutant: Mutant): readonly string[] {
   return [...new Set(mutant.edits.map((edit) => edit.file))];
 }
 
-/** An edit in `src/consensus`. */
+/** An edit in `src/consensus`. `name` is the path below that folder, without its extension. */
 export function consensus(name: string, find: string, replace: string): Edit {
   return { file: `src/consensus/${name}.ts`, find, replace };
 }

@@ -8,13 +8,13 @@ export const relay_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'relay',
+        'core/relay',
         "if (progress.next > s.commit + 1) return false;\n  return progress.state === 'probe' || progress.next <= s.commit;",
         "if (progress.next > s.log.lastIndex + 1) return false;\n  return progress.state === 'probe' || progress.next <= s.log.lastIndex;",
       ),
-      consensus('relay', 'if (prev_index > s.commit) return;', ''),
+      consensus('core/relay', 'if (prev_index > s.commit) return;', ''),
       consensus(
-        'relay',
+        'core/relay',
         's.log.slice(progress.next, s.commit,',
         's.log.slice(progress.next, s.log.lastIndex,',
       ),
@@ -26,10 +26,14 @@ export const relay_mutants: readonly Mutant[] = [
       'A member that hears no leader applies what another one has in its log, and a leader replaces it there.',
     simulator: 'raft',
     edits: [
-      consensus('seek', '|| m.commit >= s.commit)', '|| m.commit >= s.log.lastIndex)'),
-      consensus('seek', 's.log.slice(m.commit + 1, s.commit,', 's.log.slice(m.commit + 1, s.log.lastIndex,'),
+      consensus('core/seek', '|| m.commit >= s.commit)', '|| m.commit >= s.log.lastIndex)'),
       consensus(
-        'seek',
+        'core/seek',
+        's.log.slice(m.commit + 1, s.commit,',
+        's.log.slice(m.commit + 1, s.log.lastIndex,',
+      ),
+      consensus(
+        'core/seek',
         '    commit: s.commit,\n    relayed: true,',
         '    commit: s.log.lastIndex,\n    relayed: true,',
       ),
@@ -39,6 +43,8 @@ export const relay_mutants: readonly Mutant[] = [
     name: 'reported-match-counted',
     danger: 'An entry is committed by the word of a relay: nobody but its holder knows what is on its disk.',
     simulator: 'scenes',
-    edits: [consensus('relay-plan', '  own.reported = known.match;\n', '  own.acknowledged(known.match);\n')],
+    edits: [
+      consensus('core/relay-plan', '  own.reported = known.match;\n', '  own.acknowledged(known.match);\n'),
+    ],
   },
 ];

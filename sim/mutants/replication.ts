@@ -8,7 +8,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'outbox',
+        'core/outbox',
         "case 'append-reply':\n        return true;",
         "return true;\n      case 'append-reply':\n        return false;",
       ),
@@ -20,7 +20,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'explore',
     edits: [
       consensus(
-        'replication',
+        'core/replication',
         'return id === s.id ? s.log.durable : s.lead',
         'return id === s.id ? s.log.lastIndex : s.lead',
       ),
@@ -32,7 +32,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'quorum',
+        'core/quorum',
         'descending[Math.floor(voters.length / 2)]',
         'descending[Math.floor((voters.length - 1) / 2)]',
       ),
@@ -45,7 +45,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'leader',
+        'core/leader',
         'if (reached <= s.commit || !s.log.matches(reached, s.term)) return;',
         'if (reached <= s.commit) return;',
       ),
@@ -57,17 +57,17 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'follower',
+        'core/follower',
         'm.entries.find((entry) => isNew(s, entry))',
         'm.entries.find((entry) => isNew(s, entry) || entry.index > 0)',
       ),
       consensus(
-        'core-state',
+        'core/core-state',
         'invariant(first.index > this.#commit, () => {',
         'invariant(first.index > 0, () => {',
       ),
       consensus(
-        'config-history',
+        'core/config-history',
         'invariant(this.#newest().index < first.index, () => {',
         'invariant(first.index > 0, () => {',
       ),
@@ -79,7 +79,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'follower',
+        'core/follower',
         'if (entry.index > s.commit) return known !== entry.term;',
         'if (entry.index > s.commit) return true;',
       ),
@@ -91,7 +91,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'follower',
+        'core/follower',
         '!s.log.matches(m.prev_index, m.prev_term)',
         's.log.term(m.prev_index) === undefined',
       ),
@@ -102,7 +102,11 @@ export const replication_mutants: readonly Mutant[] = [
     danger: 'A tail that the leader never compared counts as a copy of the leader’s own.',
     simulator: 'raft',
     edits: [
-      consensus('follower', 'acknowledge(s, Math.max(last, s.commit));', 'acknowledge(s, s.log.lastIndex);'),
+      consensus(
+        'core/follower',
+        'acknowledge(s, Math.max(last, s.commit));',
+        'acknowledge(s, s.log.lastIndex);',
+      ),
     ],
   },
   {
@@ -111,7 +115,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'follower',
+        'core/follower',
         's.commitTo(Math.min(m.commit, last));',
         's.commitTo(Math.min(m.commit, s.log.lastIndex));',
       ),
@@ -122,8 +126,8 @@ export const replication_mutants: readonly Mutant[] = [
     danger: 'A follower whose tail differs takes it for committed at the next heartbeat.',
     simulator: 'raft',
     edits: [
-      consensus('leader', 'commit: Math.min(progress.match, s.commit),', 'commit: s.commit,'),
-      consensus('follower', 's.commitTo(m.commit);', 's.commitTo(Math.min(m.commit, s.log.lastIndex));'),
+      consensus('core/leader', 'commit: Math.min(progress.match, s.commit),', 'commit: s.commit,'),
+      consensus('core/follower', 's.commitTo(m.commit);', 's.commitTo(Math.min(m.commit, s.log.lastIndex));'),
     ],
   },
   {
@@ -133,7 +137,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'entry-log',
+        'core/entry-log',
         'for (const write of this.#writes) write.last = Math.min(write.last, before);',
         '',
       ),
@@ -144,7 +148,11 @@ export const replication_mutants: readonly Mutant[] = [
     danger: 'A machine acts on an entry that is taken back.',
     simulator: 'raft',
     edits: [
-      consensus('core-state', 'return Math.min(this.#commit, this.log.durable);', 'return this.log.durable;'),
+      consensus(
+        'core/core-state',
+        'return Math.min(this.#commit, this.log.durable);',
+        'return this.log.durable;',
+      ),
     ],
   },
   {
@@ -152,7 +160,11 @@ export const replication_mutants: readonly Mutant[] = [
     danger: 'The state image gets ahead of the log, and a start finds them apart.',
     simulator: 'raft',
     edits: [
-      consensus('core-state', 'return Math.min(this.#commit, this.log.durable);', 'return this.#commit;'),
+      consensus(
+        'core/core-state',
+        'return Math.min(this.#commit, this.log.durable);',
+        'return this.#commit;',
+      ),
     ],
   },
   {
@@ -161,7 +173,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'progress',
+        'core/progress',
         'while (this.#inflight[0] !== undefined && this.#inflight[0].last <= index) {',
         'while (this.#inflight[0] !== undefined && this.#inflight[0].last < 0) {',
       ),
@@ -173,7 +185,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'core',
+        'core/core',
         'return s.lead.rounds.request({ context, index: s.commit });',
         's.outbox.answer([{ context, index: s.commit }]);\n    return true;',
       ),
@@ -186,7 +198,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'quorum-rounds',
+        'core/quorum-rounds',
         'this.#waiting.push(read);',
         'if (this.#open.length > 0) this.#riding.push({ ...read, round: this.#begun });\n    else this.#waiting.push(read);',
       ),
@@ -198,7 +210,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'core',
+        'core/core',
         "if (s.role !== 'leader' || !s.ownTermCommitted) return false;",
         "if (s.role !== 'leader') return false;",
       ),
@@ -210,7 +222,7 @@ export const replication_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'waiting-proposals',
+        'replica/waiting-proposals',
         "lostError('the lead was lost before it was committed', 'unknown', leader)",
         "lostError('the lead was lost before it was committed', 'not-proposed', leader)",
       ),

@@ -8,7 +8,7 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'segment-writer',
+        'log/segment-writer',
         'await this.#sync();\n    this.#end += bytes.length;',
         'this.#end += bytes.length;',
       ),
@@ -18,7 +18,7 @@ export const storage_mutants: readonly Mutant[] = [
     name: 'torn-tail-not-truncated',
     danger: 'Remains of a write that was cut off stand behind the next one, and a later start reads them.',
     simulator: 'rot',
-    edits: [consensus('segment-writer', 'if (found.torn_bytes > 0) await file.truncate(found.end);', '')],
+    edits: [consensus('log/segment-writer', 'if (found.torn_bytes > 0) await file.truncate(found.end);', '')],
   },
   {
     name: 'read-tail-not-synced',
@@ -26,7 +26,7 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'rot',
     edits: [
       consensus(
-        'segment-writer',
+        'log/segment-writer',
         'await file.sync();\n      await writer.markDurable(true);',
         'await writer.markDurable(false);',
       ),
@@ -37,9 +37,9 @@ export const storage_mutants: readonly Mutant[] = [
     danger: 'Acknowledged entries go with a bad sector, and the member votes on as if nothing had been.',
     simulator: 'rot',
     edits: [
-      consensus('segment', 'if (sealed_end < slot.durable_end) {', 'if (sealed_end < 0) {'),
-      consensus('segment', 'if (laterBatchFollows(', 'if (at < 0 && laterBatchFollows('),
-      consensus('segment', 'if (isAllThere(', 'if (at < 0 && isAllThere('),
+      consensus('log/segment', 'if (sealed_end < slot.durable_end) {', 'if (sealed_end < 0) {'),
+      consensus('log/segment', 'if (laterBatchFollows(', 'if (at < 0 && laterBatchFollows('),
+      consensus('log/segment', 'if (isAllThere(', 'if (at < 0 && isAllThere('),
     ],
   },
   {
@@ -48,12 +48,12 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'rot',
     edits: [
       consensus(
-        'segment',
+        'log/segment',
         'if (!sameBytes(record.previous, chain) || record.batch !== point.batch + 1) {',
         'if (record.batch !== point.batch + 1) {',
       ),
       consensus(
-        'segment',
+        'log/segment',
         'if (bytes.readUInt32LE(4) !== crc32(bytes.subarray(8))) return null;\n  const code',
         'const code',
       ),
@@ -66,7 +66,11 @@ export const storage_mutants: readonly Mutant[] = [
     survives:
       'Equivalent under one fault: term and vote are in the seal of every batch too, and both slots begin whole.',
     edits: [
-      consensus('segment-writer', 'slotOffset(this.#synced_at === 0 ? 1 : 0)', 'slotOffset(this.#synced_at)'),
+      consensus(
+        'log/segment-writer',
+        'slotOffset(this.#synced_at === 0 ? 1 : 0)',
+        'slotOffset(this.#synced_at)',
+      ),
     ],
   },
   {
@@ -75,12 +79,12 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'rot',
     edits: [
       consensus(
-        'log-store',
+        'log/log-store',
         'await writeBoundary(this.#disk, boundary, this.#withReserve);\n    this.#boundary = boundary;',
         'this.#boundary = boundary;',
       ),
       consensus(
-        'log-store',
+        'log/log-store',
         'if (gone.length > 0) await this.#disk.syncDirectory();',
         'if (gone.length > 0) await this.#disk.syncDirectory();\n    await writeBoundary(this.#disk, boundary, this.#withReserve);',
       ),
@@ -92,7 +96,7 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'snapshot-installer',
+        'snapshot/snapshot-installer',
         'await machine.restore(meta, chunks);',
         'await deps.hold(replaceLog(deps, meta));\n      await machine.restore(meta, chunks);\n      return true;',
       ),
@@ -102,14 +106,22 @@ export const storage_mutants: readonly Mutant[] = [
     name: 'snapshot-over-a-longer-log',
     danger: 'Entries that were acknowledged beyond the snapshot are thrown away with it.',
     simulator: 'scenes',
-    edits: [consensus('snapshot-installer', 'if (!core.fastForward(meta)) {', 'if (meta.index > 0) {')],
+    edits: [
+      consensus('snapshot/snapshot-installer', 'if (!core.fastForward(meta)) {', 'if (meta.index > 0) {'),
+    ],
   },
   {
     name: 'snapshot-drops-a-matching-tail',
     danger:
       'Entries behind the snapshot that were acknowledged are gone from the follower that is counted with them.',
     simulator: 'scenes',
-    edits: [consensus('snapshot-installer', '!core.fastForward(meta)', 'core.status().commit < meta.index')],
+    edits: [
+      consensus(
+        'snapshot/snapshot-installer',
+        '!core.fastForward(meta)',
+        'core.status().commit < meta.index',
+      ),
+    ],
   },
   {
     name: 'older-snapshot-taken',
@@ -117,12 +129,12 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'scenes',
     edits: [
       consensus(
-        'snapshot-receiver',
+        'snapshot/snapshot-receiver',
         '} else if (offer.meta.index <= this.#deps.commit()) {',
         '} else if (offer.meta.index < 0) {',
       ),
       consensus(
-        'snapshot-installer',
+        'snapshot/snapshot-installer',
         'if (closed() || meta.index <= apply.index) return true;',
         'if (closed()) return true;',
       ),
@@ -134,7 +146,7 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'snapshot-receiver',
+        'snapshot/snapshot-receiver',
         '} else if (!sameBytes(new Uint8Array(current.hash.digest()), chunk.hash)) {',
         '} else if (chunk.hash.length === 0) {',
       ),
@@ -146,7 +158,7 @@ export const storage_mutants: readonly Mutant[] = [
     simulator: 'raft',
     edits: [
       consensus(
-        'compactor',
+        'snapshot/compactor',
         'const at = this.#history.findLast((change) => change.index <= meta.index);',
         'const at = this.#history.at(-1);',
       ),
