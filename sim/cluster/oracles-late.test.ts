@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { accept, instanceAdd, node, stateWith, three_nodes } from '../../src/config/testing/fixtures.ts';
 import { proposal_limits } from '../../src/consensus/replica/waiting-proposals.ts';
 import { whyLines } from '../../src/node/api/instance-why.ts';
-import type { Member } from '../../src/node/member.ts';
+import type { Member } from '../../src/node/member-types.ts';
 import { mesh_limits } from '../../src/node/mesh/limits.ts';
 import { unexplained } from './explained.ts';
 import type { SimHost } from './host/sim-host.ts';

@@ -4,7 +4,7 @@
  * that it starts from has all that was acknowledged.
  */
 import type { DiskMirror } from '../../src/config/model.ts';
-import type { Member } from '../../src/node/member.ts';
+import type { Member } from '../../src/node/member-types.ts';
 
 export interface MirrorOracleDeps {
   members(): readonly { readonly host: { readonly name: string }; readonly member: Member }[];

@@ -6,7 +6,7 @@
  */
 import { limits } from '../../src/config/limits.ts';
 import { proposal_limits } from '../../src/consensus/replica/waiting-proposals.ts';
-import type { Member } from '../../src/node/member.ts';
+import type { Member } from '../../src/node/member-types.ts';
 import { mesh_limits } from '../../src/node/mesh/limits.ts';
 import type { StepKey } from '../../src/ops/types.ts';
 import type { SimHost } from './host/sim-host.ts';

@@ -4,7 +4,7 @@
  * feels, only what is being done to it; who leads, who votes and who is sent a snapshot is read off the replicas.
  */
 import { meta_key } from '../../src/config/keys.ts';
-import type { Member } from '../../src/node/member.ts';
+import type { Member } from '../../src/node/member-types.ts';
 import type { SimCluster } from './cluster.ts';
 import type { SimHost } from './host/sim-host.ts';
 

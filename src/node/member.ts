@@ -1,8 +1,3 @@
-/**
- * A running member of a cluster: log, state, mesh, replica, lease, guard, and, while it leads, the leader's duties.
- * This is where the parts are joined; each part's rules are in its own file.
- */
-import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import { default_ha } from '../config/defaults.ts';
 import { isPauseOp } from '../config/ha/watcher-pause.ts';
@@ -10,7 +5,6 @@ import { meta_key } from '../config/keys.ts';
 import { known_levels } from '../config/levels.ts';
 import type { HaParams, OpInput } from '../config/model.ts';
 import { storageDirsOf } from '../config/storage-dirs.ts';
-import type { ReplicaApi } from '../consensus/api.ts';
 import { openReplica } from '../consensus/index.ts';
 import type { MasterIpParams } from '../drivers/types.ts';
 import { fullNames } from '../ops/engine/full-names.ts';
@@ -30,8 +24,8 @@ import { verifyReport } from './actions/node.ts';
 import { hasMarker, marker_method } from './actions/node-storage.ts';
 import type { ActionWorld } from './actions/types.ts';
 import type { AgentOptions } from './agent-options.ts';
-import type { RaftStatus, RecoverLook } from './api/api-types.ts';
-import { createEventLog, type EventLog } from './api/events.ts';
+import type { RaftStatus } from './api/api-types.ts';
+import { createEventLog } from './api/events.ts';
 import { readOwnLog } from './api/log-methods.ts';
 import { serveConsoles } from './guests/console-server.ts';
 import { createEndedGuests } from './guests/ended-guests.ts';
@@ -44,23 +38,22 @@ import { createEventHooks } from './hooks/event-hooks.ts';
 import { createHookRecord } from './hooks/hook-record.ts';
 import { createWatcherHooks } from './hooks/watcher-hooks.ts';
 import type { CrashPoint } from './host/crash-point.ts';
-import type { Drivers } from './host/drivers.ts';
+import type { Env } from './host/env.ts';
 import { watchEventLoop } from './host/event-loop-watch.ts';
 import type { Host } from './host/host.ts';
 import type { HostDrivers } from './host/make-drivers.ts';
-import type { Env } from './host/real-env.ts';
 import type { KeeperClient } from './keeper/keeper-client.ts';
 import { lagsOf } from './leader/lags.ts';
-import { createLeaderClient, type LeaderClient } from './leader/leader-client.ts';
+import { createLeaderClient } from './leader/leader-client.ts';
 import { type LeaderDuties, startLeaderDuties } from './leader/leader-duties.ts';
-import { createMasterRole, type MasterRole } from './leader/master-role.ts';
-import type { PlacementService } from './leader/placement-service.ts';
+import { createMasterRole } from './leader/master-role.ts';
 import { createDisarm } from './lease/disarm.ts';
 import { createGuard, type Guard } from './lease/guard.ts';
-import { createLeaseLoop, type LeaseLoop } from './lease/lease-loop.ts';
-import { createReleaseRecord, type ReleaseRecord } from './lease/release-record.ts';
+import { createLeaseLoop } from './lease/lease-loop.ts';
+import { createReleaseRecord } from './lease/release-record.ts';
 import { createWatchdogRecord } from './lease/watchdog-record.ts';
 import { releaseUrl } from './lease/who-server.ts';
+import type { Member } from './member-types.ts';
 import { isDestroyed } from './membership/destroyed.ts';
 import { askJoinHooks } from './membership/join-hooks.ts';
 import { admitJoiner, joinIsOpen } from './membership/join-server.ts';
@@ -68,7 +61,7 @@ import type { MemberFile } from './membership/member-file.ts';
 import { createAcquaintance } from './membership/peer-directory.ts';
 import { beginAnew, watchOwnNumber } from './membership/rejoin.ts';
 import { tellRemoved } from './membership/tell-removed.ts';
-import type { ClusterGeneration, Mesh } from './mesh/mesh-types.ts';
+import type { ClusterGeneration } from './mesh/mesh-types.ts';
 import { serveHashes } from './mirror/compare.ts';
 import { serveFollow } from './mirror/follow.ts';
 import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
@@ -77,51 +70,8 @@ import { serveSurvey } from './recovery/recover-survey.ts';
 import { watchLog } from './recovery/recover-watch.ts';
 import { createClusterKey } from './secrets/cluster-key.ts';
 import { feedArchive } from './store/archived-jobs.ts';
-import { type SharedArchive, shareArchive } from './store/shared-archive.ts';
+import { shareArchive } from './store/shared-archive.ts';
 import { openStores } from './store/storage-fault.ts';
-
-export interface Member {
-  readonly options: AgentOptions;
-  readonly env: Env;
-  readonly drivers: Drivers;
-  readonly mesh: Mesh;
-  readonly replica: ReplicaApi;
-  readonly leader: LeaderClient;
-  readonly state: StateView;
-  readonly events: EventLog;
-  readonly lease: LeaseLoop;
-  readonly master: MasterRole;
-  readonly releases: Pick<ReleaseRecord, 'take'>;
-  readonly node_uuid: string;
-  readonly file: MemberFile;
-  readonly placement: PlacementService;
-  /** null: this host keeps none. */
-  readonly archive: SharedArchive | null;
-  readonly measures: Pick<Host['measures'], 'lookUpName'>;
-  readonly opcodeNames: readonly string[];
-  /** Tests only; null in a real agent. */
-  readonly crash: CrashPoint | null;
-  liveNodes(): ReadonlyMap<string, LiveNode>;
-  /** Storage directories that hang or fail on this node; on the leader, also those of the other nodes. */
-  storageWarnings(): readonly string[];
-  /** What holds repair back in the whole cluster, as the leader said with a read just now; '': nothing, or not known. */
-  repairHeld(): string;
-  /** How many committed entries each member lacked when the leader last heard of it; by member number. */
-  lags(): ReadonlyMap<number, number>;
-  /** Resolves when this replica has applied an index that the leader confirmed after the call. `with_live`: brings what the nodes reported last, too. */
-  readBarrier(timeout_ms: number, with_live: boolean): Promise<void>;
-  /** When something was last applied or confirmed (own clock). */
-  appliedAt(): number;
-  onApplied(handler: () => void): () => void;
-  /** @throws Error while this host lacks the key of the cluster's secrets */
-  unseal(sealed: string): string;
-  stateHash(): { readonly index: number; readonly hash: string };
-  /** Whether the cluster may be recovered from this host, and what would be lost (docs/recover.md). */
-  surveyRecovery(): Promise<RecoverLook>;
-  /** Before leaving the cluster for good: nothing is begun here any more, and no step's program runs. */
-  retire(reason: string): Promise<void>;
-  close(hand_over: boolean): Promise<void>;
-}
 
 export interface MemberDeps {
   readonly options: AgentOptions;

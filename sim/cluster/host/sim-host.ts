@@ -5,10 +5,10 @@
  */
 
 import { known_levels } from '../../../src/config/levels.ts';
-import type { Env } from '../../../src/node/host/real-env.ts';
+import type { Env } from '../../../src/node/host/env.ts';
 import type { Release } from '../../../src/node/keeper/release.ts';
 import { direct_placement_service } from '../../../src/node/leader/placement-service.ts';
-import type { Member } from '../../../src/node/member.ts';
+import type { Member } from '../../../src/node/member-types.ts';
 import type { MeshCore } from '../../../src/node/mesh/mesh-core.ts';
 import { meshGeneration } from '../../../src/node/mesh/mesh-generation.ts';
 import type { Knobs } from '../../kit/knobs.ts';

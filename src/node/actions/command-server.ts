@@ -3,7 +3,7 @@
  * members only, and their agents take such orders from root alone (docs/remote-commands.md).
  */
 import type { CommandDriver, FilePart } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 
 export interface CommandServerDeps {

@@ -6,8 +6,8 @@ import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
 import type { CertificateReport, NodeVerbs, Progress, VerbName } from '../../ops/types.ts';
 import type { Drivers } from '../host/drivers.ts';
+import type { Env } from '../host/env.ts';
 import type { Measures } from '../host/host.ts';
-import type { Env } from '../host/real-env.ts';
 
 export interface ActionWorld {
   readonly env: Env;

@@ -28,7 +28,7 @@ import {
 import { vouchLook } from '../ha/fence-confirmation.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { within } from '../host/within.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { endWithCluster, isDestroyed } from '../membership/destroyed.ts';
 import { joinSettings } from '../membership/first-settings.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from '../membership/join-token.ts';

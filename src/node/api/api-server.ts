@@ -6,7 +6,7 @@ import { chmod, mkdir, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { input_limits } from '../../text/input-limits.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { type FlowStream, pipeStreams } from '../mesh/flow.ts';
 import { socketStream } from '../mesh/socket-stream.ts';
 import type { ApiError } from './api-types.ts';

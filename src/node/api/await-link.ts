@@ -2,7 +2,7 @@
  * For what a person asks of another host through this one: an agent that has just started, or a link that was cut a moment
  * ago, may need another moment. Agents themselves do not wait: they look again.
  */
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 
 /** A dial, its back-off and another one. */
 const patience_ms = 5_000;

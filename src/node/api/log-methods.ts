@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { LogPage } from '../../drivers/host/log-file.ts';
 import { findNamed } from '../../ops/engine/full-names.ts';
 import type { Host } from '../host/host.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { awaitLink } from './await-link.ts';
 

@@ -4,7 +4,7 @@ import type { Command } from '../../config/commands.ts';
 import { meta_key } from '../../config/keys.ts';
 import { endedBefore } from '../../ops/engine/archiver.ts';
 import { byPriority } from '../../ops/engine/queue-rules.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods } from './api-types.ts';
 

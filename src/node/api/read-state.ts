@@ -1,5 +1,5 @@
 /** How every method that reads begins. */
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 
 const read_timeout_ms = 10_000;
 

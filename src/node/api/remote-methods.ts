@@ -1,7 +1,7 @@
 /** API methods that have something done on the host of another member. The API's socket is root's alone. */
 import { z } from 'zod';
 import { findNamed } from '../../ops/engine/full-names.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods } from './api-types.ts';
 import { awaitLink } from './await-link.ts';

@@ -16,7 +16,7 @@ import type { DiskTemplate } from '../../placement/model/cluster.ts';
 import type { PlacementView } from '../../placement/placement-ask.ts';
 import { type Loss, one_node, readLoss } from '../../placement/redundancy/loss.ts';
 import type { Report, ReportOf } from '../../placement/reports.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import type { ApiMethods } from './api-types.ts';
 

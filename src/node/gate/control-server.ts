@@ -4,7 +4,7 @@
  */
 import { chmod } from 'node:fs/promises';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { encodeLine, LineReader } from '../keeper/json-lines.ts';
 import { type Command, type Event, parseCommand, type Reply } from './control-protocol.ts';
 import { gate_limits } from './limits.ts';

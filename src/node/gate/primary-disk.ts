@@ -7,7 +7,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { SumAsker } from '../../drivers/mirror/gate/checksums.ts';
 import { TransmissionGuard } from '../../drivers/mirror/gate/transmission-guard.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import { Backoff } from '../mesh/backoff.ts';
 import { CommandError, type Event, type Mode, type PrimarySpec } from './control-protocol.ts';

@@ -4,7 +4,7 @@
  * any more; so no old write lands on a newer one.
  */
 import type { TLSSocket } from 'node:tls';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import { CommandError, type Event, type ReplicaSpec } from './control-protocol.ts';
 import { ExportSession, type OpenExport, openExport } from './export-session.ts';

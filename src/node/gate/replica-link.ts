@@ -3,7 +3,7 @@
  * the link is handed out only after the replica took exactly this disk, epoch and size.
  */
 import { connect, type TLSSocket } from 'node:tls';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { Backoff } from '../mesh/backoff.ts';
 import { deadlineSignal } from '../mesh/deadline.ts';
 import type { PrimarySpec } from './control-protocol.ts';

@@ -4,7 +4,7 @@
  * that of a disk which expects this very peer.
  */
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import { gate_limits } from './limits.ts';
 import { refusalAnswer, unknownDisk } from './preamble.ts';

@@ -2,7 +2,7 @@
  * Notices that a guest waits and gets nowhere. It tells, and never acts. What a dropped connection left unanswered still
  * counts, since QEMU asks again for it: a connection that comes back and breaks again and again is a stall too. Pure.
  */
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 export interface StallHandlers {
   stalled(): void;

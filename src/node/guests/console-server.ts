@@ -4,7 +4,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { type Drivers, hypervisorOf } from '../host/drivers.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole, pipeStreams } from './console.ts';
 

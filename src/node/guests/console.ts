@@ -3,7 +3,7 @@
  */
 import { connect } from 'node:net';
 import type { HypervisorDriver } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import type { FlowStream } from '../mesh/flow.ts';
 import { socketStream } from '../mesh/socket-stream.ts';

@@ -3,8 +3,8 @@
  */
 import type { BackupDriver, HypervisorDriver, OsDefinition, OsDriver } from '../../drivers/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
+import type { Env } from '../host/env.ts';
 import type { Measures } from '../host/host.ts';
-import type { Env } from '../host/real-env.ts';
 import { lastKnown } from '../lease/last-known.ts';
 import type { EndedGuests } from './ended-guests.ts';
 

@@ -5,7 +5,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { GuestInfo } from '../../drivers/types.ts';
 import type { Drivers } from '../host/drivers.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 
 const again_after_ms = 1_000;

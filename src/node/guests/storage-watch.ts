@@ -4,7 +4,7 @@
  */
 import type { StorageDir } from '../../config/storage-dirs.ts';
 import type { StorageProbe } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 export interface StorageWatch {
   /** One sentence for each directory that does not work. */

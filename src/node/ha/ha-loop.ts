@@ -9,7 +9,7 @@ import type { Command } from '../../config/commands.ts';
 import { jobKey, meta_key } from '../../config/keys.ts';
 import type { Cluster, Evidence, Node } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { CommandRefused } from '../leader/ops-ports.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
 import type { Machine } from '../store/machine.ts';

@@ -3,7 +3,7 @@
  * looked at again soon, and told only when it is still there.
  */
 import type { Ailment, HealthDriver } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 export interface HealthWatch {
   /** In words; '' for nothing. The same words as long as it is the same. */

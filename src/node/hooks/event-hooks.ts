@@ -6,7 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { HookDriver, MasterIpParams } from '../../drivers/types.ts';
 import { type Environment, named, newNodeEnvironment } from '../../ops/hooks/hook-environment.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';
 import type { JoinAnswer } from '../membership/join-server.ts';
 

@@ -4,7 +4,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { HookDriver } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 export interface HookRecordDeps {
   readonly env: Pick<Env, 'log' | 'now_ms' | 'wall_s'>;

@@ -5,7 +5,7 @@
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cluster_key } from '../../config/keys.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { ssconfOf } from './ssconf.ts';
 
 /** Between two rounds: a busy cluster changes many times a second. */

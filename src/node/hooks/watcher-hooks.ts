@@ -3,7 +3,7 @@ import type { StateView } from '../../config/api.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { HookDriver } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 const pause_ms = 5 * 60_000;
 const never = new AbortController().signal;

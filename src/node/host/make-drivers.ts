@@ -31,7 +31,7 @@ import type { KeeperClient } from '../keeper/keeper-client.ts';
 import { guardedKeeper } from '../lease/guarded-keeper.ts';
 import { mirror_patience_ms } from '../mirror/decide.ts';
 import type { Drivers } from './drivers.ts';
-import type { Env } from './real-env.ts';
+import type { Env } from './env.ts';
 
 const master_script_timeout_ms = 10_000;
 const power_program_timeout_ms = 60_000;

@@ -18,9 +18,9 @@ import type { Identity } from '../secrets/identity.ts';
 import { createSealer } from '../secrets/sealing.ts';
 import { openImage } from '../store/image.ts';
 import { openJobArchive } from '../store/job-archive.ts';
+import type { Env } from './env.ts';
 import type { Host, Measures, Records, Space } from './host.ts';
 import { openRealDisk } from './real-disk.ts';
-import type { Env } from './real-env.ts';
 
 const stores = ['log', 'state', 'journal', 'archive'] as const;
 

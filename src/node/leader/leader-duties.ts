@@ -22,7 +22,7 @@ import type { JobEngine, LiveNode, OpsPorts } from '../../ops/types.ts';
 import { createClockRates } from '../ha/clock-rates.ts';
 import { createHaLoop, type HaLoop } from '../ha/ha-loop.ts';
 import type { CrashPoint } from '../host/crash-point.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { createLeaseGranter, type LeaseGranter } from '../lease/lease-granter.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { holdsLeases } from '../recovery/recover-hold.ts';

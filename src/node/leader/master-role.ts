@@ -9,7 +9,7 @@
  * The operator's pre hooks may refuse a `start`, or hold it up. A `stop` they can only delay, and not for long.
  */
 import type { MasterIpDriver, MasterIpParams } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 
 export interface MasterRoleDeps {

@@ -15,7 +15,7 @@ import {
   type StepKey,
   type VerbName,
 } from '../../ops/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { answerJob } from '../query/for-jobs.ts';
 import { surveyOs } from '../query/os-survey.ts';

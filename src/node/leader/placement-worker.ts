@@ -9,7 +9,7 @@
  */
 import { Worker } from 'node:worker_threads';
 import type { PlacementAnswer } from '../../placement/placement-ask.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import {
   createMirrorSender,
   type MirrorSender,

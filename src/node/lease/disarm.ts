@@ -6,7 +6,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { meta_key } from '../../config/keys.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
 
 export interface DisarmDeps {

@@ -21,7 +21,7 @@ import type { Instance } from '../../config/model.ts';
 import type { GuestInfo, HypervisorDriver } from '../../drivers/types.ts';
 import type { LeaseStage } from '../ha/ha-types.ts';
 import type { Drivers } from '../host/drivers.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import { writesAllCopies } from '../mirror/disks.ts';
 

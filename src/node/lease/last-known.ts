@@ -1,5 +1,5 @@
 /** Values for the facts of a lease renewal that are read from storage, which may hang or fail. */
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 
 /**

@@ -5,7 +5,7 @@
 import type { HaParams } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { LeaseGrant, LeaseRenewal, LeaseStage } from '../ha/ha-types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { createNodeLease, nextHarmAtMs } from './node-lease.ts';
 

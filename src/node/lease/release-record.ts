@@ -5,7 +5,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
 import type { Release } from '../keeper/release.ts';
 

@@ -6,7 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
 import { loggedLease } from '../../config/ha/fencing.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
 
 export interface WatchdogRecordDeps {

@@ -3,7 +3,7 @@
  * Never believes a stop: it looks again until nothing is left.
  */
 import type { HypervisorDriver } from '../../drivers/types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 const first_pause_ms = 250;
 const last_pause_ms = 10_000;

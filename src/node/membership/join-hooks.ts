@@ -9,7 +9,7 @@ import { cluster_key, jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
 import { newNodeEnvironment } from '../../ops/hooks/hook-environment.ts';
 import type { EventHooksDeps } from '../hooks/event-hooks.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 export interface JoinHooksDeps extends Pick<EventHooksDeps, 'state' | 'leader' | 'leaderName' | 'catchUp'> {
   readonly env: Pick<Env, 'after'>;

@@ -3,7 +3,7 @@
  */
 import { z } from 'zod';
 import { ApiFailure } from '../api/api-server.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 
 const leave_ask_timeout_ms = 3_000;
 

@@ -14,7 +14,7 @@ import { z } from 'zod';
 import type { StateView } from '../../config/api.ts';
 import type { Node } from '../../config/model.ts';
 import type { ReplicaStatus } from '../../consensus/api.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { Mesh, MeshPeer } from '../mesh/mesh-types.ts';
 
 export interface AcquaintanceDeps {

@@ -13,8 +13,8 @@
 import type { StateView } from '../../config/api.ts';
 import type { ReplicaStatus } from '../../consensus/api.ts';
 import { bootstrapLog } from '../../consensus/index.ts';
+import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
-import type { Env } from '../host/real-env.ts';
 import type { MeshPeer } from '../mesh/mesh-types.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 

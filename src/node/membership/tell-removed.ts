@@ -4,7 +4,7 @@
  * a host is told by its operator (`skein node leave --force`).
  */
 
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 
 const call_timeout_ms = 1_500;

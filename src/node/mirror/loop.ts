@@ -17,7 +17,7 @@ import { diskSpecs } from '../guests/guest-spec.ts';
 import { instancePriority } from '../ha/decide.ts';
 import { copyPatienceMs } from '../ha/secondary-replicas.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import { decideMirror, type MirrorAct, type MirrorView } from './decide.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode, resyncRate } from './disks.ts';

@@ -5,7 +5,7 @@ import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import type { ApiMethods } from '../api/api-types.ts';
 import { readState } from '../api/read-state.ts';
 import { version } from '../host/version.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
 import { withArchived } from '../store/archived-jobs.ts';
 import { createContext } from './context.ts';

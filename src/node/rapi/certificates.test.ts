@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { verifyCertificates } from '../../ops/opcodes/verify/verify-certificates.ts';
 import type { NodeVerifyReport } from '../../ops/types.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { type AuthorityDeps, createAuthority } from './authority.ts';
 import { certificateReport, createCertificates } from './certificates.ts';
 import {

@@ -6,7 +6,7 @@ import { readJson, writeDurableJson } from '../../drivers/process/durable-file.t
 import type { CertificateReport } from '../../ops/types.ts';
 import { cleanPem, decodeFile } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { endOf, makeNodeCertificate, type PemPair } from './make-certificate.ts';
 import { keepAuthority } from './member-authority.ts';
 

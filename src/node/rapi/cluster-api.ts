@@ -5,7 +5,7 @@
 import type { OpInput, OpStatus } from '../../config/model.ts';
 import { ApiFailure, type ApiHandler, toApiError } from '../api/api-server.ts';
 import type { ApiError, ApiMethods } from '../api/api-types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
 import { HttpError } from './http-error.ts';
 import { type Dict, type RapiRequest, shortened } from './request.ts';

@@ -5,7 +5,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readJson, writeDurableJson } from '../../drivers/process/durable-file.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { createAuthority, renew_before_s } from './authority.ts';
 import { endOf, makeAuthority, type PemPair, renewAuthority } from './make-certificate.ts';
 

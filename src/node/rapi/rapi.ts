@@ -7,7 +7,7 @@ import type { CertificateReport } from '../../ops/types.ts';
 import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { readState } from '../api/read-state.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { certificateReport, createCertificates } from './certificates.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { type RapiServer, startRapiServer } from './server.ts';

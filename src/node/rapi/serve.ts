@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { StateView } from '../../config/api.ts';
 import { checkSize, decodeStream, parseJson, TextError } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { openEvents, sendJson } from './answer.ts';
 import { type ClusterApi, toHttpError } from './cluster-api.ts';
 import { errorBody, HttpError } from './http-error.ts';

@@ -5,7 +5,7 @@ import type { Command } from '../../config/commands.ts';
 import { accept, init, instanceAdd, refuses, stateWith } from '../../config/testing/fixtures.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import type { ApiMethods } from '../api/api-types.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import { queryMethods } from '../query/methods.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { createClusterApi } from './cluster-api.ts';

@@ -2,7 +2,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { StateView } from '../../config/api.ts';
 import type { ApiToken } from '../../config/model.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { HttpError } from './http-error.ts';
 
 /** Too many to guess, so that a fast hash without salt will do. */

@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { decodeFile, TextError } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { parseUsers, type User, type Users } from './users.ts';
 
 export interface UsersFile {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Host, Records } from '../host/host.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member-types.ts';
 import type { MemberFile } from '../membership/member-file.ts';
 import { createTestEnv, settled } from '../testing/env.ts';
 import { onSuperseded } from './recover-api.ts';

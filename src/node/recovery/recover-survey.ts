@@ -8,7 +8,7 @@ import { unseenNodes } from '../../config/apply/apply-recover.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { RecoverLook } from '../api/api-types.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import type { MemberFile } from '../membership/member-file.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { judgeRecovery, type RecoverAnswer, type RecoverPeer, votersOf } from './recover-assessment.ts';

@@ -14,8 +14,8 @@ import { cluster_key } from '../../config/keys.ts';
 import { limits, most_secret_bytes } from '../../config/limits.ts';
 import type { Node, OpInput } from '../../config/model.ts';
 import { mapSecrets } from '../../config/secrets.ts';
+import type { Env } from '../host/env.ts';
 import type { Sealer } from '../host/host.ts';
-import type { Env } from '../host/real-env.ts';
 
 export interface ClusterKeyDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'wall_s'>;

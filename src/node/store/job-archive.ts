@@ -7,7 +7,7 @@ import { appendFile, mkdir, open, readdir, rm, stat, statfs } from 'node:fs/prom
 import { join } from 'node:path';
 import type { Job } from '../../config/model.ts';
 import { ApiFailure } from '../api/api-server.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 
 export interface JobArchive {

@@ -6,7 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import { jobKey, meta_key } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
 import { ApiFailure } from '../api/api-server.ts';
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';
 import { compileFilter } from '../query/filter.ts';
 import { job_fields } from '../query/job-fields.ts';

@@ -1,7 +1,7 @@
 /**
  * Time, chance and voice for tests of this folder: the clock moves when the test says so.
  */
-import type { Env } from '../host/real-env.ts';
+import type { Env } from '../host/env.ts';
 
 export interface TestEnv extends Env {
   /** Messages logged at warn and error. */
