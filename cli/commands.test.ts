@@ -302,7 +302,7 @@ test('maintenance: plan, run, status, pause, resume', async () => {
   assert.equal((await run('maintenance', 'plan', 'n1', 'n2', '--offline')).out, 'before: n1,n2\n');
   assert.deepEqual(agent.requests.at(-1)?.params, { nodes: ['n1', 'n2'], offline: true });
 
-  assert.equal((await run('maintenance', 'run', 'n1', '--reboot-by', 'hand', '--submit')).status, 0);
+  assert.equal((await run('maintenance', 'run', 'n1', '--reboot-by', 'manual', '--submit')).status, 0);
   const { jobs } = agent.requests.at(-1)!.params as { jobs: { ops: Record<string, unknown>[] }[] };
   const [job] = jobs;
   assert.deepEqual(job?.ops[0], {
@@ -317,7 +317,7 @@ test('maintenance: plan, run, status, pause, resume', async () => {
   assert.match(all.err, /will reboot all 2 nodes, group after group: n1, n2\./);
   assert.equal((await run('maintenance', 'run', '--force', '--submit')).status, 0);
   const wrong = await run('maintenance', 'run', '--reboot-by', 'magic');
-  assert.match(wrong.err, /--reboot-by "magic" is not known.*program, oob, hand/s);
+  assert.match(wrong.err, /invalid --reboot-by "magic".*script, oob, manual/s);
 
   agent.handle('query', () => ({ rows: [], stale_ms: null, index: 1 }));
   assert.match((await run('maintenance', 'status')).err, /no maintenance is under way/);
@@ -334,7 +334,7 @@ test('maintenance: plan, run, status, pause, resume', async () => {
   );
   agent.handle('job.hold', () => null);
   assert.match(
-    (await run('maintenance', 'pause', '--why', 'lunch')).out,
+    (await run('maintenance', 'pause', '--reason', 'lunch')).out,
     /^job 7 waits after the step at hand/,
   );
   assert.deepEqual(agent.requests.at(-1)?.params, { job: 7, why: 'lunch' });

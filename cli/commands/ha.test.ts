@@ -51,6 +51,6 @@ test('lifting the storm brake asks first, and says who is lost by it', async () 
   const answers = [['n5', 'n6'], null];
   agent.handle('ha.lift-brake', () => ({ lost: answers.shift() ?? null }));
   assert.equal((await runCli(agent.socket, ['ha', 'lift-brake'])).status, 13);
-  assert.match((await runCli(agent.socket, ['ha', 'lift-brake', '-f'])).out, /Declared lost: n5, n6/);
+  assert.match((await runCli(agent.socket, ['ha', 'resume-failover', '-f'])).out, /Declared lost: n5, n6/);
   assert.match((await runCli(agent.socket, ['ha', 'lift-brake', '-f'])).out, /is not on/);
 });

@@ -59,7 +59,8 @@ export const register: Register = (program, wrap) => {
           );
       }),
     );
-  ha.command('lift-brake')
+  ha.command('resume-failover')
+    .alias('lift-brake')
     .description('lift the storm brake: guests of all hosts that fell silent together are started elsewhere')
     .option('-f, --force', 'do not ask')
     .action(

@@ -10,7 +10,12 @@ import type { Session } from '../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 
 const opcode = 'OP_MAINTENANCE_RUN';
-const programs = ['program', 'oob', 'hand'];
+/** The values of `--reboot-by`, and what the opcode calls them. The opcode's names are accepted too. */
+const reboot_methods: ReadonlyMap<string, string> = new Map([
+  ['script', 'program'],
+  ['oob', 'oob'],
+  ['manual', 'hand'],
+]);
 
 interface WhichOptions {
   readonly nodeGroup?: string;
@@ -30,7 +35,7 @@ function addWhich(command: Command): Command {
   return command
     .argument('[nodes...]', 'nodes to reboot; none: all')
     .option('-g, --node-group <group>', 'only nodes of this group')
-    .option('--at-once <n>', 'at most so many hosts at a time (a tenth of the cluster, or one)')
+    .option('--parallel, --at-once <n>', 'at most so many hosts at a time (a tenth of the cluster, or one)')
     .option('--offline', 'stop what runs on them instead of moving it');
 }
 
@@ -90,19 +95,23 @@ async function status(session: Session, text: string | undefined): Promise<ExitS
 }
 
 function atOnce({ atOnce: text }: WhichOptions): { readonly at_once?: number } {
-  return text === undefined ? {} : { at_once: parseWhole(text, '--at-once', 1) };
+  return text === undefined ? {} : { at_once: parseWhole(text, '--parallel', 1) };
 }
 
 function runOp(nodes: readonly string[], options: RunOptions): OpInput {
-  if (!programs.includes(options.rebootBy))
-    throw usageError(`--reboot-by "${options.rebootBy}" is not known`, `one of ${programs.join(', ')}`);
+  const reboot_by = reboot_methods.get(options.rebootBy) ?? options.rebootBy;
+  if (![...reboot_methods.values()].includes(reboot_by))
+    throw usageError(
+      `invalid --reboot-by "${options.rebootBy}"`,
+      `one of ${[...reboot_methods.keys()].join(', ')}`,
+    );
   return {
     OP_ID: opcode,
     nodes,
     ...(options.nodeGroup === undefined ? {} : { group_name: options.nodeGroup }),
     offline: options.offline === true,
     ...atOnce(options),
-    reboot_by: options.rebootBy,
+    reboot_by,
     move_back: options.moveBack,
     ...(options.rebootTimeout === undefined
       ? {}
@@ -139,8 +148,8 @@ export const register: Register = (program, wrap) => {
     )
     .option(
       '--reboot-by <how>',
-      'program: each node runs its operator’s reboot program; oob: the node’s oob_program is called on another node; hand: you do it',
-      'program',
+      'script: each node runs /etc/skein/reboot-node; oob: power cycle through the node’s oob_program; manual: you reboot each host',
+      'script',
     )
     .option('-f, --force', 'do not ask, when no nodes are named and all are rebooted')
     .option('--no-move-back', 'what was moved stays where it is')
@@ -166,7 +175,7 @@ export const register: Register = (program, wrap) => {
     .command('pause')
     .description('have it wait after the step at hand')
     .argument('[job]')
-    .option('--why <text>', 'shown to whoever looks', 'paused by an operator')
+    .option('--reason, --why <text>', 'shown to whoever looks', 'paused by an operator')
     .action(
       wrap((session, job: string | undefined, options: { readonly why: string }) =>
         hold(session, job, options.why),

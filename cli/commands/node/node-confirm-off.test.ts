@@ -16,7 +16,7 @@ beforeEach(() => {
   agent.handle('node.vouch', () => ({ horizon_ms: 25_400 }));
 });
 
-const vouch = (...argv: string[]) => runCli(agent.socket, ['node', 'vouch-off', 'n2', ...argv]);
+const vouch = (...argv: string[]) => runCli(agent.socket, ['node', 'confirm-off', 'n2', ...argv]);
 const given = () => agent.requests.find(({ method }) => method === 'node.vouch')?.params;
 
 test('it says what is started elsewhere, what stays, and what a wrong word costs; without a yes nothing is said', async () => {
@@ -40,6 +40,11 @@ test('the word is given on the boot that was shown, by whoever types or is named
   const { by, text } = given()!;
   assert.ok(typeof by === 'string' && by.length > 0);
   assert.equal(text, '');
+});
+
+test('the former name vouch-off still works', async () => {
+  assert.equal((await runCli(agent.socket, ['node', 'vouch-off', 'n2', '--yes'])).status, 0);
+  assert.equal(given()?.node, 'n2');
 });
 
 test('a node that is heard is no node that is off', async () => {

@@ -1,11 +1,11 @@
-/** `skein node vouch-off`: an operator's word that a silent host is off, asked for twice. */
+/** `skein node confirm-off`: an operator confirms that an unreachable host is powered off. */
 import type { Command } from 'commander';
 import type { ApiMethods } from '../../../src/node/api/api-types.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { type ExitStatus, exit_status } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';
 
-export interface VouchOptions {
+export interface ConfirmOffOptions {
   readonly yes?: boolean;
   readonly force?: boolean;
   readonly by?: string;
@@ -14,7 +14,7 @@ export interface VouchOptions {
 
 type Look = ApiMethods['node.vouch-look']['result'];
 
-export function describeVouch(command: Command): Command {
+export function describeConfirmOff(command: Command): Command {
   return command
     .description('give your word that a silent host is off and will not come back with what it ran')
     .argument('<node>')
@@ -49,10 +49,10 @@ function lossOf({ name, boot, moves, stays, given_up, offline }: Look): string {
     .join('\n');
 }
 
-export async function vouchCommand(
+export async function confirmOffCommand(
   session: Session,
   node: string,
-  options: VouchOptions,
+  options: ConfirmOffOptions,
 ): Promise<ExitStatus> {
   const look = await session.call('node.vouch-look', { node });
   await confirm(session.terminal, lossOf(look), options.yes === true || options.force === true);

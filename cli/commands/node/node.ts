@@ -14,7 +14,7 @@ import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 import { registerRestricted } from '../remote-commands.ts';
-import { describeVouch, type VouchOptions, vouchCommand } from './node-confirm-off.ts';
+import { type ConfirmOffOptions, confirmOffCommand, describeConfirmOff } from './node-confirm-off.ts';
 import {
   type DrainOptions,
   describeDrain,
@@ -207,8 +207,8 @@ export const register: Register = (program, wrap) => {
   describeHealth(node.command('health')).action(
     wrap((session, names: string[], options: PowerOptions) => healthCommand(session, names, options)),
   );
-  describeVouch(node.command('vouch-off')).action(
-    wrap((session, name: string, options: VouchOptions) => vouchCommand(session, name, options)),
+  describeConfirmOff(node.command('confirm-off').alias('vouch-off')).action(
+    wrap((session, name: string, options: ConfirmOffOptions) => confirmOffCommand(session, name, options)),
   );
   describeFenceTest(node.command('fence-test')).action(
     wrap((session, name: string, options: FenceTestOptions) => fenceTestCommand(session, name, options)),
@@ -222,7 +222,7 @@ export const register: Register = (program, wrap) => {
   describeUndrain(node.command('undrain')).action(
     wrap((session, name: string, options: UndrainOptions) => undrainCommand(session, name, options)),
   );
-  describeGoDown(node.command('go-down')).action(
+  describeGoDown(node.command('prepare-shutdown').alias('go-down')).action(
     wrap((session, name: string | undefined, options: GoDownOptions) =>
       goDownCommand(session, name, options),
     ),
