@@ -4,7 +4,7 @@
  */
 import { default_ha, scaled_ha } from '../../src/config/defaults.ts';
 import { loose_ipolicy } from '../../src/config/ipolicy.ts';
-import { postcopy_capability } from '../../src/drivers/types.ts';
+import { postcopy_capability } from '../../src/drivers/hypervisor/types.ts';
 import type { Member } from '../../src/node/member-types.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { Marks } from '../kit/marks.ts';

@@ -6,7 +6,7 @@ import { known_levels } from '../config/levels.ts';
 import type { HaParams, OpInput } from '../config/model.ts';
 import { storageDirsOf } from '../config/storage-dirs.ts';
 import { openReplica } from '../consensus/index.ts';
-import type { MasterIpParams } from '../drivers/types.ts';
+import type { MasterIpParams } from '../drivers/master-ip/types.ts';
 import { fullNames } from '../ops/engine/full-names.ts';
 import { gatherJob, type SubmittedJob } from '../ops/engine/submission.ts';
 import { tell_wait_every_ms } from '../ops/engine/waiting.ts';

@@ -8,18 +8,23 @@ import type { StateView } from '../config/api.ts';
 import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { LockRequest, OpInput, OpLogLine, Params } from '../config/model.ts';
-import type { OobCommand, OobPayload, StorageProblem } from '../drivers/types.ts';
+import type { StorageProblem } from '../drivers/health/types.ts';
+import type { HookReport } from '../drivers/hooks/types.ts';
+import type { OobCommand, OobPayload } from '../drivers/power/types.ts';
 import type { LockWish } from './engine/locks.ts';
 
 export interface PlacedDisk {
   readonly template: string;
-  readonly spec: import('../drivers/types.ts').DiskSpec;
+  readonly spec: import('../drivers/storage/types.ts').DiskSpec;
 }
 
 /** Verbs that a node acts on for a step; arguments and results are plain data. Implemented in node/actions. */
 export interface NodeVerbs {
   'disk.create': { args: { disk: string }; result: null };
-  'disk.remove': { args: { template: string; disk: import('../drivers/types.ts').DiskSpec }; result: null };
+  'disk.remove': {
+    args: { template: string; disk: import('../drivers/storage/types.ts').DiskSpec };
+    result: null;
+  };
   /**
    * Makes a disk that no instance has yet: empty, or (`from`) with all that is on another one, which is this node's and whose
    * guest must not run.
@@ -109,7 +114,7 @@ export interface NodeVerbs {
       instance: string;
       name: string;
       hypervisor: string;
-      change: import('../drivers/types.ts').PlugChange;
+      change: import('../drivers/hypervisor/types.ts').PlugChange;
     };
     result: { problem: string | null; able?: readonly ('mirrored' | 'reconnect')[] };
   };
@@ -151,7 +156,7 @@ export interface NodeVerbs {
     args: {
       instance: string;
       epoch: number;
-      helper: import('../drivers/types.ts').Helper;
+      helper: import('../drivers/hypervisor/types.ts').Helper;
       timeout_ms: number;
       shutdown_ms: number;
       /** It has its NICs, and is served its OS definition on `nic`. It fails unless it fetches that in `startup_ms`, and then powers off in time. */
@@ -182,14 +187,14 @@ export interface NodeVerbs {
     args: { instance: string; name: string; hypervisor: string };
     /** `platform` is absent from older agents and from hypervisors that have none. */
     result: {
-      guest: import('../drivers/types.ts').GuestSpec;
-      platform?: import('../drivers/types.ts').GuestPlatform;
+      guest: import('../drivers/hypervisor/types.ts').GuestSpec;
+      platform?: import('../drivers/hypervisor/types.ts').GuestPlatform;
     };
   };
   /** Starts a copy that is to be sent the state of `guest`, if the node's applied state has this migration; `with_disks`: and what is on its disks, which are made here; `postcopy`: it may go on before all of its memory is there, or the result says why not. */
   'instance.receive': {
     args: {
-      guest: import('../drivers/types.ts').GuestSpec;
+      guest: import('../drivers/hypervisor/types.ts').GuestSpec;
       with_disks: boolean;
       port: number;
       postcopy?: true;
@@ -202,7 +207,7 @@ export interface NodeVerbs {
       instance: string;
       name: string;
       epoch: number;
-      disks: readonly { template: string; spec: import('../drivers/types.ts').DiskSpec }[];
+      disks: readonly { template: string; spec: import('../drivers/storage/types.ts').DiskSpec }[];
     };
     result: null;
   };
@@ -211,7 +216,7 @@ export interface NodeVerbs {
     args: {
       instance: string;
       epoch: number;
-      limits: import('../drivers/types.ts').MigrationLimits;
+      limits: import('../drivers/hypervisor/types.ts').MigrationLimits;
     };
     result: {
       total_ms: number;
@@ -233,7 +238,7 @@ export interface NodeVerbs {
       instance: string;
       epoch: number;
       /** Its node's own, which are of no use here once it is another's. */
-      disks: readonly { template: string; spec: import('../drivers/types.ts').DiskSpec }[];
+      disks: readonly { template: string; spec: import('../drivers/storage/types.ts').DiskSpec }[];
     };
     result: null;
   };
@@ -249,15 +254,15 @@ export interface NodeVerbs {
       os: string;
       memory_mib: number;
       hvparams: Record<string, string | number | boolean | null>;
-      nics: readonly import('../drivers/types.ts').NicLink[];
+      nics: readonly import('../drivers/network/types.ts').NicLink[];
       /** Of a running guest that is to migrate there, from `instance.describe`. Older agents ignore it. */
-      platform?: import('../drivers/types.ts').GuestPlatform;
+      platform?: import('../drivers/hypervisor/types.ts').GuestPlatform;
       /** Names of parameters that `os` must take. */
       os_parameters?: readonly string[];
       /** Hypervisor parameters whose files must be there now. */
       paths_of?: Record<string, string | number | boolean | null>;
       /** Disks that are to be made here, and so must not be here yet. */
-      new_disks?: readonly { template: string; spec: import('../drivers/types.ts').DiskSpec }[];
+      new_disks?: readonly { template: string; spec: import('../drivers/storage/types.ts').DiskSpec }[];
     };
     /** `os_problem`: why the OS definition cannot be installed there. Absent: it can; `os_untrusted`: by a helper guest only. */
     result: { problems: string[]; os_problem?: string; os_untrusted?: true; free_memory_mib: number };
@@ -265,7 +270,7 @@ export interface NodeVerbs {
   /** What a host name is there; null: nothing. `probe`: also whether its address is in use. */
   'node.look-up': {
     args: { name: string; probe: boolean };
-    result: import('../drivers/types.ts').FoundName | null;
+    result: import('../drivers/network/types.ts').FoundName | null;
   };
   /** In MiB: the file system that a directory is in, and what its files take of it, holes not counted. */
   'node.storage': { args: { directory: string }; result: { size: number; used: number; free: number } };
@@ -289,7 +294,7 @@ export interface NodeVerbs {
   /** Runs this host's scripts for an operation, one after the other. `problem`: '' for one that ended well. */
   'node.hooks': {
     args: { hook: string; phase: 'pre' | 'post'; env: Readonly<Record<string, string>> };
-    result: { scripts: readonly import('../drivers/types.ts').HookReport[] };
+    result: { scripts: readonly HookReport[] };
   };
   /** Runs one of this host's restricted commands. */
   'node.restricted': { args: { command: string }; result: { output: string } };
@@ -384,7 +389,7 @@ export interface NodeVerifyReport {
     accel?: 'kvm' | 'tcg';
   }[];
   /** What new KVM guests get. Absent: not known. */
-  readonly accelerator?: import('../drivers/types.ts').HostAccelerator;
+  readonly accelerator?: import('../drivers/hypervisor/types.ts').HostAccelerator;
   /** Files under the storage directories that no disk of the configuration names. */
   readonly orphan_files: readonly string[];
   readonly missing_disks: readonly { instance: string; disk: string; path: string }[];
@@ -473,7 +478,7 @@ export interface LiveNode {
   readonly free_memory_mib: number;
   readonly cpus: number;
   /** What new KVM guests get. Absent: not known. */
-  readonly accelerator?: import('../drivers/types.ts').HostAccelerator;
+  readonly accelerator?: import('../drivers/hypervisor/types.ts').HostAccelerator;
   /** What the CPUs are made of. Absent: not known. */
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;

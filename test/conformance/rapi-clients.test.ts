@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { GuestSpec } from '../../src/drivers/types.ts';
+import type { GuestSpec } from '../../src/drivers/hypervisor/types.ts';
 import { waitUntil, withLab } from '../cluster/support.ts';
 import { skeinPeer } from './ganeti/peer.ts';
 

@@ -3,16 +3,17 @@
  * (spawned with stopped CPUs, then `cont`; paused by `stop`; a guest that stands still answers nothing, and does what
  * it was told once it goes on). Named `fake`, so that the configuration's defaults for it apply.
  */
-import { createTurns } from '../../../src/drivers/process/turns.ts';
+
 import {
-  DriverError,
   type GuestInfo,
   type GuestSpec,
   type HypervisorDriver,
-  type MirrorJob,
-  type ProcessKeeper,
   postcopy_capability,
-} from '../../../src/drivers/types.ts';
+} from '../../../src/drivers/hypervisor/types.ts';
+import type { MirrorJob } from '../../../src/drivers/mirror/types.ts';
+import { createTurns } from '../../../src/drivers/process/turns.ts';
+import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
+import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';

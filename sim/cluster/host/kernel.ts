@@ -3,7 +3,8 @@
  * and the master address. Guarantees: the watcher hears of every moment in which a guest's virtual CPUs begin or cease
  * to run, from here and from nowhere else.
  */
-import type { GuestSpec, ProcessSpec } from '../../../src/drivers/types.ts';
+import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
+import type { ProcessSpec } from '../../../src/drivers/process/types.ts';
 import type { World } from '../world.ts';
 import type { Sending } from './migration.ts';
 import { SimGate } from './mirror.ts';

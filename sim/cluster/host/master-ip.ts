@@ -2,7 +2,9 @@
  * The master address of a simulated host by a script that may be slow, fail or hang, with the promises of the real
  * driver: when `stop` has settled the address is off this host; a hanging script has it removed under it.
  */
-import { DriverError, type MasterIpDriver } from '../../../src/drivers/types.ts';
+
+import type { MasterIpDriver } from '../../../src/drivers/master-ip/types.ts';
+import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel } from './kernel.ts';

@@ -7,16 +7,11 @@
  * A copy's content is the number that was written to it last: enough to tell whether it lacks an acknowledged write.
  * A copy that fails under its guest may lose that, as after a flush that failed; the guest writes no more then.
  */
+
+import type { GuestDisk, GuestMirror } from '../../../src/drivers/hypervisor/types.ts';
+import type { MirrorDriver, MirrorJob, MirrorSpec, MirrorStatus } from '../../../src/drivers/mirror/types.ts';
 import { createTurns } from '../../../src/drivers/process/turns.ts';
-import {
-  DriverError,
-  type GuestDisk,
-  type GuestMirror,
-  type MirrorDriver,
-  type MirrorJob,
-  type MirrorSpec,
-  type MirrorStatus,
-} from '../../../src/drivers/types.ts';
+import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';

@@ -1,14 +1,11 @@
 /** The drivers of one agent's life on a simulated host; as make-drivers.ts, with simulated ones. */
 import type { StateView } from '../../../src/config/api.ts';
+import type { BackupDriver } from '../../../src/drivers/backup/types.ts';
+import type { OsDriver, OsRun } from '../../../src/drivers/os/types.ts';
+import type { OobPayload } from '../../../src/drivers/power/types.ts';
 import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
-import {
-  type BackupDriver,
-  DriverError,
-  type OobPayload,
-  type OsDriver,
-  type OsRun,
-  type TransferDriver,
-} from '../../../src/drivers/types.ts';
+import type { TransferDriver } from '../../../src/drivers/transfer/types.ts';
+import { DriverError } from '../../../src/drivers/types.ts';
 import type { HostDrivers } from '../../../src/node/host/make-drivers.ts';
 import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
 import { guardedKeeper } from '../../../src/node/lease/guarded-keeper.ts';

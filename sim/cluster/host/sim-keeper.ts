@@ -3,7 +3,9 @@
  * a pipe that has its own delays. It mirrors src/node/keeper/keeper.ts: the fence is looked at before every line is
  * served, guests and agent die with it, and the next keeper lets go of the master address first.
  */
-import type { GuestSpec, KeptProcess, MasterIpParams, ProcessSpec } from '../../../src/drivers/types.ts';
+import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
+import type { MasterIpParams } from '../../../src/drivers/master-ip/types.ts';
+import type { KeptProcess, ProcessSpec } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import { agent_start_timeout_ms, quiet_ms } from '../../../src/node/keeper/agent-process.ts';
 import {

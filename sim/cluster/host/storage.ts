@@ -5,7 +5,8 @@
  */
 import { join } from 'node:path';
 import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
-import { type DiskSpec, DriverError, type StorageDriver } from '../../../src/drivers/types.ts';
+import type { DiskSpec, StorageDriver } from '../../../src/drivers/storage/types.ts';
+import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { SimProcess } from './sim-process.ts';
 

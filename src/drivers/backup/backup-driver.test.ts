@@ -3,7 +3,7 @@ import { mkdtemp, readdir, readFile, rename, rm, utimes } from 'node:fs/promises
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { DiskSpec } from '../types.ts';
+import type { DiskSpec } from '../storage/types.ts';
 import { createBackupDriver } from './backup-driver.ts';
 
 const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c02';

@@ -5,7 +5,8 @@
 import { join } from 'node:path';
 import { createFileStorageDriver } from '../storage/file.ts';
 import { filesIn } from '../storage/storage-files.ts';
-import { type BackupDriver, DriverError } from '../types.ts';
+import { DriverError } from '../types.ts';
+import type { BackupDriver } from './types.ts';
 
 const description_file = 'instance.json';
 const settled_ms = 1_000;

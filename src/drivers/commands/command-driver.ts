@@ -9,7 +9,8 @@ import { dirname, join } from 'node:path';
 import { syncDirectory } from '../process/durable-file.ts';
 import { default_path } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
-import { type CommandDriver, DriverError } from '../types.ts';
+import { DriverError } from '../types.ts';
+import type { CommandDriver } from './types.ts';
 
 export interface CommandDriverOptions {
   /** Ganeti's `/etc/ganeti/restricted-commands`. */

@@ -10,9 +10,10 @@ import { join } from 'node:path';
 import { findProgram } from '../process/program-path.ts';
 import { outputTail, runCommand } from '../process/run-command.ts';
 import { filesIn } from '../storage/storage-files.ts';
-import { type Ailment, DriverError, type HealthDriver } from '../types.ts';
+import { DriverError } from '../types.ts';
 import { mountOf, wentReadOnly } from './mounts.ts';
 import { tryWrite } from './storage-probe.ts';
+import type { Ailment, HealthDriver } from './types.ts';
 
 export interface HealthDriverOptions {
   /** Absolute path of the operator's program; there need be none. It is given the node's name. */

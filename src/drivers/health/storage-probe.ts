@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { filesIn, isHanging, type OpenFile } from '../storage/storage-files.ts';
-import { DriverError, probe_file_prefix, type StorageProbe } from '../types.ts';
+import { DriverError } from '../types.ts';
+import { probe_file_prefix, type StorageProbe } from './types.ts';
 
 const write_timeout_ms = 30_000;
 /** Linux's O_TMPFILE: a file without a name, which nobody sees and no crash leaves behind. */

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { default_path } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { filesFor, isHanging } from '../storage/storage-files.ts';
-import type { HookDriver, HookReport } from '../types.ts';
+import type { HookDriver, HookReport } from './types.ts';
 
 export interface HookDriverOptions {
   /** Ganeti's `/etc/ganeti/hooks`. */

@@ -6,8 +6,9 @@ import test, { type TestContext } from 'node:test';
 import { runCommand } from '../process/run-command.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
 import { waitFor } from '../testing/wait-for.ts';
-import type { DriverError, MasterIpParams } from '../types.ts';
+import type { DriverError } from '../types.ts';
 import { createMasterIpDriver } from './master-ip-driver.ts';
+import type { MasterIpParams } from './types.ts';
 
 const v4: MasterIpParams = { netdev: 'eth0', ip: '192.0.2.50', netmask: 32, family: 4, script: '' };
 const v6: MasterIpParams = { netdev: 'eth0', ip: '2001:db8::50', netmask: 64, family: 6, script: '' };

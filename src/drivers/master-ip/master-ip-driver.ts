@@ -11,7 +11,8 @@ import { isIP } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { default_path, requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
-import { DriverError, type MasterIpDriver, type MasterIpParams } from '../types.ts';
+import { DriverError } from '../types.ts';
+import type { MasterIpDriver, MasterIpParams } from './types.ts';
 
 export interface MasterIpDriverOptions {
   /** For one run of the script. */

@@ -15,8 +15,8 @@ import {
   type LocalProcessKeeper,
 } from '../process/testing/local-process-keeper.ts';
 import { waitFor } from '../testing/wait-for.ts';
-import type { MirrorDriver, MirrorSpec, MirrorStatus } from '../types.ts';
 import { createMirrorDriver } from './mirror-driver.ts';
+import type { MirrorDriver, MirrorSpec, MirrorStatus } from './types.ts';
 
 const size_bytes = 1 << 20;
 const disk = '11111111-2222-3333-4444-555555555555';

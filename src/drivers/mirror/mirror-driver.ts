@@ -11,20 +11,15 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { default_path, findProgram, requireProgram } from '../process/program-path.ts';
 import { createTurns } from '../process/turns.ts';
+import type { ProcessKeeper } from '../process/types.ts';
 import { filesFor } from '../storage/storage-files.ts';
-import {
-  DriverError,
-  type MirrorDriver,
-  type MirrorPeer,
-  type MirrorSpec,
-  type MirrorStatus,
-  type ProcessKeeper,
-} from '../types.ts';
+import { DriverError } from '../types.ts';
 import { connectGate, type Fields, type GateClient } from './gate-client.ts';
 import { gateKey } from './gate-key.ts';
 import { openPromises } from './promises.ts';
 import { checkRoom } from './room.ts';
 import { settleCopy } from './settle.ts';
+import type { MirrorDriver, MirrorPeer, MirrorSpec, MirrorStatus } from './types.ts';
 
 export interface MirrorDriverOptions {
   /** Key and promises: survives reboots. */

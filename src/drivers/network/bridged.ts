@@ -1,7 +1,8 @@
 /** NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge. */
-import { DriverError, type NetworkDriver, type NicLink, type NicSpec } from '../types.ts';
+import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
 import { createTapDriver, listed, run, type TapOptions, vlansOf } from './tap.ts';
+import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 
 interface Link {
   readonly ifname: string;

@@ -1,7 +1,8 @@
 /** What this host's resolver makes of a name, and whether somebody has that address. */
 import { connect } from 'node:net';
 import { runCommand } from '../process/run-command.ts';
-import { DriverError, type FoundName } from '../types.ts';
+import { DriverError } from '../types.ts';
+import type { FoundName } from './types.ts';
 
 const lookup_timeout_ms = 30_000;
 /** An address of the own network that nobody has is given up by the kernel after three seconds. */

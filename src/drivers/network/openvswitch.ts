@@ -1,6 +1,7 @@
 /** NIC mode `openvswitch`: a tap as a port of an existing switch, in the VLANs that the NIC names. */
-import { DriverError, type NetworkDriver, type NicLink, type NicSpec } from '../types.ts';
+import { DriverError } from '../types.ts';
 import { createTapDriver, run, type TapOptions, vlansOf } from './tap.ts';
+import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 
 async function check({ link }: NicLink): Promise<void> {
   const names = (await run('ovs-vsctl', 'list-br')).split('\n').filter((name) => name !== '');

@@ -5,15 +5,15 @@
 
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { DriverError } from '../types.ts';
+import { createTapDriver, listed, run, type TapOptions } from './tap.ts';
 import {
   communication_address,
   communication_link,
-  DriverError,
   type NetworkDriver,
   type NicLink,
   type NicSpec,
-} from '../types.ts';
-import { createTapDriver, listed, run, type TapOptions } from './tap.ts';
+} from './types.ts';
 
 /** Those that this kernel has. */
 const families = () =>

@@ -6,8 +6,9 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { findProgram, requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
-import { DriverError, type NetworkDriver, type NicLink, type NicSpec } from '../types.ts';
+import { DriverError } from '../types.ts';
 import { parseVlans, type Vlans, vlan_grammar } from '../vlan.ts';
+import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 import { runVifScript } from './vif-script.ts';
 
 const timeout_ms = 5_000;

@@ -1,5 +1,5 @@
 /** NIC mode `user`: QEMU's own user-mode network, for hosts without root. Guests reach out; nobody reaches them. */
-import type { NetworkDriver } from '../types.ts';
+import type { NetworkDriver } from './types.ts';
 
 /** Creates the driver of NIC mode `user`: there is nothing to make or remove. */
 export function createUserNetworkDriver(): NetworkDriver {

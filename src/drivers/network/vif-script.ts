@@ -2,7 +2,7 @@
 import { networkEnvironment } from '../os/os-environment.ts';
 import { default_path } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
-import type { NicSpec } from '../types.ts';
+import type { NicSpec } from './types.ts';
 
 const timeout_ms = 20_000;
 

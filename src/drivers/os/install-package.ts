@@ -5,9 +5,10 @@ import { join, resolve } from 'node:path';
 import { requireProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
 import { filesFor } from '../storage/storage-files.ts';
-import { DriverError, type HelperRun, type OsDefinition } from '../types.ts';
+import { DriverError } from '../types.ts';
 import { commonApiVersion } from './os-definition.ts';
 import { createEnvironment } from './os-environment.ts';
+import type { HelperRun, OsDefinition } from './types.ts';
 
 const pack_timeout_ms = 120_000;
 /** It is kept in memory. */

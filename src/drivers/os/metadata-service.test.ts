@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { said } from '../network/testing/guest.ts';
+import { communication_address as host } from '../network/types.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
 import { waitFor } from '../testing/wait-for.ts';
-import { communication_address as host } from '../types.ts';
 import { createMetadataService } from './metadata-service.ts';
 
 async function addGuest(name: string, ip: string): Promise<void> {

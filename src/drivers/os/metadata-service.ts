@@ -5,7 +5,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { listed } from '../network/tap.ts';
-import { communication_address, DriverError } from '../types.ts';
+import { communication_address } from '../network/types.ts';
+import { DriverError } from '../types.ts';
 
 const port = 80;
 /** The address comes with the first tap, which is made just before its guest starts. */

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { decodeFile, undecodable } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import { type FileStats, filesFor, filesIn } from '../storage/storage-files.ts';
-import { type OsDefinition, os_image_param } from '../types.ts';
+import { type OsDefinition, os_image_param } from './types.ts';
 
 export const known_api_versions: readonly number[] = [10, 15, 20];
 

@@ -7,9 +7,10 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { waitFor } from '../testing/wait-for.ts';
-import type { DriverError, OsDriver, OsRun } from '../types.ts';
+import type { DriverError } from '../types.ts';
 import { createOsDriver } from './os-driver.ts';
 import { verifyEnvironment } from './os-environment.ts';
+import type { OsDriver, OsRun } from './types.ts';
 
 interface Rig {
   readonly top: string;

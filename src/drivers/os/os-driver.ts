@@ -10,19 +10,13 @@ import { tapName } from '../network/tap.ts';
 import { containedArgv } from '../process/contained-argv.ts';
 import { runCommand } from '../process/run-command.ts';
 import { filesFor } from '../storage/storage-files.ts';
-import {
-  DriverError,
-  type HelperRun,
-  type Installation,
-  type OsDefinition,
-  type OsDriver,
-  type OsRun,
-} from '../types.ts';
+import { DriverError } from '../types.ts';
 import { installAnswers, work_paths } from './install-package.ts';
 import { createMetadataService } from './metadata-service.ts';
 import { commonApiVersion, listOsDefinitions, takesParameter } from './os-definition.ts';
 import { createEnvironment, splitOsName, verifyEnvironment } from './os-environment.ts';
 import { readOsImage } from './os-image.ts';
+import type { HelperRun, Installation, OsDefinition, OsDriver, OsRun } from './types.ts';
 
 export interface OsDriverOptions {
   /** Directories of definitions; the first that has a name wins. */

@@ -2,8 +2,10 @@
  * The environment of an OS definition's scripts, as Ganeti gives it: complete, clean, and with Python's spelling of
  * True, False and None, which existing scripts compare with. A pure function.
  */
+
+import type { NicNetwork } from '../network/types.ts';
 import { default_path } from '../process/program-path.ts';
-import type { NicNetwork, OsRun } from '../types.ts';
+import type { OsRun } from './types.ts';
 
 const python = (value: unknown): string => {
   if (value === true) return 'True';

@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
-import type { ImagePiece } from '../types.ts';
 import { readOsImage } from './os-image.ts';
+import type { ImagePiece } from './types.ts';
 
 const image = randomBytes((2 << 20) + 17);
 const never = new AbortController().signal;

@@ -2,7 +2,8 @@
 import { constants } from 'node:fs';
 import { fileFormatOf } from '../../text/file-format.ts';
 import { filesFor } from '../storage/storage-files.ts';
-import { DriverError, type ImagePiece } from '../types.ts';
+import { DriverError } from '../types.ts';
+import type { ImagePiece } from './types.ts';
 
 const piece_bytes = 1 << 20;
 /** For each piece, so that a server which drips does not hold a job for ever. */

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { createKvmDriver } from '../hypervisor/kvm/kvm-driver.ts';
+import type { GuestSpec } from '../hypervisor/types.ts';
 import { createUserNetworkDriver } from '../network/user.ts';
 import { findProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
@@ -14,11 +15,13 @@ import {
   type LocalProcessKeeper,
 } from '../process/testing/local-process-keeper.ts';
 import { createSharedFileStorageDriver } from '../storage/sharedfile.ts';
+import type { DiskSpec } from '../storage/types.ts';
 import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { waitFor } from '../testing/wait-for.ts';
-import type { DiskSpec, DriverError, GuestSpec, OsRun } from '../types.ts';
+import type { DriverError } from '../types.ts';
 import { default_os_paths } from './os-definition.ts';
 import { createOsDriver } from './os-driver.ts';
+import type { OsRun } from './types.ts';
 
 async function missing(): Promise<string | false> {
   const wanted = {

@@ -5,13 +5,8 @@
  */
 import { findProgram } from '../process/program-path.ts';
 import { runCommand } from '../process/run-command.ts';
-import {
-  DriverError,
-  type OobCommand,
-  type OobPayload,
-  oob_health_states,
-  type PowerDriver,
-} from '../types.ts';
+import { DriverError } from '../types.ts';
+import { type OobCommand, type OobPayload, oob_health_states, type PowerDriver } from './types.ts';
 
 export interface PowerDriverOptions {
   /** Absolute path of the program that reboots this host; it is given the node's name, and `hard` if it is to be at once. */

@@ -1,5 +1,7 @@
 /** Disk template `diskless`: instances without disks. Any disk given to it is a mistake and is refused. */
-import { type DiskSpec, DriverError, type StorageDriver } from '../types.ts';
+
+import { DriverError } from '../types.ts';
+import type { DiskSpec, StorageDriver } from './types.ts';
 
 function refuse(disk: Pick<DiskSpec, 'uuid'>): DriverError {
   return new DriverError('invalid', `disk ${disk.uuid}: a diskless instance has no disks`);

@@ -7,10 +7,11 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { runCommand } from '../process/run-command.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
-import type { DiskSpec, DriverError, StorageDriver } from '../types.ts';
+import type { DriverError } from '../types.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createFileStorageDriver } from './file.ts';
 import { createSharedFileStorageDriver } from './sharedfile.ts';
+import type { DiskSpec, StorageDriver } from './types.ts';
 
 const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c01';
 

@@ -10,10 +10,11 @@ import { constants } from 'node:fs';
 import { basename, dirname, join, normalize, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
-import { type Capabilities, type DiskSpec, DriverError, type StorageDriver } from '../types.ts';
+import { type Capabilities, DriverError } from '../types.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
 import { withImageWriter } from './image-writer.ts';
 import { filesIn, isHanging, type OpenFile, type StorageFiles } from './storage-files.ts';
+import type { DiskSpec, StorageDriver } from './types.ts';
 
 export interface ImageFileOptions {
   /** The directories under which disks may be, asked each time (the configuration may change). */

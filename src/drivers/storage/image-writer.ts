@@ -4,7 +4,8 @@
  */
 import { PassThrough } from 'node:stream';
 import { runCommand } from '../process/run-command.ts';
-import { DriverError, type WriteFence } from '../types.ts';
+import { DriverError } from '../types.ts';
+import type { WriteFence } from './types.ts';
 
 /** Says a line whenever it is ready; reads one, and the bytes that it announces. */
 const script =

@@ -1,5 +1,6 @@
 /** Guests and NICs for tests. */
-import type { GuestSpec, NicSpec } from '../types.ts';
+import type { GuestSpec } from '../hypervisor/types.ts';
+import type { NicSpec } from '../network/types.ts';
 
 /** A small diskless guest; give what matters to the test. */
 export function guestSpec(given: Partial<GuestSpec> = {}): GuestSpec {

@@ -7,7 +7,8 @@
  */
 import { Readable, type Transform, Writable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
-import { DriverError, type TransferDisk } from '../types.ts';
+import { DriverError } from '../types.ts';
+import type { TransferDisk } from './types.ts';
 
 /** A connection over which nothing comes or goes for so long is given up. */
 export const idle_timeout_ms = 120_000;

@@ -4,8 +4,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { TransferDisk, TransferOptions } from '../types.ts';
 import { createTransferDriver } from './transfer-driver.ts';
+import type { TransferDisk, TransferOptions } from './types.ts';
 
 const mib = 1 << 20;
 const host = '127.0.0.1';

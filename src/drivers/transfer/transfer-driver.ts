@@ -5,10 +5,11 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { pipeline } from 'node:stream/promises';
 import { connect, type TLSSocket } from 'node:tls';
-import { DriverError, type TransferDriver, type TransferOptions } from '../types.ts';
+import { DriverError } from '../types.ts';
 import { openPort, type Port } from './ports.ts';
 import { diskSink, diskSource, idle_timeout_ms, packing, receipt, unpacking } from './stream.ts';
 import { createTransferKeys, isSkeins, makeKey, type TransferKey } from './transfer-keys.ts';
+import type { TransferDriver, TransferOptions } from './types.ts';
 
 const connect_timeout_ms = 30_000;
 

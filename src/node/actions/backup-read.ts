@@ -1,6 +1,7 @@
 /** Images of backups, read by the host on which an instance is made from one. */
 import type { StateView } from '../../config/api.ts';
-import type { BackupDriver, DiskSpec } from '../../drivers/types.ts';
+import type { BackupDriver } from '../../drivers/backup/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
 import type { NodeVerbs } from '../../ops/types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';

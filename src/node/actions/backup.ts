@@ -3,7 +3,7 @@ import type { StateView } from '../../config/api.ts';
 import { unfitSource } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
 import { addressesOf } from '../../config/pool.ts';
-import type { DiskSpec } from '../../drivers/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
 import type { InstanceBackup } from '../../ops/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';

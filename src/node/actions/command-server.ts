@@ -2,7 +2,7 @@
  * What an operator on another member has done on this host: a command line, a file that is put here. The mesh lets in
  * members only, and their agents take such orders from root alone (docs/remote-commands.md).
  */
-import type { CommandDriver, FilePart } from '../../drivers/types.ts';
+import type { CommandDriver, FilePart } from '../../drivers/commands/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createFileStorageDriver } from '../../drivers/storage/file.ts';
-import type { DiskSpec, StorageDriver } from '../../drivers/types.ts';
+import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { type CopyOptions, chunk_bytes, copyDiskHere, readRange } from './disk-copy.ts';
 
 const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c02';

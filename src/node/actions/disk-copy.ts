@@ -4,7 +4,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
-import type { DiskSpec, StorageDriver } from '../../drivers/types.ts';
+import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';

@@ -3,7 +3,7 @@
  */
 
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
-import type { DiskSpec } from '../../drivers/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { compareCopies, type HashAsk, type Hasher, hash_method, hasherOf } from '../mirror/compare.ts';

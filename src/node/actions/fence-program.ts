@@ -3,7 +3,7 @@
  * the step was accepted may have a fresh lease, and not have read yet that the step was ended: so the log's word and the
  * request's leaving are one moment, as for a guest.
  */
-import type { StorageDriver } from '../../drivers/types.ts';
+import type { StorageDriver } from '../../drivers/storage/types.ts';
 import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';
 

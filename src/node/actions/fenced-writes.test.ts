@@ -4,7 +4,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { createSharedFileStorageDriver } from '../../drivers/storage/sharedfile.ts';
-import type { TransferDisk } from '../../drivers/types.ts';
+import type { TransferDisk } from '../../drivers/transfer/types.ts';
 import { bootTimeMs } from '../keeper/boot-clock.ts';
 import { KeeperHarness, until } from '../keeper/testing/keeper-harness.ts';
 import { createTestEnv } from '../testing/env.ts';

@@ -3,7 +3,7 @@
  * That it did both is all that the host can know.
  */
 import { fillPrivateOsParams } from '../../config/params.ts';
-import type { HelperRun, Installation } from '../../drivers/types.ts';
+import type { HelperRun, Installation } from '../../drivers/os/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import type { NodeVerbs } from '../../ops/types.ts';
 import { hypervisorOf } from '../host/drivers.ts';

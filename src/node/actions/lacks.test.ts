@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { NicLink } from '../../drivers/types.ts';
+import type { NicLink } from '../../drivers/network/types.ts';
 import { aGroup, aNode, anInstance, sceneState } from '../../ops/testing/placement-state.ts';
 import { lacksOf, osProblem } from './lacks.ts';
 import type { ActionWorld } from './types.ts';

@@ -1,8 +1,9 @@
 /** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
 import { default_nicparams } from '../../config/defaults.ts';
 import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
+import type { NicLink } from '../../drivers/network/types.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
-import { DriverError, type NicLink } from '../../drivers/types.ts';
+import { DriverError } from '../../drivers/types.ts';
 import { clusterOf, needGroup, needNode } from '../../ops/opcodes/common/lookup.ts';
 import type { NodeVerifyReport } from '../../ops/types.ts';
 import type { ActionWorld } from './types.ts';

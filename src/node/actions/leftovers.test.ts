@@ -10,7 +10,9 @@ import {
   submit,
   three_nodes,
 } from '../../config/testing/fixtures.ts';
-import type { DiskSpec, HypervisorDriver, MirrorDriver, StorageDriver } from '../../drivers/types.ts';
+import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import type { MirrorDriver } from '../../drivers/mirror/types.ts';
+import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { createTestEnv, settled } from '../testing/env.ts';
 import { openJournal, type Undo } from './journal.ts';
 import { createLeftovers } from './leftovers.ts';

@@ -17,7 +17,7 @@ import { z } from 'zod';
 import type { StateView } from '../../config/api.ts';
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { cluster_key, jobKey, meta_key } from '../../config/keys.ts';
-import type { DiskSpec } from '../../drivers/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Journal, Undo } from './journal.ts';

@@ -6,7 +6,8 @@
 
 import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { Instance, Migration } from '../../config/model.ts';
-import type { HypervisorDriver, MigrationDoor, NicSpec } from '../../drivers/types.ts';
+import type { HypervisorDriver, MigrationDoor } from '../../drivers/hypervisor/types.ts';
+import type { NicSpec } from '../../drivers/network/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
 import { diskSpecs, nicSpecs } from '../guests/guest-spec.ts';

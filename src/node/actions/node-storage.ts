@@ -1,7 +1,7 @@
 /** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
 import { basename } from 'node:path';
 import { storageDirsOf } from '../../config/storage-dirs.ts';
-import { probe_file_prefix } from '../../drivers/types.ts';
+import { probe_file_prefix } from '../../drivers/health/types.ts';
 import type { NodeVerifyReport, StorageReport } from '../../ops/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';

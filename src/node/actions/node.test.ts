@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk } from '../../config/model.ts';
-import type { DiskSpec } from '../../drivers/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { verifyNodes } from '../../ops/opcodes/verify/verify-checks.ts';
 import { aCluster, aNode, sceneState } from '../../ops/testing/placement-state.ts';
 import { verifyReport } from './node.ts';

@@ -5,7 +5,8 @@
 import { join } from 'node:path';
 import { diskLabel } from '../../config/apply/apply-detached.ts';
 import { known_levels } from '../../config/levels.ts';
-import { type DiskSpec, DriverError } from '../../drivers/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
+import { DriverError } from '../../drivers/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';

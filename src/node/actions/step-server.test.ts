@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import type { StateView } from '../../config/api.ts';
 import { stepKey } from '../../config/keys.ts';
 import { cluster } from '../../config/testing/fixtures.ts';
-import type { OsDriver } from '../../drivers/types.ts';
+import type { OsDriver } from '../../drivers/os/types.ts';
 import { recordsIn } from '../host/real-host.ts';
 import { createTestEnv, settled, type TestEnv } from '../testing/env.ts';
 import { createStepServer, type StepCall, type StepServer } from './index.ts';

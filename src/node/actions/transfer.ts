@@ -15,7 +15,7 @@ import {
   signName,
   signTarget,
 } from '../../drivers/transfer/domain-secret.ts';
-import type { TransferDisk, TransferOptions } from '../../drivers/types.ts';
+import type { TransferDisk, TransferOptions } from '../../drivers/transfer/types.ts';
 import type { ExportTarget } from '../../ops/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';

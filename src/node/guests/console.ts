@@ -2,7 +2,7 @@
  * A guest's serial console as a byte stream, from the unix socket that its hypervisor serves on this host.
  */
 import { connect } from 'node:net';
-import type { HypervisorDriver } from '../../drivers/types.ts';
+import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import type { FlowStream } from '../mesh/flow.ts';

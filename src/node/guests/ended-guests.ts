@@ -4,7 +4,7 @@
  *
  * Known to this life of the agent only: forgotten, such a guest is started again like any that should run and does not.
  */
-import type { ProcessKeeper } from '../../drivers/types.ts';
+import type { ProcessKeeper } from '../../drivers/process/types.ts';
 
 export type Exit = Parameters<Parameters<ProcessKeeper['onExit']>[0]>[0];
 

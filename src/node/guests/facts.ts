@@ -1,7 +1,9 @@
 /**
  * What this host is and has: read when a lease is renewed, so it must be cheap.
  */
-import type { BackupDriver, HypervisorDriver, OsDefinition, OsDriver } from '../../drivers/types.ts';
+import type { BackupDriver } from '../../drivers/backup/types.ts';
+import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import type { OsDefinition, OsDriver } from '../../drivers/os/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Measures } from '../host/host.ts';

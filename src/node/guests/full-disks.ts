@@ -3,7 +3,7 @@
  * on once there is room. Only under a live lease, and none that is on its way to another host.
  */
 import type { StateView } from '../../config/api.ts';
-import type { GuestInfo } from '../../drivers/types.ts';
+import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';

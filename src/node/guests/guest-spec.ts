@@ -4,7 +4,9 @@
 import type { StateView } from '../../config/api.ts';
 import type { Instance, Network } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
-import type { DiskSpec, GuestMirror, GuestSpec, NicNetwork, NicSpec } from '../../drivers/types.ts';
+import type { GuestMirror, GuestSpec } from '../../drivers/hypervisor/types.ts';
+import type { NicNetwork, NicSpec } from '../../drivers/network/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { exclusiveCpus } from '../../placement/rules/rule-tags.ts';
 
 export type FilledParams = Record<string, string | number | boolean | null>;

@@ -3,7 +3,7 @@
  * a share fails on all nodes at once, and moving guests would not help.
  */
 import type { StorageDir } from '../../config/storage-dirs.ts';
-import type { StorageProbe } from '../../drivers/types.ts';
+import type { StorageProbe } from '../../drivers/health/types.ts';
 import type { Env } from '../host/env.ts';
 
 export interface StorageWatch {

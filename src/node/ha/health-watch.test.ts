@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Ailment } from '../../drivers/types.ts';
+import type { Ailment } from '../../drivers/health/types.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { createHealthWatch } from './health-watch.ts';
 

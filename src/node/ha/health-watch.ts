@@ -2,7 +2,7 @@
  * Has this host look at itself now and then, and says what is wrong with it (docs/ha.md, "Ailing"). What was found once is
  * looked at again soon, and told only when it is still there.
  */
-import type { Ailment, HealthDriver } from '../../drivers/types.ts';
+import type { Ailment, HealthDriver } from '../../drivers/health/types.ts';
 import type { Env } from '../host/env.ts';
 
 export interface HealthWatch {

@@ -4,7 +4,8 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { HookDriver, MasterIpParams } from '../../drivers/types.ts';
+import type { HookDriver } from '../../drivers/hooks/types.ts';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import { type Environment, named, newNodeEnvironment } from '../../ops/hooks/hook-environment.ts';
 import type { Env } from '../host/env.ts';
 import type { LeaderClient } from '../leader/leader-client.ts';

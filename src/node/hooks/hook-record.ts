@@ -3,7 +3,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
-import type { HookDriver } from '../../drivers/types.ts';
+import type { HookDriver } from '../../drivers/hooks/types.ts';
 import type { Env } from '../host/env.ts';
 
 export interface HookRecordDeps {

@@ -2,7 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import { cluster_key } from '../../config/keys.ts';
-import type { HookDriver } from '../../drivers/types.ts';
+import type { HookDriver } from '../../drivers/hooks/types.ts';
 import type { Env } from '../host/env.ts';
 
 const pause_ms = 5 * 60_000;

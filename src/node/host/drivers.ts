@@ -1,21 +1,19 @@
 /**
  * The drivers of this host, by name: what the rest of node/ asks for an implementation.
  */
-import type {
-  BackupDriver,
-  CommandDriver,
-  HealthDriver,
-  HookDriver,
-  HypervisorDriver,
-  MasterIpDriver,
-  MirrorDriver,
-  NetworkDriver,
-  OsDriver,
-  PowerDriver,
-  ProcessKeeper,
-  StorageDriver,
-  TransferDriver,
-} from '../../drivers/types.ts';
+import type { BackupDriver } from '../../drivers/backup/types.ts';
+import type { CommandDriver } from '../../drivers/commands/types.ts';
+import type { HealthDriver } from '../../drivers/health/types.ts';
+import type { HookDriver } from '../../drivers/hooks/types.ts';
+import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import type { MasterIpDriver } from '../../drivers/master-ip/types.ts';
+import type { MirrorDriver } from '../../drivers/mirror/types.ts';
+import type { NetworkDriver } from '../../drivers/network/types.ts';
+import type { OsDriver } from '../../drivers/os/types.ts';
+import type { PowerDriver } from '../../drivers/power/types.ts';
+import type { ProcessKeeper } from '../../drivers/process/types.ts';
+import type { StorageDriver } from '../../drivers/storage/types.ts';
+import type { TransferDriver } from '../../drivers/transfer/types.ts';
 import { DriverError } from '../../drivers/types.ts';
 
 export interface Drivers {

@@ -3,10 +3,11 @@
  * measures of itself. The real one is in real-host.ts; a simulation brings its own.
  */
 import type { LogDisk } from '../../consensus/types.ts';
+import type { StorageProbe } from '../../drivers/health/types.ts';
 import type { HostAddress } from '../../drivers/host/addresses.ts';
 import type { Finding, HostCheckContext, HostCheckSettings } from '../../drivers/host/host-check.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
-import type { FoundName, StorageProbe } from '../../drivers/types.ts';
+import type { FoundName } from '../../drivers/network/types.ts';
 import type { PlacementService } from '../leader/placement-service.ts';
 import type { Mesh, MeshCluster } from '../mesh/mesh-types.ts';
 import type { Image } from '../store/image.ts';

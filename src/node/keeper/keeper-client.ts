@@ -5,8 +5,9 @@
  */
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import { dropOomProtection } from '../../drivers/process/oom-score.ts';
-import type { KeptProcess, MasterIpParams, ProcessKeeper, ProcessSpec } from '../../drivers/types.ts';
+import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../../drivers/process/types.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { prepareFreeze } from './freezer.ts';
 import { encodeLine, LineReader } from './json-lines.ts';

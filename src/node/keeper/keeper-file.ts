@@ -6,7 +6,7 @@
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { MasterIpParams } from '../../drivers/types.ts';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import type { Released } from './release.ts';
 
 export interface KeeperFile {

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { MasterIpParams } from '../../drivers/types.ts';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import { detectFreezer } from './freezer.ts';
 import { Keeper } from './keeper.ts';
 import { connectKeeper, type KeeperClient } from './keeper-client.ts';

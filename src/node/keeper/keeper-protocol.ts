@@ -3,7 +3,9 @@
  * of the agent and of the guests. Deadlines are milliseconds on the host's boot-time clock (it counts suspended time),
  * never durations from receipt, so that a delayed line extends nothing.
  */
-import type { KeptProcess, MasterIpParams, ProcessSpec } from '../../drivers/types.ts';
+
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
+import type { KeptProcess, ProcessSpec } from '../../drivers/process/types.ts';
 import type { FenceTest } from './fence-test.ts';
 import type { Released } from './release.ts';
 import type { WatchdogFacts } from './watchdog-device.ts';

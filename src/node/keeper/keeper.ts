@@ -4,7 +4,8 @@
  * at before any line of the agent is served. It must never wait for the agent.
  */
 import { dirname } from 'node:path';
-import type { KeptProcess, MasterIpDriver, ProcessSpec } from '../../drivers/types.ts';
+import type { MasterIpDriver } from '../../drivers/master-ip/types.ts';
+import type { KeptProcess, ProcessSpec } from '../../drivers/process/types.ts';
 import { AgentProcess } from './agent-process.ts';
 import {
   agentPatienceMs,

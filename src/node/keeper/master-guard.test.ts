@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MasterIpParams } from '../../drivers/types.ts';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import { MasterGuard } from './master-guard.ts';
 import { until } from './testing/keeper-harness.ts';
 

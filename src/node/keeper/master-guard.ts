@@ -3,7 +3,7 @@
  * agent may start it; it is let go when the deadline passes or the agent is gone, and after the keeper's own death by
  * the next keeper. It never starts the address, and it does not stop trying until the address is gone.
  */
-import type { MasterIpDriver, MasterIpParams } from '../../drivers/types.ts';
+import type { MasterIpDriver, MasterIpParams } from '../../drivers/master-ip/types.ts';
 import { within } from '../host/within.ts';
 import { max_ahead_ms } from './fence-action.ts';
 

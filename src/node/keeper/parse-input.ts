@@ -2,7 +2,8 @@
  * Checks what the agent sent before anything trusts it. By hand, since the keeper must stay small. A bad line changes
  * nothing and is named in the answer.
  */
-import type { MasterIpParams, ProcessSpec } from '../../drivers/types.ts';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
+import type { ProcessSpec } from '../../drivers/process/types.ts';
 import type { KeeperInput } from './protocol-more.ts';
 
 export type ParsedInput =

@@ -6,7 +6,7 @@
  */
 import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import type { KeptProcess, ProcessSpec } from '../../drivers/types.ts';
+import type { KeptProcess, ProcessSpec } from '../../drivers/process/types.ts';
 import { watchAdopted } from './adopted.ts';
 import type { FenceProcess } from './fence-action.ts';
 import * as group from './freezer.ts';

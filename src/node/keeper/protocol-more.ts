@@ -2,7 +2,7 @@
  * Lines that the protocol needs besides those of keeper-protocol.ts. `sync` is a barrier: the master role must be on
  * the keeper's disk before the address is started, and a withdrawn pause known before a guest is resumed.
  */
-import type { MasterIpParams } from '../../drivers/types.ts';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import type { FromKeeper, ToKeeper } from './keeper-protocol.ts';
 import type { Released } from './release.ts';
 

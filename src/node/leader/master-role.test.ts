@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MasterIpParams } from '../../drivers/types.ts';
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { createMasterRole } from './master-role.ts';
 

@@ -8,7 +8,7 @@
  *
  * The operator's pre hooks may refuse a `start`, or hold it up. A `stop` they can only delay, and not for long.
  */
-import type { MasterIpDriver, MasterIpParams } from '../../drivers/types.ts';
+import type { MasterIpDriver, MasterIpParams } from '../../drivers/master-ip/types.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 

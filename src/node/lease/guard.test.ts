@@ -3,7 +3,7 @@ import { afterEach, test } from 'node:test';
 import type { StateView } from '../../config/api.ts';
 import type { Instance, Migration, OpStatus } from '../../config/model.ts';
 import { cluster, group, node } from '../../config/testing/fixtures.ts';
-import type { GuestInfo, HypervisorDriver } from '../../drivers/types.ts';
+import type { GuestInfo, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { LeaseStage } from '../ha/ha-types.ts';
 import { createTestEnv, type TestEnv } from '../testing/env.ts';
 import { createGuard, type Guard } from './guard.ts';

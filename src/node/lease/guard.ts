@@ -18,7 +18,7 @@ import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { isFinal } from '../../config/job-status.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
-import type { GuestInfo, HypervisorDriver } from '../../drivers/types.ts';
+import type { GuestInfo, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { LeaseStage } from '../ha/ha-types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ProcessKeeper, ProcessSpec } from '../../drivers/types.ts';
+import type { ProcessKeeper, ProcessSpec } from '../../drivers/process/types.ts';
 import { guardedKeeper } from './guarded-keeper.ts';
 
 test('asks in the moment of the spawn, and lets the rest pass', async () => {

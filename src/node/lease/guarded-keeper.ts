@@ -3,7 +3,9 @@
  * guest and the spawn; an agent that was frozen meanwhile has a fresh lease and an old decision. Guarantees: the answer
  * and the spawn's leaving are one moment, and the keeper judges it by the leases told before it.
  */
-import { DriverError, type ProcessKeeper, type ProcessSpec } from '../../drivers/types.ts';
+
+import type { ProcessKeeper, ProcessSpec } from '../../drivers/process/types.ts';
+import { DriverError } from '../../drivers/types.ts';
 
 /** @param refusal why this process may not start now (lease, applied index, or an epoch in its tag that is not ours any more); null when it may. */
 export function guardedKeeper(

@@ -2,7 +2,7 @@
  * Ends every guest of this host, whoever it belongs to: what a host does before it forgets the cluster that it was in.
  * Never believes a stop: it looks again until nothing is left.
  */
-import type { HypervisorDriver } from '../../drivers/types.ts';
+import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { Env } from '../host/env.ts';
 
 const first_pause_ms = 250;

@@ -4,7 +4,7 @@
  * copy stood still and the other was another, several times with a pause between. Nothing is changed.
  */
 import type { StateView } from '../../config/api.ts';
-import type { DiskSpec, StorageDriver } from '../../drivers/types.ts';
+import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { mirroredDisks } from './disks.ts';

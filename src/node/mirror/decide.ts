@@ -6,7 +6,7 @@
  * no epoch whose release was withdrawn. A copy is proposed as in sync only after that epoch's release was withdrawn, and
  * only by what the hypervisor said after that.
  */
-import type { MirrorJob, MirrorStatus } from '../../drivers/types.ts';
+import type { MirrorJob, MirrorStatus } from '../../drivers/mirror/types.ts';
 
 /** How long a write waits for its replica until the log is asked to go on without. */
 export const mirror_patience_ms = 2_000;

@@ -6,7 +6,8 @@ import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
 import { fillDiskParams } from '../../config/params.ts';
-import type { DiskSpec, MirrorJob, MirrorSpec } from '../../drivers/types.ts';
+import type { MirrorJob, MirrorSpec } from '../../drivers/mirror/types.ts';
+import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 
 const bytes_per_mib = 1024 * 1024;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import type { MirrorJob } from '../../drivers/types.ts';
+import type { MirrorJob } from '../../drivers/mirror/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { proveDrained } from './drained.ts';
 

@@ -4,7 +4,7 @@
  * two copies be taken for the same (docs/mirror.md, "Migration").
  */
 import type { Instance } from '../../config/model.ts';
-import type { HypervisorDriver } from '../../drivers/types.ts';
+import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { mirroredDisks } from './disks.ts';
 

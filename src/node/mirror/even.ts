@@ -3,7 +3,8 @@
  * and the log is told so. The next start, on whichever of the two hosts, copies nothing then (prepare.ts takes the word back
  * before anything is written). If the own copy has failed instead, the log is told that.
  */
-import type { GuestInfo, MirrorJob } from '../../drivers/types.ts';
+import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
+import type { MirrorJob } from '../../drivers/mirror/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { within } from '../host/within.ts';
 import { mirroredDisks } from './disks.ts';

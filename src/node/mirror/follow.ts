@@ -5,7 +5,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { contestedCopy } from '../../config/ha/good-replica.ts';
-import type { MirrorPeer } from '../../drivers/types.ts';
+import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';

@@ -3,7 +3,8 @@
  * follows at once, and not a moment passes in which a write is on one copy only. Where that takes too long it goes on as any
  * guest that is started, with this host's copies alone (prepare.ts).
  */
-import type { GuestMirror, MirrorPeer } from '../../drivers/types.ts';
+import type { GuestMirror } from '../../drivers/hypervisor/types.ts';
+import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { storageOf } from '../host/drivers.ts';
 import { within } from '../host/within.ts';

@@ -1,6 +1,6 @@
 /** Fields of OS definitions, which are what the nodes say that they have. */
 import { redactedParams } from '../../config/secrets.ts';
-import type { OsDefinition } from '../../drivers/types.ts';
+import type { OsDefinition } from '../../drivers/os/types.ts';
 import { usableNames } from '../guests/facts.ts';
 import type { QueryContext } from './context.ts';
 import { type Field, field, naturalOrder } from './field.ts';

@@ -1,5 +1,5 @@
 /** All that nodes know of their OS definitions. Asked for when a query wants it: it is too much for every renewal of a lease. */
-import type { OsDefinition } from '../../drivers/types.ts';
+import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { Member } from '../member-types.ts';
 import { createContext } from './context.ts';
 import type { QueryWorld } from './types.ts';

@@ -3,7 +3,7 @@
  */
 import type { StateView } from '../../config/api.ts';
 import type { Job } from '../../config/model.ts';
-import type { OsDefinition } from '../../drivers/types.ts';
+import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
 
 export const query_kinds = [

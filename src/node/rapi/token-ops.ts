@@ -5,7 +5,7 @@
 import type { StateView } from '../../config/api.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
 import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
-import { os_image_param } from '../../drivers/types.ts';
+import { os_image_param } from '../../drivers/os/types.ts';
 import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
 import { findNetwork } from '../../ops/opcodes/common/lookup.ts';
 import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';

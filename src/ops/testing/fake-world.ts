@@ -13,7 +13,7 @@ import { jobKey, stepKey } from '../../config/keys.ts';
 import { known_levels } from '../../config/levels.ts';
 import type { Cluster, Evidence, Job, Node, NodeGroup, OpInput } from '../../config/model.ts';
 import { createState } from '../../config/state.ts';
-import { type MigrationLimits, postcopy_capability } from '../../drivers/types.ts';
+import { type MigrationLimits, postcopy_capability } from '../../drivers/hypervisor/types.ts';
 import { createPlacementDesk, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
 import {
   type InstanceBackup,

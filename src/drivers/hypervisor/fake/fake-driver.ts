@@ -4,7 +4,8 @@
  */
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DriverError, type GuestInfo, type GuestSpec, type HypervisorDriver } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestInfo, GuestSpec, HypervisorDriver } from '../types.ts';
 
 export interface FakeDriverOptions {
   readonly dir: string;

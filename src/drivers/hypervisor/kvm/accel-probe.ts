@@ -6,7 +6,8 @@
 import { readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommand } from '../../process/run-command.ts';
-import { type Accelerator, DriverError } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { Accelerator } from '../types.ts';
 import { bootSector } from './boot-sector.ts';
 
 export interface AccelProbeOptions {

@@ -1,5 +1,6 @@
 /** Memory that a guest gives back, or gets again, while it runs. QEMU remembers what was asked for, and sends that along. */
-import { DriverError, type GuestSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { pause } from './guest-monitor.ts';
 import type { Talk } from './migration.ts';
 import type { QmpClient } from './qmp.ts';
@@ -17,7 +18,7 @@ export async function memoryOf(client: QmpClient, guest: GuestSpec, timeout_ms: 
   return actual > 0 ? Math.min(guest.memory_mib, Math.ceil(actual / bytes_per_mib)) : guest.memory_mib;
 }
 
-/** As {@link import('../../types.ts').HypervisorDriver.balloon}. */
+/** As {@link import('../types.ts').HypervisorDriver.balloon}. */
 export async function balloon(talk: Talk, guest: GuestSpec, memory_mib: number): Promise<number> {
   const { name, memory_mib: most_mib } = guest;
   const anew = `start it anew: skein instance reboot --type full ${name}`;

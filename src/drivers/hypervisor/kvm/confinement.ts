@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommand } from '../../process/run-command.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 
 type Params = GuestSpec['hvparams'];

@@ -10,7 +10,7 @@ import { findProgram } from '../../process/program-path.ts';
 import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { GuestSpec, HypervisorDriver } from '../../types.ts';
+import type { GuestSpec, HypervisorDriver } from '../types.ts';
 import { createKvmDriver } from './kvm-driver.ts';
 
 const { cores } = readCpuTopology();

@@ -7,7 +7,8 @@ import { type CpuSet, cpuMaskProblem, parseCpuMask, showCpuList } from '../../cp
 import { type CpuTopology, numaMemory, readCpuTopology } from '../../process/cpu-topology.ts';
 import { requireProgram } from '../../process/program-path.ts';
 import { createTurns } from '../../process/turns.ts';
-import { DriverError, type GuestSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { bindThreads, cpusOfProcess, type ThreadBinding } from './bind-threads.ts';
 import { type CpuGuest, type OwnCpus, planCpus } from './cpu-plan.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { dryStart } from './dry-start.ts';
 import { createQemuChoice } from './qemu-choice.ts';
 

@@ -2,7 +2,7 @@
  * Guests whose disks are full. QEMU answers a guest with no error then: it has it stand still, keeps the write, and carries it
  * out when it is told to go on. Other errors of a disk are the guest's to deal with.
  */
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { deviceId, diskNames } from './guest-devices.ts';
 import type { QmpClient } from './qmp.ts';
 

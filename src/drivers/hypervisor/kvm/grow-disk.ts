@@ -1,5 +1,6 @@
 /** A guest's disk gets larger while it runs. QEMU would make one smaller as readily: that is never asked. */
-import { DriverError, type GuestDisk } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestDisk } from '../types.ts';
 import { diskName } from './guest-devices.ts';
 import type { QmpClient } from './qmp.ts';
 

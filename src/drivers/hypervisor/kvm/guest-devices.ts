@@ -2,7 +2,9 @@
  * The disks and NICs of a guest as QEMU is told of them, on its command line as well as over QMP while it runs: what comes to
  * a running guest is what its copy on another host is started with. Pure.
  */
-import type { GuestSpec, NicSpec } from '../../types.ts';
+
+import type { NicSpec } from '../../network/types.ts';
+import type { GuestSpec } from '../types.ts';
 import { numberOf } from './pci-slots.ts';
 
 type Params = GuestSpec['hvparams'];

@@ -6,7 +6,8 @@
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, open, readFile, rename, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DriverError, type GuestSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 
 export interface GuestFiles {
   readonly directory: string;

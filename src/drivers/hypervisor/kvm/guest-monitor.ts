@@ -1,7 +1,8 @@
 /** The few words that we exchange with a guest's QEMU, each on a connection of its own: it serves one at a time. */
 import { existsSync } from 'node:fs';
 import { logTail } from '../../process/log-tail.ts';
-import { DriverError, type GuestInfo } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestInfo } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 

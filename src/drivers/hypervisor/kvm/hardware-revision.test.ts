@@ -7,7 +7,7 @@ import { after, describe, test } from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { guestFiles } from './guest-directory.ts';
 import { firstContact } from './guest-monitor.ts';
 import { withHardware } from './hardware-revision.ts';

@@ -1,5 +1,5 @@
 /** A guest that boots a helper's image, and has nothing of the instance to boot from. Pure. */
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { escaped } from './guest-devices.ts';
 
 const helper_params = {

@@ -4,13 +4,10 @@
  * help when something is taken from it. One that does not may still do so much later, at its next reboot at the latest; it then
  * gets back what it was to keep.
  */
-import {
-  DriverError,
-  type GuestDisk,
-  type GuestSpec,
-  type NetworkDriver,
-  type NicSpec,
-} from '../../types.ts';
+
+import type { NetworkDriver, NicSpec } from '../../network/types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestDisk, GuestSpec } from '../types.ts';
 import { deviceId, diskName, diskParts, netName, nicParts, withQueues } from './guest-devices.ts';
 import { type GuestFiles, type GuestRecord, readGuestRecord, writeGuestRecord } from './guest-directory.ts';
 import { announce, pause } from './guest-monitor.ts';

@@ -1,5 +1,6 @@
 /** Where IDE disks and CD-ROMs are attached. Left to itself, QEMU puts them all on one bus, which soon is full. Pure. */
-import { DriverError, type GuestSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { str } from './guest-devices.ts';
 import { claimedIdePositions, extraOptions } from './kvm-extra.ts';
 

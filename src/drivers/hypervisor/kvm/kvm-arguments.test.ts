@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { kvmArguments } from './kvm-arguments.ts';
 
 const files = {

@@ -4,7 +4,7 @@
  * (hardware-revision.ts).
  */
 
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { cdrom_images, imageSource } from './cdrom-image.ts';
 import {
   bootIndex,

@@ -5,6 +5,7 @@ import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import type { NetworkDriver } from '../../network/types.ts';
 import { createUserNetworkDriver } from '../../network/user.ts';
 import { findProgram } from '../../process/program-path.ts';
 import {
@@ -13,7 +14,8 @@ import {
 } from '../../process/testing/local-process-keeper.ts';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { DriverError, GuestSpec, HypervisorDriver, NetworkDriver } from '../../types.ts';
+import type { DriverError } from '../../types.ts';
+import type { GuestSpec, HypervisorDriver } from '../types.ts';
 import { bootSector } from './boot-sector.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';

@@ -8,22 +8,16 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { MirrorJob } from '../../mirror/types.ts';
+import type { NetworkDriver } from '../../network/types.ts';
 import { readCpuTopology } from '../../process/cpu-topology.ts';
 import { default_path } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { createTurns } from '../../process/turns.ts';
+import type { KeptProcess, ProcessKeeper } from '../../process/types.ts';
 import { filesFor, isHanging } from '../../storage/storage-files.ts';
-import {
-  DriverError,
-  type GuestInfo,
-  type GuestMirror,
-  type GuestSpec,
-  type HypervisorDriver,
-  type KeptProcess,
-  type MirrorJob,
-  type NetworkDriver,
-  type ProcessKeeper,
-} from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestInfo, GuestMirror, GuestSpec, HypervisorDriver } from '../types.ts';
 import { balloon, memoryOf } from './balloon.ts';
 import { isUrl } from './cdrom-image.ts';
 import { changesUser, confine, isConfined } from './confinement.ts';

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import type { DriverError, GuestSpec } from '../../types.ts';
+import type { DriverError } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { validateKvmParameters } from './kvm-parameters.ts';
 
 test("Ganeti's defaults pass, and so does nothing at all", () => {

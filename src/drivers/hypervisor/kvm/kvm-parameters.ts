@@ -5,7 +5,8 @@
 
 import { isIP } from 'node:net';
 import { cpu_mask_grammar, parseCpuMask } from '../../cpu-mask.ts';
-import { DriverError, type GuestSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { cdrom_images, isUrl } from './cdrom-image.ts';
 import { changesUser, isConfined } from './confinement.ts';
 import { likeGaneti } from './guest-devices.ts';

@@ -9,7 +9,8 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
-import { DriverError, type MigrationDoor, type MigrationLimits } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { MigrationDoor, MigrationLimits } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { pause } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';

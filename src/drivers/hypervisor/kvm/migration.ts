@@ -11,14 +11,14 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { requireProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
+import { DriverError } from '../../types.ts';
 import {
-  DriverError,
   type MigrationDoor,
   type MigrationLimits,
   postcopy_capability,
   type Sent,
   type SentSoFar,
-} from '../../types.ts';
+} from '../types.ts';
 import { handIn, takeBack } from './confinement.ts';
 import { dh_params } from './dh-params.ts';
 import type { GuestFiles } from './guest-directory.ts';
@@ -281,7 +281,7 @@ async function sendDisks(
   }
 }
 
-/** As {@link import('../../types.ts').HypervisorDriver.send}. */
+/** As {@link import('../types.ts').HypervisorDriver.send}. */
 export async function send(...given: Parameters<typeof sendAll>): Promise<Sent> {
   try {
     return await sendAll(...given);
@@ -389,7 +389,7 @@ async function cancel(client: QmpClient): Promise<boolean> {
   }
 }
 
-/** As {@link import('../../types.ts').HypervisorDriver.stay}. */
+/** As {@link import('../types.ts').HypervisorDriver.stay}. */
 export async function stay(talk: Talk, files: GuestFiles): Promise<'runs' | 'stands' | 'lost'> {
   let begun_ms = Date.now();
   let asked = false;

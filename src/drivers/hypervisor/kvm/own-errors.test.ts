@@ -8,12 +8,13 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import type { MirrorJob } from '../../mirror/types.ts';
 import { findProgram } from '../../process/program-path.ts';
 import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
 import { faultyQemu } from '../../testing/faulty-qemu.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { HypervisorDriver, MirrorJob } from '../../types.ts';
+import type { HypervisorDriver } from '../types.ts';
 import { createKvmDriver } from './kvm-driver.ts';
 
 const programs = ['qemu-system-x86_64', 'qemu-storage-daemon'];

@@ -15,7 +15,7 @@ import { createLocalProcessKeeper } from '../../process/testing/local-process-ke
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import { inNamespaces } from '../../testing/in-namespace.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { bootSector } from './boot-sector.ts';
 import { dh_params } from './dh-params.ts';
 import { guestFiles } from './guest-directory.ts';

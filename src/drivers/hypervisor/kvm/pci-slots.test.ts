@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { freeSlots, plugProblem, withSlots } from './pci-slots.ts';
 
 const disk = (at: number) => ({ path: `/d${at}`, mode: 'rw' as const, uuid: `disk-${at}` });

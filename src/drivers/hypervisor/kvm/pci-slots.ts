@@ -5,7 +5,7 @@
  * come or go. Those that came from Ganeti stay where they were there. Pure.
  */
 
-import type { GuestSpec, PlugChange } from '../../types.ts';
+import type { GuestSpec, PlugChange } from '../types.ts';
 import { isConfined } from './confinement.ts';
 import { claimedPciSlots, extraOptions } from './kvm-extra.ts';
 import { soundCards } from './sound-cards.ts';

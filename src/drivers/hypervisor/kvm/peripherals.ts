@@ -1,6 +1,6 @@
 /** QEMU's arguments for a guest's floppy, USB devices, sound card, and the channels to agents in it. Pure. */
 
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { bootIndex, escaped, flag, str } from './guest-devices.ts';
 import { sound_cards, soundCards } from './sound-cards.ts';
 

@@ -1,7 +1,8 @@
 /** `security_model=pool`: each guest of a host runs as a user that no other process there has. */
 import { readdir, readFile } from 'node:fs/promises';
 import { createTurns } from '../../process/turns.ts';
-import { DriverError, type GuestSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestSpec } from '../types.ts';
 
 async function usersOfProcesses(): Promise<readonly number[]> {
   const uids: number[] = [];

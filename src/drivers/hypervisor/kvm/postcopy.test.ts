@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import { type GuestSpec, type MigrationLimits, postcopy_capability } from '../../types.ts';
+import { type GuestSpec, type MigrationLimits, postcopy_capability } from '../types.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
 import { query } from './migration-info.ts';

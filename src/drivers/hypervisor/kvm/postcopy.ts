@@ -7,7 +7,8 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { DriverError, postcopy_capability, type SentSoFar } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import { postcopy_capability, type SentSoFar } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { pause } from './guest-monitor.ts';
 import { freePort, ports_tried } from './migration-disks.ts';
@@ -90,7 +91,7 @@ const ask = (talk: Talk): Promise<MigrationInfo | null> =>
     throw error;
   });
 
-/** As {@link import('../../types.ts').HypervisorDriver.sendRest}. */
+/** As {@link import('../types.ts').HypervisorDriver.sendRest}. */
 export async function sendRest(
   talk: Talk,
   files: GuestFiles,
@@ -142,7 +143,7 @@ async function pausePostcopy(client: QmpClient): Promise<void> {
   });
 }
 
-/** As {@link import('../../types.ts').HypervisorDriver.listenAgain}. */
+/** As {@link import('../types.ts').HypervisorDriver.listenAgain}. */
 export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number> {
   const { host, first_port } = JSON.parse(await readFile(listenFile(files), 'utf8')) as {
     readonly host: string;
@@ -164,7 +165,7 @@ export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number
   });
 }
 
-/** As {@link import('../../types.ts').HypervisorDriver.isWhole}. */
+/** As {@link import('../types.ts').HypervisorDriver.isWhole}. */
 export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> {
   for (const until_ms = Date.now() + timeout_ms; ; ) {
     const info = await ask(talk);

@@ -3,7 +3,8 @@ import { mkdir } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { findProgram, missingProgram } from '../../process/program-path.ts';
-import { type Accelerator, DriverError, type GuestSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
+import type { Accelerator, GuestSpec } from '../types.ts';
 import { probeAccelerator } from './accel-probe.ts';
 
 export interface QemuChoice {

@@ -1,7 +1,7 @@
 /** What mirrors of a guest that has run begin with. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import type { GuestDisk } from '../../types.ts';
+import type { GuestDisk } from '../types.ts';
 import type { QmpClient } from './qmp.ts';
 import { beginReplicas, replicasOf, withRenewed } from './replica-disks.ts';
 

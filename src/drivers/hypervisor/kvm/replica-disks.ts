@@ -6,7 +6,10 @@
  *
  * Must never: say `in-sync` of a job that was answered an error, is behind, or has requests in flight.
  */
-import { DriverError, type GuestDisk, type GuestSpec, type MirrorJob } from '../../types.ts';
+
+import type { MirrorJob } from '../../mirror/types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestDisk, GuestSpec } from '../types.ts';
 import { io_error } from './full-disks.ts';
 import { diskName, diskNode } from './guest-devices.ts';
 import { pause, queryStatus } from './guest-monitor.ts';

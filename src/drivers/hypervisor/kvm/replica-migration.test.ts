@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { findProgram } from '../../process/program-path.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { GuestDisk, GuestMirror } from '../../types.ts';
+import type { GuestDisk, GuestMirror } from '../types.ts';
 import { consoleOf, type Side, setUp, ticks } from './testing/migration.ts';
 
 const daemon = await findProgram('qemu-storage-daemon');

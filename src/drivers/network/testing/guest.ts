@@ -8,7 +8,7 @@ import { runCommand } from '../../process/run-command.ts';
 import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { NetworkDriver, NicSpec } from '../../types.ts';
+import type { NetworkDriver, NicSpec } from '../types.ts';
 
 const make_initrd = new URL('../../os/definitions/skein-busybox/make-initrd', import.meta.url).pathname;
 const timeout_ms = 90_000;

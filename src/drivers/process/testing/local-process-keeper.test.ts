@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { DriverError, ProcessSpec } from '../../types.ts';
+import type { DriverError } from '../../types.ts';
+import type { ProcessSpec } from '../types.ts';
 import { createLocalProcessKeeper, type LocalProcessKeeper } from './local-process-keeper.ts';
 
 async function setUp(

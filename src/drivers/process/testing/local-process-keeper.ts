@@ -6,10 +6,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { DriverError, type KeptProcess, type ProcessKeeper, type ProcessSpec } from '../../types.ts';
+import { DriverError } from '../../types.ts';
 import { logTail } from '../log-tail.ts';
 import { findProgram, requireProgram } from '../program-path.ts';
 import { killGroup } from '../run-command.ts';
+import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../types.ts';
 
 type ExitHandler = Parameters<ProcessKeeper['onExit']>[0];
 

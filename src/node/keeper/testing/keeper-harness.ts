@@ -8,7 +8,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { ProcessSpec } from '../../../drivers/types.ts';
+import type { ProcessSpec } from '../../../drivers/process/types.ts';
 import { detectFreezer, removeFreezer } from '../freezer.ts';
 import { connectKeeper, type KeeperClient } from '../keeper-client.ts';
 import { procStat } from '../proc-stat.ts';

@@ -13,7 +13,7 @@ import type {
   NodeGroup,
   Owner,
 } from '../../../config/model.ts';
-import type { DiskSpec } from '../../../drivers/types.ts';
+import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { shellWord } from '../../../text/escape.ts';
 import { name, nullable, optional, shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';

@@ -2,7 +2,7 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import type { Instance, Nic } from '../../../config/model.ts';
-import { communication_address, communication_link } from '../../../drivers/types.ts';
+import { communication_address, communication_link } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';

@@ -3,7 +3,7 @@
  * `install_image`, which fetches the definition over the NIC of instance communication.
  */
 import type { Params } from '../../../config/model.ts';
-import { communication_link } from '../../../drivers/types.ts';
+import { communication_link } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, nullable, wrongInput } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';

@@ -8,7 +8,7 @@ import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import { checkInstanceName, checkTag } from '../../../config/validate.ts';
-import type { NicLink } from '../../../drivers/types.ts';
+import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import {

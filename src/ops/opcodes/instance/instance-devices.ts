@@ -11,7 +11,7 @@ import type { Command } from '../../../config/commands.ts';
 import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { addressesOf } from '../../../config/pool.ts';
-import type { NicLink } from '../../../drivers/types.ts';
+import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import { shorten, wrongInput } from '../../params.ts';

@@ -1,7 +1,7 @@
 /** An instance's own OS parameter `os-image`: a raw image that is written to its first disk. */
 import type { Params } from '../../../config/model.ts';
 import { checkDirectory } from '../../../config/validate.ts';
-import { os_image_param } from '../../../drivers/types.ts';
+import { os_image_param } from '../../../drivers/os/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { type Param, shorten, wrongInput } from '../../params.ts';
 import type { NodeVerbs } from '../../types.ts';

@@ -3,7 +3,7 @@
  * (src/config/apply/apply-retired.ts). An instance without any costs no step.
  */
 import type { Nic } from '../../../config/model.ts';
-import type { NicSpec } from '../../../drivers/types.ts';
+import type { NicSpec } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';

@@ -8,7 +8,7 @@ import type { Command } from '../../../config/commands.ts';
 import { remakeProblem, remakeView } from '../../../config/ha/recreate.ts';
 import type { Evidence, Instance, Owner, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
-import type { NicLink } from '../../../drivers/types.ts';
+import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser } from '../../params.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from '../../planning/pick-node.ts';

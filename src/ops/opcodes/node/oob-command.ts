@@ -9,7 +9,7 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Node } from '../../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
-import type { OobCommand, OobPayload } from '../../../drivers/types.ts';
+import type { OobCommand, OobPayload } from '../../../drivers/power/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import {
   flag,

@@ -12,7 +12,7 @@ import {
 } from '../../../process/testing/local-process-keeper.ts';
 import { guestSpec } from '../../../testing/guest-spec.ts';
 import { waitFor } from '../../../testing/wait-for.ts';
-import type { GuestSpec, HypervisorDriver } from '../../../types.ts';
+import type { GuestSpec, HypervisorDriver } from '../../types.ts';
 import { type BootSectorThen, bootSector } from '../boot-sector.ts';
 import { createKvmDriver } from '../kvm-driver.ts';
 

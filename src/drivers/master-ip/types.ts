@@ -1,0 +1,20 @@
+/** The driver interface for the master IP address. */
+
+export interface MasterIpParams {
+  readonly netdev: string;
+  readonly ip: string;
+  /** Prefix length. */
+  readonly netmask: number;
+  readonly family: 4 | 6;
+  /** Operator's script, or '' for the built-in one. */
+  readonly script: string;
+}
+
+export interface MasterIpDriver {
+  /** Runs the script with `start`. Ended by `signal` it rejects; the address may be up then. */
+  start(params: MasterIpParams, signal?: AbortSignal): Promise<void>;
+  /** Runs the script with `stop`; if it fails or hangs, removes the address directly and rejects afterwards, saying so. */
+  stop(params: MasterIpParams): Promise<void>;
+  /** Whether the address is on this host. */
+  holds(params: MasterIpParams): Promise<boolean>;
+}

@@ -1,0 +1,71 @@
+/** The driver interface for guests' NICs. */
+
+import type { Capabilities } from '../types.ts';
+
+/** A network as scripts are told of it. */
+export interface NicNetwork {
+  readonly name: string;
+  readonly uuid: string;
+  /** Prefix; null: none of that family. */
+  readonly network: string | null;
+  readonly gateway: string | null;
+  readonly network6: string | null;
+  readonly gateway6: string | null;
+  readonly mac_prefix: string | null;
+  readonly tags: readonly string[];
+}
+
+export interface NicSpec {
+  readonly uuid: string;
+  readonly index: number;
+  readonly name: string | null;
+  readonly mac: string;
+  readonly ip: string | null;
+  /** Absent: none but `ip`. */
+  readonly more_ips?: readonly string[];
+  /** Absent: it is in none. */
+  readonly network?: NicNetwork;
+  /** Filled: `bridged`, `routed`, `openvswitch`, or `user` (QEMU's user-mode network, for hosts without root). */
+  readonly mode: string;
+  readonly link: string;
+  readonly vlan: string;
+  /** As that of a disk. */
+  readonly slot?: number;
+  /** Where it is to be at the next start, if the guest's bus has slots. */
+  readonly wanted_slot?: number;
+  /** Of its tap. Absent: one. */
+  readonly queues?: number;
+}
+
+/** What a NIC is connected to. */
+export type NicLink = Pick<NicSpec, 'mode' | 'link'> & Partial<Pick<NicSpec, 'vlan'>>;
+
+export interface NetworkDriver {
+  readonly mode: string;
+  capabilities(): Promise<Capabilities>;
+  /** Changes nothing. @throws DriverError when this host has nothing that such a NIC could be connected to */
+  check(link: NicLink): Promise<void>;
+  /** The tap alone, of a guest that still runs elsewhere; `up` follows once it is here. Absent: `up` does no harm before. */
+  prepare?(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }>;
+  /** Makes the tap and connects it (nothing for `user`). Answers what QEMU needs. */
+  up(
+    instance_name: string,
+    nic: NicSpec,
+    tags: readonly string[],
+  ): Promise<{ readonly ifname: string | null }>;
+  down(instance_name: string, nic: NicSpec): Promise<void>;
+}
+
+/** A host name as a resolver has it. */
+export interface FoundName {
+  readonly full_name: string;
+  readonly address: string;
+  /** Somebody was asked there, and has answered. */
+  readonly in_use: boolean;
+}
+
+/** The link of routed NICs that lead to the guest's own host, and no further. Ganeti's name. */
+export const communication_link = 'communication_rt';
+
+/** What every host is on that link. */
+export const communication_address = '169.254.169.254';

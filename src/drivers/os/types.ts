@@ -1,0 +1,80 @@
+/** The driver interface for OS definitions and images. */
+
+import type { GuestSpec } from '../hypervisor/types.ts';
+
+export interface OsDefinition {
+  readonly name: string;
+  readonly path: string;
+  readonly api_versions: readonly number[];
+  readonly variants: readonly string[];
+  readonly parameters: readonly { readonly name: string; readonly description: string }[];
+  /** It has `create_untrusted`, which only a helper guest runs. */
+  readonly untrusted?: true;
+  readonly valid: boolean;
+  /** Why it is not valid. */
+  readonly reason: string;
+}
+
+export interface OsRun {
+  readonly guest: GuestSpec;
+  /** `name` or `name+variant`. */
+  readonly os: string;
+  readonly osparams: Readonly<Record<string, string>>;
+  /** Values of private and secret parameters: they are struck from what the scripts say. */
+  readonly hidden?: readonly string[];
+  readonly hypervisor: string;
+  readonly disk_sizes_mib: readonly number[];
+  readonly beparams: Readonly<Record<string, unknown>>;
+  readonly primary_node: string;
+  readonly secondary_nodes: readonly string[];
+  /** Of each disk; null: it has none. */
+  readonly disk_names: readonly (string | null)[];
+  /** When the instance was made, and last changed. */
+  readonly ctime: number;
+  readonly mtime: number;
+  readonly reinstall: boolean;
+  /** The definition need not list the variant. */
+  readonly force_variant?: boolean;
+  readonly log_file: string;
+  readonly timeout_ms: number;
+  /** The script that is given the disks waits, as this process, until that resolves; if it rejects, it never begins. */
+  readonly admit?: ((pid: number) => Promise<void>) | undefined;
+}
+
+/** The OS parameter that names an image for the first disk; no definition needs to list it. */
+export const os_image_param = 'os-image';
+
+/** A part of a disk image. */
+export interface ImagePiece {
+  readonly offset: number;
+  readonly bytes: Buffer;
+  /** Of the whole image; null: not known before it has ended. */
+  readonly size_bytes: number | null;
+}
+
+/** An installation by a helper guest. */
+export interface HelperRun extends OsRun {
+  /** Those of `osparams` that are not public. */
+  readonly visibility: Readonly<Record<string, 'private' | 'secret'>>;
+  /** uuid of the NIC that it is served on. */
+  readonly nic: string;
+}
+
+/** What the metadata service has for one helper guest. */
+export interface Installation {
+  /** Whether it has been sent what it is to run. @throws DriverError when it cannot be served */
+  isFetched(): boolean;
+  close(): void;
+}
+
+export interface OsDriver {
+  /** Has the parameters verified here, then serves them and the definition to the helper guest of `run`, until that is closed. */
+  offer(run: HelperRun, signal: AbortSignal): Promise<Installation>;
+  /** A raw image, by path or URL, in order. Fails when it stalls, and for one of more than `most_bytes`: at once, if that is known. */
+  readImage(image: string, most_bytes: number, signal: AbortSignal): AsyncIterable<ImagePiece>;
+  list(): Promise<readonly OsDefinition[]>;
+  /** Runs `create`; rejects with the last lines of its log. `onLine` sees its output as it comes. */
+  create(run: OsRun, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
+  /** Runs `rename`, which tells what is installed its new name, that of `run`. Otherwise like {@link create}. */
+  rename(run: OsRun, old_name: string, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
+}

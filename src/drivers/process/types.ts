@@ -1,0 +1,50 @@
+/** The driver interface for processes that outlive the agent. */
+
+/**
+ * Starts and ends processes that outlive the agent. The keeper implements it; a fake does in tests. Names are unique
+ * on a host: `guest/INSTANCE`.
+ */
+export interface ProcessKeeper {
+  /** Starts unless one of that name and `tag` runs already; resolves with its pid once exec succeeded. */
+  spawn(spec: ProcessSpec): Promise<{ readonly pid: number }>;
+  /** SIGKILL to everything in its group; resolves when proven gone. Gone already: fine. */
+  kill(name: string, timeout_ms: number): Promise<void>;
+  list(): Promise<readonly KeptProcess[]>;
+  /** Called when a kept process ended by itself or was killed. */
+  onExit(
+    handler: (exit: {
+      name: string;
+      tag: string;
+      code: number | null;
+      signal: string | null;
+      log_tail: string;
+    }) => void,
+  ): void;
+}
+
+export interface ProcessSpec {
+  readonly name: string;
+  /** Carried along and reported: an instance's `uuid:epoch`. */
+  readonly tag: string;
+  readonly argv: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  readonly cwd: string;
+  /** stdout and stderr go here (truncated at start). */
+  readonly log_file: string;
+  /** Subject to the lease: the keeper freezes and kills it when the lease has run out. */
+  readonly protected: boolean;
+  /** It may send its listening sockets to the keeper: the next one of its name is given them, as `--fd N=PATH`. */
+  readonly holds_sockets?: boolean;
+  /** It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one could not find it. */
+  readonly untied?: boolean;
+}
+
+export interface KeptProcess {
+  readonly name: string;
+  readonly tag: string;
+  readonly pid: number;
+  readonly protected: boolean;
+  readonly frozen: boolean;
+  /** Frozen as it was, until it is let go by name. Absent: no, or a keeper that never does so. */
+  readonly held?: boolean;
+}
