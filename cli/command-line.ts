@@ -7,6 +7,7 @@ import { ApiCallError } from '../src/node/api/api-client.ts';
 import { version } from '../src/node/host/version.ts';
 import { expectCommand } from './runtime/asked-command.ts';
 import { adviceOfCode, CliError, exit_status, exitOfCode } from './runtime/exit-status.ts';
+import { help_layout } from './runtime/help.ts';
 import type { Action, Register, Wrap } from './runtime/register.ts';
 import { type GlobalOptions, Session } from './runtime/session.ts';
 import { escaping, type Terminal } from './runtime/terminal.ts';
@@ -169,32 +170,25 @@ export function firstWord(argv: readonly string[]): string | null {
 
 /** A program with the global options and no commands. */
 export function createProgram(terminal: Terminal): Command {
-  return (
-    new Command('skein')
-      .description('Manages virtual machines on any number of hosts, without a master.')
-      .option(
-        '--socket <path>',
-        'the agent’s socket (default: SKEIN_SOCKET, /run/skein/api.sock, or the lab’s here)',
-      )
-      .option('-N, --on <node>', 'ask this node of the lab')
-      .option('--json', 'print JSON')
-      .helpCommand(false)
-      .showHelpAfterError(false)
-      // Lists of commands stay readable on 80 columns: what a command takes is in its own help.
-      .configureHelp({
-        showGlobalOptions: true,
-        minWidthToWrap: 20,
-        subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|'),
-      })
-      .exitOverride()
-      .configureOutput({
-        writeOut: (text) => terminal.out(text),
-        writeErr: (text) => terminal.err(text),
-        outputError: () => undefined,
-        getOutHelpWidth: () => terminal.columns,
-        getErrHelpWidth: () => terminal.columns,
-      })
-  );
+  return new Command('skein')
+    .description('Manages virtual machines on any number of hosts, without a master.')
+    .option(
+      '--socket <path>',
+      'the agent’s socket (default: SKEIN_SOCKET, /run/skein/api.sock, or the lab’s here)',
+    )
+    .option('-N, --on <node>', 'ask this node of the lab')
+    .option('--json', 'print JSON')
+    .helpCommand(false)
+    .showHelpAfterError(false)
+    .configureHelp(help_layout)
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => terminal.out(text),
+      writeErr: (text) => terminal.err(text),
+      outputError: () => undefined,
+      getOutHelpWidth: () => terminal.columns,
+      getErrHelpWidth: () => terminal.columns,
+    });
 }
 
 /** Registers the groups named, all others as names only. `all` for completion. */

@@ -2,6 +2,7 @@
 import type { Finding, HostCheckSettings } from '../../src/drivers/host/host-check.ts';
 import { ApiCallError } from '../../src/node/api/api-client.ts';
 import { default_host_settings } from '../../src/node/api/api-types.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -77,14 +78,11 @@ async function check(session: Session, options: CheckOptions): Promise<ExitStatu
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('host')
-    .description('this host, with or without a cluster')
-    .command('check')
+  const host = program.command('host').description('check this host, with or without a cluster');
+  addExamples(host.command('check'), 'skein host check --bridge vmbr0')
     .description('check whether this host is ready to run guests, and show how to fix what is missing')
     .option('--bridge <name>', 'the bridge for guests (default: the cluster’s, or br0)')
     .option('--file-storage-dir <dir>', 'for file and mirror disks (default: the cluster’s)')
     .option('--shared-file-storage-dir <dir>', 'for sharedfile disks (default: the cluster’s)')
-    .addHelpText('after', '\nExample:\n  skein host check --bridge vmbr0')
     .action(wrap(check));
 };

@@ -1,0 +1,64 @@
+/** The layout of `--help`: required options first, examples last, and no line wider than the terminal. */
+import { type Command, Help, type HelpConfiguration } from 'commander';
+import { type Example, examplesOf, shellWords } from './examples.ts';
+
+/** A longer option has its description on the next line, so that it does not squeeze all other descriptions. */
+const max_term_width = 28;
+const default_width = 80;
+
+/** Breaks a command line with backslashes, but never between an option and its value. */
+function wrapCommandLine(line: string, width: number): readonly string[] {
+  const parts: string[] = [];
+  for (const word of shellWords(line)) {
+    const is_value = /^-\S+$/.test(parts.at(-1) ?? '') && !word.startsWith('-');
+    parts.push(is_value ? `${parts.pop()} ${word}` : word);
+  }
+  const lines: string[] = [];
+  let current = ' ';
+  for (const [at, part] of parts.entries()) {
+    const longer = `${current} ${part}`;
+    const reserved = at === parts.length - 1 ? 0 : ' \\'.length;
+    if (at > 0 && longer.length + reserved > width) {
+      lines.push(`${current} \\`);
+      current = `    ${part}`;
+    } else current = longer;
+  }
+  return [...lines, current];
+}
+
+function exampleLines({ line, note }: Example, helper: Help): readonly string[] {
+  const width = helper.helpWidth ?? default_width;
+  const comment = note === undefined ? [] : helper.boxWrap(note, width - '  # '.length).split('\n');
+  return [...comment.map((text) => `  # ${text}`), ...wrapCommandLine(line, width)];
+}
+
+function programName(command: Command): string {
+  return command.parent ? programName(command.parent) : command.name();
+}
+
+export const help_layout: HelpConfiguration = {
+  showGlobalOptions: true,
+  minWidthToWrap: 20,
+  // What a command takes is in its own help, which keeps lists of commands narrow.
+  subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|'),
+  padWidth: (command, helper) => Math.min(Help.prototype.padWidth(command, helper), max_term_width),
+  formatItem(term, term_width, description, helper) {
+    const format = (shown: string): string =>
+      Help.prototype.formatItem.call(helper, shown, term_width, description, helper);
+    return term.length > term_width && description !== '' ? `  ${term}\n${format('')}` : format(term);
+  },
+  groupItems(all, visible, headingOf) {
+    const required = visible.filter((item) => 'mandatory' in item && item.mandatory);
+    const others = visible.filter((item) => !required.includes(item));
+    return new Map([['Required options:', required], ...Help.prototype.groupItems(all, others, headingOf)]);
+  },
+  formatHelp(command, helper) {
+    const text = Help.prototype.formatHelp.call(helper, command, helper);
+    // The `gnt-*` programs share these commands, but the examples are written for `skein`.
+    const examples = programName(command) === 'skein' ? examplesOf(command) : [];
+    if (examples.length === 0) return text;
+    return [text, 'Examples:', ...examples.flatMap((example) => exampleLines(example, helper)), ''].join(
+      '\n',
+    );
+  },
+};
