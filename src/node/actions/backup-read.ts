@@ -2,7 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { BackupDriver } from '../../drivers/backup/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
-import type { NodeVerbs } from '../../ops/types.ts';
+import type { NodeVerbs } from '../../ops/node-verbs.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { catchUpToJudge, type ReadAsk, readRange } from './disk-copy.ts';

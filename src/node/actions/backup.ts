@@ -4,7 +4,7 @@ import { unfitSource } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
 import { addressesOf } from '../../config/pool.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
-import type { InstanceBackup } from '../../ops/types.ts';
+import type { InstanceBackup } from '../../ops/node-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';
 import { backup_read_method, readBackup } from './backup-read.ts';

@@ -3,7 +3,7 @@
  * of the two go (docs/disk-templates.md).
  */
 import type { Instance } from '../../config/model.ts';
-import type { PlacedDisk } from '../../ops/types.ts';
+import type { PlacedDisk } from '../../ops/node-verbs.ts';
 import { storageOf } from '../host/drivers.ts';
 import { removeDisk } from './disk.ts';
 import { needNoGuest } from './instance.ts';

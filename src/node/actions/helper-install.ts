@@ -4,8 +4,8 @@
  */
 import { fillPrivateOsParams } from '../../config/params.ts';
 import type { HelperRun, Installation } from '../../drivers/os/types.ts';
+import type { NodeVerbs } from '../../ops/node-verbs.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
-import type { NodeVerbs } from '../../ops/types.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { bootInstance, needNoGuest, osRunOf, ownDisks } from './instance.ts';
 import { type ActionContext, type ActionWorld, instanceOf } from './types.ts';

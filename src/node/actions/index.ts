@@ -12,7 +12,8 @@
  */
 import { cluster_key, stepKey } from '../../config/keys.ts';
 import { DriverError } from '../../drivers/types.ts';
-import type { Progress, StepKey, VerbName } from '../../ops/types.ts';
+import type { VerbName } from '../../ops/node-verbs.ts';
+import type { Progress, StepKey } from '../../ops/types.ts';
 import { describeBackup, removeBackup, restoreBackup, writeBackup } from './backup.ts';
 import { awaitCertificate, checkCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';

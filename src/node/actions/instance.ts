@@ -11,7 +11,7 @@ import type { GuestDisk, Helper, HypervisorDriver } from '../../drivers/hypervis
 import type { OsRun } from '../../drivers/os/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { disksOf, secondariesOf } from '../../ops/hooks/hook-environment.ts';
-import type { NodeVerbs, PlacedDisk } from '../../ops/types.ts';
+import type { NodeVerbs, PlacedDisk } from '../../ops/node-verbs.ts';
 import { diskSpecs, guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { recordEven } from '../mirror/even.ts';

@@ -4,8 +4,8 @@ import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts'
 import type { NicLink } from '../../drivers/network/types.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
 import { DriverError } from '../../drivers/types.ts';
+import type { NodeVerifyReport } from '../../ops/node-verbs.ts';
 import { clusterOf, needGroup, needNode } from '../../ops/opcodes/common/lookup.ts';
-import type { NodeVerifyReport } from '../../ops/types.ts';
 import type { ActionWorld } from './types.ts';
 
 /** @throws DriverError when a NIC cannot be connected here */

@@ -2,7 +2,7 @@
 import { basename } from 'node:path';
 import { storageDirsOf } from '../../config/storage-dirs.ts';
 import { probe_file_prefix } from '../../drivers/health/types.ts';
-import type { NodeVerifyReport, StorageReport } from '../../ops/types.ts';
+import type { NodeVerifyReport, StorageReport } from '../../ops/node-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';

@@ -2,7 +2,9 @@
  * The acts that run on this node now, by step key: several callers may wait for one, each sees its progress, and an
  * act can be told to end. It never ends an act because a caller went away.
  */
-import type { Progress, StepKey, VerbName } from '../../ops/types.ts';
+
+import type { VerbName } from '../../ops/node-verbs.ts';
+import type { Progress, StepKey } from '../../ops/types.ts';
 import type { Outcome } from './journal.ts';
 import type { ActionContext } from './types.ts';
 

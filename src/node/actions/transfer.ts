@@ -16,7 +16,7 @@ import {
   signTarget,
 } from '../../drivers/transfer/domain-secret.ts';
 import type { TransferDisk, TransferOptions } from '../../drivers/transfer/types.ts';
-import type { ExportTarget } from '../../ops/types.ts';
+import type { ExportTarget } from '../../ops/node-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';
 import { withFencedStorage } from './fence-program.ts';

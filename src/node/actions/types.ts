@@ -4,7 +4,8 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
-import type { CertificateReport, NodeVerbs, Progress, VerbName } from '../../ops/types.ts';
+import type { CertificateReport, NodeVerbs, VerbName } from '../../ops/node-verbs.ts';
+import type { Progress } from '../../ops/types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Measures } from '../host/host.ts';

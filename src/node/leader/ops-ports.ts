@@ -6,15 +6,9 @@ import { encodeCommand } from '../../config/codec.ts';
 import type { ApplyResult, Command } from '../../config/commands.ts';
 import type { Evidence } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
+import type { VerbName } from '../../ops/node-verbs.ts';
 import { createPlacementDesk, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
-import {
-  type LiveNode,
-  NodeCallError,
-  type OpsPorts,
-  type Progress,
-  type StepKey,
-  type VerbName,
-} from '../../ops/types.ts';
+import { type LiveNode, NodeCallError, type OpsPorts, type Progress, type StepKey } from '../../ops/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { answerJob } from '../query/for-jobs.ts';

@@ -3,7 +3,7 @@
  * server may still have the port), and neither is a reason for the agent not to do its work.
  */
 import { join } from 'node:path';
-import type { CertificateReport } from '../../ops/types.ts';
+import type { CertificateReport } from '../../ops/node-verbs.ts';
 import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { readState } from '../api/read-state.ts';

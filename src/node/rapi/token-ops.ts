@@ -1,7 +1,8 @@
 /**
- * Which opcodes a token may submit. What is not in the table here, be it an opcode or a parameter, needs `cluster:modify`:
- * parameters reach other objects (`instance_uuid`, `src_path`) and the hosts themselves (`hvparams`, `ndparams`). Pure.
+ * Which opcodes a token may submit. An opcode or parameter that the opcode's `rights` do not cover needs
+ * `cluster:modify`. Pure.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
 import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
@@ -12,6 +13,7 @@ import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
 import { disk_changes } from '../../ops/opcodes/instance/instance-devices.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
 import { paramsOf } from '../../ops/params.ts';
+import type { OpRights } from '../../ops/types.ts';
 import { HttpError } from './http-error.ts';
 import { isDict, shortened } from './request.ts';
 
@@ -21,55 +23,9 @@ export interface Bearer {
   readonly state: StateView;
 }
 
-type Kind = Exclude<RightKind, 'cluster' | 'job'>;
-type Rule = readonly [kind: Kind, verb: RightVerb, params?: string];
+type Kind = OpRights['kind'];
 
-const os = 'osparams osparams_private osparams_secret force_variant';
-const shape = `disks nics disk_template beparams wait_for_sync ${os}`;
-const checks = 'name_check ip_check';
-const addresses = 'gateway network6 gateway6 mac_prefix add_reserved_ips';
 const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_locking', 'shutdown_timeout'];
-
-const rules: Readonly<Record<string, Rule>> = {
-  OP_INSTANCE_CREATE: [
-    'instance',
-    'create',
-    `${shape} ${checks} mode hypervisor os_type no_install pnode snode group_name start tags forthcoming commit`,
-  ],
-  OP_INSTANCE_REMOVE: ['instance', 'remove'],
-  OP_INSTANCE_STARTUP: ['instance', 'power', 'force no_remember'],
-  OP_INSTANCE_SHUTDOWN: ['instance', 'power', 'timeout no_remember'],
-  OP_INSTANCE_REBOOT: ['instance', 'power', 'reboot_type ignore_secondaries'],
-  OP_INSTANCE_SET_PARAMS: ['instance', 'modify', `${shape} os_name runtime_mem hotplug hotplug_if_possible`],
-  OP_INSTANCE_RENAME: ['instance', 'modify', `new_name ${checks}`],
-  OP_INSTANCE_REINSTALL: ['instance', 'modify', `os_type ${os}`],
-  OP_INSTANCE_GROW_DISK: ['instance', 'modify', 'disk amount absolute wait_for_sync'],
-  OP_INSTANCE_RECREATE_DISKS: ['instance', 'modify', 'disks'],
-  OP_INSTANCE_ACTIVATE_DISKS: ['instance', 'modify', 'ignore_size'],
-  OP_INSTANCE_DEACTIVATE_DISKS: ['instance', 'modify'],
-  OP_INSTANCE_MIGRATE: ['instance', 'move', 'mode live target_node cleanup allow_failover'],
-  OP_INSTANCE_FAILOVER: ['instance', 'move', 'target_node'],
-  OP_INSTANCE_REPLACE_DISKS: ['instance', 'move', 'mode remote_node disks early_release'],
-  OP_BACKUP_PREPARE: ['instance', 'export', 'mode'],
-  OP_BACKUP_EXPORT: [
-    'instance',
-    'export',
-    'mode target_node shutdown long_sleep compress x509_key_name destination_x509_ca',
-  ],
-  OP_BACKUP_REMOVE: ['instance', 'export'],
-  OP_NODE_SET_PARAMS: ['node', 'modify', 'drained offline master_candidate auto_promote'],
-  OP_NODE_POWERCYCLE: ['node', 'power', 'force'],
-  OP_NODE_EVACUATE: ['node', 'move', 'mode remote_node early_release'],
-  OP_NODE_MIGRATE: ['node', 'move', 'mode live target_node'],
-  OP_GROUP_ADD: ['group', 'create', 'alloc_policy ipolicy'],
-  OP_GROUP_SET_PARAMS: ['group', 'modify', 'alloc_policy ipolicy'],
-  OP_GROUP_RENAME: ['group', 'modify', 'new_name'],
-  OP_GROUP_REMOVE: ['group', 'remove'],
-  OP_NETWORK_ADD: ['network', 'create', `network ${addresses} tags`],
-  OP_NETWORK_SET_PARAMS: ['network', 'modify', `${addresses} remove_reserved_ips`],
-  OP_NETWORK_RENAME: ['network', 'modify', 'new_name'],
-  OP_NETWORK_REMOVE: ['network', 'remove'],
-};
 
 /** The refusal that names the right which is lacking. */
 export function lacks({ token }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
@@ -203,11 +159,11 @@ function permitOther(who: Bearer, op: OpInput): OpInput {
 
 /** The opcode as it is to be submitted. @throws HttpError 403 */
 export function permitOp(who: Bearer, op: OpInput): OpInput {
-  const rule = rules[op.OP_ID];
-  if (!rule) return permitOther(who, op);
-  const [kind, verb, params = ''] = rule;
+  const rights = opcodes.get(op.OP_ID)?.rights;
+  if (!rights) return permitOther(who, op);
+  const { kind, verb, params = [] } = rights;
   const key = `${kind}_name`;
-  needParams(who, op, [key, ...params.split(' ')]);
+  needParams(who, op, [key, ...params]);
   needNics(who, op['nics']);
   // Root on a host would read any file or URL for it, into a disk that it can read.
   if (isDict(op['osparams']) && op['osparams'][os_image_param])

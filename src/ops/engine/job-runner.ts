@@ -116,7 +116,7 @@ export function runJob(
     }
     const context = input['dry_run'] === true ? dryContext(run.context) : run.context;
     const result = toPlain(
-      await runHooked(run, context, input, (ctx) => opcode.run(ctx, opcode.parse(input))),
+      await runHooked(opcode.hooks, run, context, input, (ctx) => opcode.run(ctx, opcode.parse(input))),
     );
     if (!run.replayedAll())
       throw new ReplayMismatch(`replay of job ${id} op ${op} ended before the steps that the log has`);

@@ -12,16 +12,15 @@ import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
-import type { Foretold } from '../hooks/hook-subjects.ts';
+import type { Foretold } from '../hooks/hook-spec.ts';
+import type { NodeVerbs, VerbName } from '../node-verbs.ts';
 import {
   NodeCallError,
-  type NodeVerbs,
   type OpContext,
   OpError,
   type Progress,
   type StepKey,
   type StepOptions,
-  type VerbName,
 } from '../types.ts';
 import { argsHash, toPlain } from './args-hash.ts';
 import { CommandRefused, EngineStopped, OpCanceled, opErrorOfRefusal, ReplayMismatch } from './op-result.ts';

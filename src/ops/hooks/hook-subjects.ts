@@ -1,51 +1,16 @@
 /** What an operation with hooks is about, found from its parameters: as it is now, or is planned. */
+
 import type { StateView } from '../../config/api.ts';
-import type { Nic, OpInput, Params } from '../../config/model.ts';
+import type { OpInput } from '../../config/model.ts';
 import { findGroup, findInstance, findNetwork, findNode } from '../opcodes/common/lookup.ts';
-import { networkSetParams } from '../opcodes/network/network-set-params.ts';
-import type { InstanceBackup } from '../types.ts';
 import {
   disksOf,
-  type Environment,
   instanceEnvironment,
-  type KnownDisk,
-  type KnownInstance,
   named,
   networkEnvironment,
   secondariesOf,
 } from './hook-environment.ts';
-
-/** What an opcode has decided by itself before its first act. */
-export interface Foretold {
-  /** uuid of the node where its instance, or the second copy of that, is to be. */
-  readonly target?: string;
-  /** An instance that it is about to make. */
-  readonly instance?: KnownInstance;
-  readonly disks?: readonly KnownDisk[];
-  /** The backup that it is made of: uuid of its node, and paths there. */
-  readonly source?: { readonly node: string; readonly files?: InstanceBackup['files'] } | null;
-  /** What an instance that is modified is to have. */
-  readonly changed?: { readonly beparams: Params | undefined; readonly nics: readonly Nic[] | undefined };
-}
-
-export interface Scene {
-  readonly state: StateView;
-  readonly input: OpInput;
-  /** uuid */
-  readonly leader: string;
-  readonly foretold: Foretold;
-  /** uuid of the object that it is about, once that was found; its name may change on the way. */
-  readonly object: string | null;
-}
-
-/** What an operation is about, as it is in this moment. */
-export interface Subject {
-  readonly uuid: string;
-  readonly name: string;
-  readonly env: Environment;
-  /** uuids of the nodes that have to do with it. */
-  readonly nodes: readonly string[];
-}
+import type { Scene, Subject } from './hook-spec.ts';
 
 export const text = (value: unknown): string | null =>
   typeof value === 'string' && value !== '' ? value : null;
@@ -130,14 +95,6 @@ export function network({ state, input, object }: Scene): Subject | null {
   };
   const env = networkEnvironment(found ?? { ...planned, ...input, name: network_name });
   return { uuid: found?.uuid ?? '', name: network_name, env, nodes: nodes.map(({ uuid }) => uuid) };
-}
-
-/** As Ganeti tells of it: gateways and prefixes as they are to be. */
-export function modifiedNetwork(scene: Scene): Subject | null {
-  const subject = network(scene);
-  const now = scene.state.get('networks', subject?.uuid ?? '');
-  if (subject === null || now === undefined || scene.object !== null) return subject;
-  return { ...subject, env: networkEnvironment({ ...now, ...networkSetParams.parse(scene.input).changes }) };
 }
 
 /** Run on the nodes of the group, which may have none yet of the network's. */

@@ -14,8 +14,7 @@ import { OpError } from '../types.ts';
 import { keepAddresses } from './early-addresses.ts';
 import { gatedContext } from './gated-context.ts';
 import { type Environment, named } from './hook-environment.ts';
-import type { Foretold, Scene, Subject } from './hook-subjects.ts';
-import { type HookSpec, hooks_by_opcode } from './hook-table.ts';
+import type { Foretold, HookSpec, Scene, Subject } from './hook-spec.ts';
 
 export type Phase = 'pre' | 'post';
 
@@ -38,12 +37,12 @@ const recorded_as = 'hooks';
  * @returns its result
  */
 export function runHooked(
+  spec: HookSpec | undefined,
   run: OpRun,
   context: RunContext,
   input: OpInput,
   opcode: (context: RunContext) => Promise<unknown>,
 ): Promise<unknown> {
-  const spec = hooks_by_opcode[input.OP_ID];
   // Those that an earlier leader began with may be gone since.
   const are_recorded = [...run.records.values()].some(({ name }) => name === recorded_as);
   if (spec === undefined || !(are_recorded || hasHooks(run.context.state, spec.hook))) return opcode(context);

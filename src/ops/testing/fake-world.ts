@@ -14,16 +14,9 @@ import { known_levels } from '../../config/levels.ts';
 import type { Cluster, Evidence, Job, Node, NodeGroup, OpInput } from '../../config/model.ts';
 import { createState } from '../../config/state.ts';
 import { type MigrationLimits, postcopy_capability } from '../../drivers/hypervisor/types.ts';
+import type { InstanceBackup, NodeVerbs, VerbName } from '../node-verbs.ts';
 import { createPlacementDesk, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
-import {
-  type InstanceBackup,
-  type LiveNode,
-  NodeCallError,
-  type NodeVerbs,
-  type OpsPorts,
-  type StepKey,
-  type VerbName,
-} from '../types.ts';
+import { type LiveNode, NodeCallError, type OpsPorts, type StepKey } from '../types.ts';
 import { pretendedReport } from './pretended-plan.ts';
 
 /** What happens to one proposal: applied and answered; lost; applied but the answer lost; as if in another's term. */

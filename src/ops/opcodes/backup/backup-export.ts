@@ -5,6 +5,8 @@
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
+import type { ExportTarget } from '../../node-verbs.ts';
 import {
   flag,
   integer,
@@ -18,7 +20,7 @@ import {
   wrongInput,
 } from '../../params.ts';
 import { summary } from '../../summary.ts';
-import { type ExportTarget, type Opcode, OpError } from '../../types.ts';
+import { type Opcode, OpError } from '../../types.ts';
 import {
   findNode,
   type InstanceFacts,
@@ -71,6 +73,33 @@ interface ExportParams extends ExportSource {
 export const backupExport: Opcode<ExportParams> = {
   id: 'OP_BACKUP_EXPORT',
   version: 2,
+  hooks: instanceHooks('instance-export', {
+    env: (scene) => ({
+      ...paramEnv(
+        {
+          EXPORT_MODE: 'mode',
+          EXPORT_DO_SHUTDOWN: 'shutdown',
+          REMOVE_INSTANCE: 'remove_instance',
+          SHUTDOWN_TIMEOUT: 'shutdown_timeout',
+        },
+        { shutdown_timeout: 120, mode: 'local', shutdown: true, remove_instance: false },
+      )(scene),
+      EXPORT_NODE: targetName(scene),
+    }),
+  }),
+  rights: {
+    kind: 'instance',
+    verb: 'export',
+    params: [
+      'mode',
+      'target_node',
+      'shutdown',
+      'long_sleep',
+      'compress',
+      'x509_key_name',
+      'destination_x509_ca',
+    ],
+  },
   parse(input) {
     const { instance_name, instance_uuid, mode, long_sleep, ...others } = parse(input);
     if (long_sleep && !others.shutdown)

@@ -15,6 +15,7 @@ interface PrepareParams {
 export const backupPrepare: Opcode<PrepareParams> = {
   id: 'OP_BACKUP_PREPARE',
   version: 1,
+  rights: { kind: 'instance', verb: 'export', params: ['mode'] },
   parse(input) {
     const { instance_name, instance_uuid, mode } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), mode };

@@ -11,6 +11,7 @@ const parse = parser({ ...instance_ref });
 export const backupRemove: Opcode<string> = {
   id: 'OP_BACKUP_REMOVE',
   version: 1,
+  rights: { kind: 'instance', verb: 'export' },
   parse(input) {
     const { instance_name, instance_uuid } = parse(input);
     return refOf('instance_name', instance_name, instance_uuid);

@@ -4,8 +4,8 @@
  * started again in that case.
  */
 import type { RunContext } from '../../engine/op-context.ts';
+import type { ExportTarget } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
-import type { ExportTarget } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
 import { removeStopped } from '../instance/instance-remove.ts';
 import {

@@ -1,9 +1,10 @@
 /** Which of two clusters has an instance when something fails on its way. Leader deaths are in resume.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { VerbName } from '../../node-verbs.ts';
 import { createFakeWorld, type FakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
-import { NodeCallError, type VerbName } from '../../types.ts';
+import { NodeCallError } from '../../types.ts';
 import { instanceCreate } from '../instance/instance-create.ts';
 
 const sending = {

@@ -1,7 +1,8 @@
 /** Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what they held. */
 import type { RunContext } from '../../engine/op-context.ts';
+import type { InstanceBackup } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
-import { type InstanceBackup, OpError } from '../../types.ts';
+import { OpError } from '../../types.ts';
 import { findNetwork, needNode } from '../common/lookup.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
 

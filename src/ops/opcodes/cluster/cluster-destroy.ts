@@ -2,6 +2,7 @@
 
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { clusterHooks } from '../../hooks/declare-hooks.ts';
 import { parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -12,6 +13,7 @@ const parse = parser({});
 export const clusterDestroy: Opcode<Record<never, never>> = {
   id: 'OP_CLUSTER_DESTROY',
   version: 1,
+  hooks: clusterHooks('cluster-destroy', { pre: 'nobody', ends_cluster: true }),
   parse: (input) => parse(input),
   summary: () => summary('OP_CLUSTER_DESTROY', null),
   locks: () => [{ name: 'cluster', exclusive: true }],

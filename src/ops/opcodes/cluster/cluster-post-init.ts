@@ -1,4 +1,5 @@
 /** Nothing but its hooks, those of `cluster-init`. A founder runs them by itself; this is to have them run again. */
+import { clusterHooks } from '../../hooks/declare-hooks.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -8,6 +9,7 @@ import { cluster_shared } from '../common/lookup.ts';
 export const clusterPostInit: Opcode<unknown> = {
   id: 'OP_CLUSTER_POST_INIT',
   version: 1,
+  hooks: clusterHooks('cluster-init', { pre: 'nobody' }),
   parse: parser({}),
   summary: () => summary('OP_CLUSTER_POST_INIT', null),
   locks: () => [cluster_shared],

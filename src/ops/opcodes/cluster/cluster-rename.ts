@@ -2,8 +2,10 @@
  * Gives the cluster another name, and another master IP if one is given. Ganeti looks the address up under the name;
  * here whoever submits the job does that, since the answer depends on where it is asked.
  */
+
 import { checkIp } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { clusterHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, nullable, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -22,6 +24,7 @@ const inUse = (address: string, how: string): OpError =>
 export const clusterRename: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_RENAME',
   version: 2,
+  hooks: clusterHooks('cluster-rename', { env: paramEnv({ NEW_NAME: 'name' }) }),
   parse(input) {
     const given = parse(input);
     const wrong = given.master_ip === null ? null : checkIp(given.master_ip);

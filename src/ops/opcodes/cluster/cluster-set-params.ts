@@ -9,6 +9,7 @@ import type { Cluster, HaParams, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { checkDirectory } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { clusterHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import {
   flag,
   integer,
@@ -158,6 +159,7 @@ const ha_words: { readonly [key: string]: readonly string[] } = {
 export const clusterSetParams: Opcode<ClusterParams> = {
   id: 'OP_CLUSTER_SET_PARAMS',
   version: 2,
+  hooks: clusterHooks('cluster-modify', { env: paramEnv({ NEW_VG_NAME: 'vg_name' }) }),
   parse(input) {
     const given = parse(input);
     const idle = Object.keys(idle_cluster_params).some((key) => (input[key] ?? null) !== null);

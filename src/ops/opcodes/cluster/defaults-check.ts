@@ -2,8 +2,9 @@
 import type { Cluster, Params } from '../../../config/model.ts';
 import { fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import type { NodeVerbs } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
-import { type NodeVerbs, OpError } from '../../types.ts';
+import { OpError } from '../../types.ts';
 import { clusterOf, isLost } from '../common/lookup.ts';
 
 type Defaults = Pick<Cluster, 'hvparams' | 'os_hvp' | 'nicparams' | 'enabled_hypervisors'>;

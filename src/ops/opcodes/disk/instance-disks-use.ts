@@ -27,6 +27,7 @@ interface ActivateParams {
 export const instanceActivateDisks: Opcode<ActivateParams> = {
   id: 'OP_INSTANCE_ACTIVATE_DISKS',
   version: 2,
+  rights: { kind: 'instance', verb: 'modify', params: ['ignore_size'] },
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parseActivate(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), ...rest };
@@ -71,6 +72,7 @@ interface DeactivateParams {
 export const instanceDeactivateDisks: Opcode<DeactivateParams> = {
   id: 'OP_INSTANCE_DEACTIVATE_DISKS',
   version: 1,
+  rights: { kind: 'instance', verb: 'modify' },
   parse(input) {
     const { instance_name, instance_uuid, force } = parseDeactivate(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), force };

@@ -2,8 +2,10 @@
  * Makes a disk larger, whether its guest runs or not. The log says so first; then each host that has a copy makes it as
  * large, the owner's last, and a guest that runs is told. Who dies halfway does that when the disk is used next.
  */
+
 import { dirname } from 'node:path';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
@@ -44,6 +46,8 @@ interface GrowParams {
 export const instanceGrowDisk: Opcode<GrowParams> = {
   id: 'OP_INSTANCE_GROW_DISK',
   version: 2,
+  hooks: instanceHooks('disk-grow', { env: paramEnv({ DISK: 'disk', AMOUNT: 'amount' }) }),
+  rights: { kind: 'instance', verb: 'modify', params: ['disk', 'amount', 'absolute', 'wait_for_sync'] },
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parse(input);
     if (!rest.absolute && rest.amount === 0)

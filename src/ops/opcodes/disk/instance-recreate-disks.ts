@@ -2,8 +2,10 @@
  * Makes disks anew that are gone from the instance's node, empty: what was on them is lost. One that is there is never
  * touched. Where the node is gone with them, and its data given up, they are made on another, and the instance is that one's.
  */
+
 import { isDataLost } from '../../../config/ha/protected.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { listOf, name, nullable, optional, type Param, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -53,6 +55,8 @@ interface RecreateParams {
 export const instanceRecreateDisks: Opcode<RecreateParams> = {
   id: 'OP_INSTANCE_RECREATE_DISKS',
   version: 1,
+  hooks: instanceHooks('instance-recreate-disks'),
+  rights: { kind: 'instance', verb: 'modify', params: ['disks'] },
   parse(input) {
     const { instance_name, instance_uuid, disks, iallocator, ...named } = parse(input);
     const nodes = named.node_uuids?.length ? named.node_uuids : named.nodes;

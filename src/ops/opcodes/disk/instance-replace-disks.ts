@@ -5,6 +5,7 @@
 
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator, needUsableNode, pickSecond, secondWarning } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -62,6 +63,14 @@ interface Plan {
 export const instanceReplaceDisks: Opcode<ReplaceParams> = {
   id: 'OP_INSTANCE_REPLACE_DISKS',
   version: 2,
+  hooks: instanceHooks('mirrors-replace', {
+    env: (scene, { env }) => ({
+      MODE: String(scene.input['mode'] ?? ''),
+      NEW_SECONDARY: targetName(scene, 'remote_node'),
+      OLD_SECONDARY: env['INSTANCE_SECONDARIES'] ?? '',
+    }),
+  }),
+  rights: { kind: 'instance', verb: 'move', params: ['mode', 'remote_node', 'disks', 'early_release'] },
   parse(input) {
     const {
       instance_name,

@@ -3,6 +3,7 @@
 import type { NodeGroup, Params } from '../../../config/model.ts';
 import { checkNewName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { groupHooks } from '../../hooks/declare-hooks.ts';
 import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -32,6 +33,8 @@ interface NewGroup extends StateChange {
 export const groupAdd: Opcode<NewGroup> = {
   id: 'OP_GROUP_ADD',
   version: 1,
+  hooks: groupHooks('group-add'),
+  rights: { kind: 'group', verb: 'create', params: ['alloc_policy', 'ipolicy'] },
   parse(input) {
     const given = parse(input);
     const wrong = checkNewName(given.group_name);

@@ -3,9 +3,11 @@
  * its turn comes: it then sees the room that those before it took. One that cannot go does not keep the others.
  * The job ends well only if nothing is left, not even a second copy.
  */
+
 import type { StateView } from '../../../config/api.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { groupHooks, targetGroupsEnv } from '../../hooks/declare-hooks.ts';
 import { flag, listOf, name, nullable, optional, parser } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -27,6 +29,11 @@ type EvacuateParams = ReturnType<typeof parse>;
 export const groupEvacuate: Opcode<EvacuateParams> = {
   id: 'OP_GROUP_EVACUATE',
   version: 1,
+  hooks: groupHooks('group-evacuate', {
+    pre: 'leader-and-nodes',
+    post: 'leader-and-nodes',
+    env: targetGroupsEnv,
+  }),
   waits_for_jobs: true,
   parse,
   summary: (given) => summary('OP_GROUP_EVACUATE', given.group_name),

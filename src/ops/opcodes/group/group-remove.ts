@@ -1,6 +1,7 @@
 /** Removes a node group that has no nodes, and is not the last. */
 
 import type { RunContext } from '../../engine/op-context.ts';
+import { groupHooks } from '../../hooks/declare-hooks.ts';
 import { name, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -11,6 +12,8 @@ const parse = parser({ group_name: name });
 export const groupRemove: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_GROUP_REMOVE',
   version: 1,
+  hooks: groupHooks('group-remove'),
+  rights: { kind: 'group', verb: 'remove' },
   parse,
   summary: (given) => summary('OP_GROUP_REMOVE', given.group_name),
   locks: (given, state) => [

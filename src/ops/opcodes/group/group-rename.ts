@@ -2,6 +2,7 @@
 
 import { checkNewName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { groupHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -12,6 +13,12 @@ const parse = parser({ group_name: name, new_name: name });
 export const groupRename: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_GROUP_RENAME',
   version: 1,
+  hooks: groupHooks('group-rename', {
+    pre: 'leader-and-nodes',
+    post: 'leader-and-nodes',
+    env: paramEnv({ OLD_NAME: 'group_name', NEW_NAME: 'new_name' }),
+  }),
+  rights: { kind: 'group', verb: 'modify', params: ['new_name'] },
   parse(input) {
     const given = parse(input);
     const wrong = checkNewName(given.new_name);

@@ -3,6 +3,7 @@
 import type { Command } from '../../../config/commands.ts';
 import type { NodeGroup, Params } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { groupHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from '../../params.ts';
 import { newViolators, violators } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
@@ -41,6 +42,8 @@ type Changes = Extract<Command, { type: 'group-set' }>['changes'];
 export const groupSetParams: Opcode<GroupParams> = {
   id: 'OP_GROUP_SET_PARAMS',
   version: 1,
+  hooks: groupHooks('group-modify', { env: paramEnv({ NEW_ALLOC_POLICY: 'alloc_policy' }) }),
+  rights: { kind: 'group', verb: 'modify', params: ['alloc_policy', 'ipolicy'] },
   parse(input) {
     const { group_name, alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state } = parse(input);
     if ([alloc_policy, ipolicy, ndparams, diskparams, hv_state, disk_state].every((given) => given === null))

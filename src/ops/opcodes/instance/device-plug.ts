@@ -6,7 +6,8 @@
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { type NodeVerbs, OpError } from '../../types.ts';
+import type { NodeVerbs } from '../../node-verbs.ts';
+import { OpError } from '../../types.ts';
 import { clusterOf, factsOfAny, type InstanceFacts } from '../common/lookup.ts';
 import { type DeviceChange, gives, takes } from './device-changes.ts';
 

@@ -9,9 +9,10 @@ import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '../../../config/params.ts';
 import { addressesOf, isWish } from '../../../config/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import type { InstanceBackup } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { admitReserved, needUsableNode } from '../../planning/pick-node.ts';
-import { type InstanceBackup, OpError } from '../../types.ts';
+import { OpError } from '../../types.ts';
 import { disksOf } from '../backup/instance-import.ts';
 import {
   clusterOf,

@@ -10,6 +10,7 @@ import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/param
 import { checkInstanceName, checkTag } from '../../../config/validate.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { backupEnv, instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import {
   flag,
@@ -201,6 +202,37 @@ export interface Plan {
 export const instanceCreate: Opcode<CreateParams> = {
   id: 'OP_INSTANCE_CREATE',
   version: 2,
+  hooks: instanceHooks('instance-add', {
+    env: (scene) => ({ ...paramEnv({ ADD_MODE: 'mode' })(scene), ...backupEnv(scene) }),
+  }),
+  rights: {
+    kind: 'instance',
+    verb: 'create',
+    params: [
+      'disks',
+      'nics',
+      'disk_template',
+      'beparams',
+      'wait_for_sync',
+      'osparams',
+      'osparams_private',
+      'osparams_secret',
+      'force_variant',
+      'name_check',
+      'ip_check',
+      'mode',
+      'hypervisor',
+      'os_type',
+      'no_install',
+      'pnode',
+      'snode',
+      'group_name',
+      'start',
+      'tags',
+      'forthcoming',
+      'commit',
+    ],
+  },
   parse(input) {
     const { instance_name, pnode, pnode_uuid, snode, snode_uuid, ...others } = parse(input);
     const { source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout, ...most } =

@@ -14,8 +14,9 @@ import { addressesOf } from '../../../config/pool.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
+import type { PlacedDisk } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
-import { OpError, type PlacedDisk } from '../../types.ts';
+import { OpError } from '../../types.ts';
 import {
   clusterOf,
   factsOfAny,

@@ -4,6 +4,7 @@
  */
 
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -28,6 +29,17 @@ interface RebootParams {
 export const instanceReboot: Opcode<RebootParams> = {
   id: 'OP_INSTANCE_REBOOT',
   version: 3,
+  hooks: instanceHooks('instance-reboot', {
+    env: paramEnv(
+      {
+        IGNORE_SECONDARIES: 'ignore_secondaries',
+        REBOOT_TYPE: 'reboot_type',
+        SHUTDOWN_TIMEOUT: 'shutdown_timeout',
+      },
+      { shutdown_timeout: 120, ignore_secondaries: false },
+    ),
+  }),
+  rights: { kind: 'instance', verb: 'power', params: ['reboot_type', 'ignore_secondaries'] },
   parse(input) {
     const { instance_name, instance_uuid, shutdown_timeout, reboot_type } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), shutdown_timeout, reboot_type };

@@ -2,7 +2,9 @@
  * Writes the image of a stopped instance and runs the create script of its OS definition: what was on its disks is lost. The
  * parameters given are for this installation only; those of the instance stay as they are.
  */
+
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -41,6 +43,12 @@ interface ReinstallParams {
 export const instanceReinstall: Opcode<ReinstallParams> = {
   id: 'OP_INSTANCE_REINSTALL',
   version: 2,
+  hooks: instanceHooks('instance-reinstall'),
+  rights: {
+    kind: 'instance',
+    verb: 'modify',
+    params: ['os_type', 'osparams', 'osparams_private', 'osparams_secret', 'force_variant'],
+  },
   parse(input) {
     const { instance_name, instance_uuid, os_type, force_variant, osparams, ...hidden } = parse(input);
     const instance = refOf('instance_name', instance_name, instance_uuid);

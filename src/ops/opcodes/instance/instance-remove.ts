@@ -5,6 +5,7 @@
 
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -27,6 +28,11 @@ interface RemoveParams {
 export const instanceRemove: Opcode<RemoveParams> = {
   id: 'OP_INSTANCE_REMOVE',
   version: 2,
+  hooks: instanceHooks('instance-remove', {
+    pre: 'leader',
+    env: paramEnv({ SHUTDOWN_TIMEOUT: 'shutdown_timeout' }, { shutdown_timeout: 120 }),
+  }),
+  rights: { kind: 'instance', verb: 'remove' },
   parse(input) {
     const { instance_name, instance_uuid, shutdown_timeout, ignore_failures } = parse(input);
     return {

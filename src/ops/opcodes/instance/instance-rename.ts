@@ -2,8 +2,10 @@
  * Gives a stopped instance another name. Its disks stay where they are, in a directory that has the former name: nothing is
  * moved that could get lost, and the change is one entry of the log.
  */
+
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -25,6 +27,8 @@ interface RenameParams extends NameChecks {
 export const instanceRename: Opcode<RenameParams> = {
   id: 'OP_INSTANCE_RENAME',
   version: 1,
+  hooks: instanceHooks('instance-rename', { env: paramEnv({ INSTANCE_NEW_NAME: 'new_name' }) }),
+  rights: { kind: 'instance', verb: 'modify', params: ['new_name', 'name_check', 'ip_check'] },
   parse(input) {
     const { instance_name, instance_uuid, new_name, ...checks } = parse(input);
     const wrong = checkInstanceName(new_name);

@@ -7,6 +7,9 @@ import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { redactedParams } from '../../../config/secrets.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks } from '../../hooks/declare-hooks.ts';
+import { modifiedInstance } from '../../hooks/hook-subjects.ts';
+import type { NodeVerbs } from '../../node-verbs.ts';
 import {
   flag,
   idle,
@@ -22,7 +25,7 @@ import {
 import { admitGrowth, admitReservation, built_in_allocator } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
-import { type NodeVerbs, type Opcode, OpError } from '../../types.ts';
+import { type Opcode, OpError } from '../../types.ts';
 import { file_driver } from '../common/ignored-params.ts';
 import {
   chosenLocks,
@@ -124,6 +127,35 @@ type Changes = Extract<Command, { type: 'instance-set' }>['changes'];
 export const instanceSetParams: Opcode<SetParams> = {
   id: 'OP_INSTANCE_SET_PARAMS',
   version: 4,
+  hooks: instanceHooks('instance-modify', {
+    subject: modifiedInstance,
+    env({ input }) {
+      const { disk_template, runtime_mem } = input;
+      if (typeof runtime_mem === 'number') return { RUNTIME_MEMORY: String(runtime_mem) };
+      return typeof disk_template === 'string' && disk_template !== ''
+        ? { NEW_DISK_TEMPLATE: disk_template }
+        : {};
+    },
+  }),
+  rights: {
+    kind: 'instance',
+    verb: 'modify',
+    params: [
+      'disks',
+      'nics',
+      'disk_template',
+      'beparams',
+      'wait_for_sync',
+      'osparams',
+      'osparams_private',
+      'osparams_secret',
+      'force_variant',
+      'os_name',
+      'runtime_mem',
+      'hotplug',
+      'hotplug_if_possible',
+    ],
+  },
   parse(input) {
     const { instance_name, instance_uuid, osparams, osparams_private, ...others } = parse(input);
     osImageIn(mergeParams({}, osparams ?? {}), osparams_private);

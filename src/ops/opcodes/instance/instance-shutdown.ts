@@ -5,6 +5,7 @@
 
 import type { Evidence } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, nullable, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -35,6 +36,8 @@ interface ShutdownParams {
 export const instanceShutdown: Opcode<ShutdownParams> = {
   id: 'OP_INSTANCE_SHUTDOWN',
   version: 2,
+  hooks: instanceHooks('instance-stop', { env: paramEnv({ TIMEOUT: 'timeout' }, { timeout: 120 }) }),
+  rights: { kind: 'instance', verb: 'power', params: ['timeout', 'no_remember'] },
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), ...rest };

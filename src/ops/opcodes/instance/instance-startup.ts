@@ -3,6 +3,7 @@
 import type { Params } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, params, parser, wrongInput } from '../../params.ts';
 import { admitStart } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -46,6 +47,8 @@ interface StartupParams {
 export const instanceStartup: Opcode<StartupParams> = {
   id: 'OP_INSTANCE_STARTUP',
   version: 1,
+  hooks: instanceHooks('instance-start', { env: paramEnv({ FORCE: 'force' }, { force: false }) }),
+  rights: { kind: 'instance', verb: 'power', params: ['force', 'no_remember'] },
   parse(input) {
     const { instance_name, instance_uuid, startup_paused, ...rest } = parse(input);
     return {

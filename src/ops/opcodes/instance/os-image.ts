@@ -3,8 +3,8 @@ import type { Params } from '../../../config/model.ts';
 import { checkDirectory } from '../../../config/validate.ts';
 import { os_image_param } from '../../../drivers/os/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import type { NodeVerbs } from '../../node-verbs.ts';
 import { type Param, shorten, wrongInput } from '../../params.ts';
-import type { NodeVerbs } from '../../types.ts';
 
 /** Without a password: whoever may read the configuration reads it. */
 const isUrl = (text: string): boolean => /^https?:\/\/[^\s/@]+(\/\S*)?$/.test(text) && URL.canParse(text);

@@ -2,8 +2,9 @@
 import type { Cluster, Instance } from '../../../config/model.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import type { NodeVerbs } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
-import { type NodeVerbs, OpError } from '../../types.ts';
+import { OpError } from '../../types.ts';
 
 type Asked = NodeVerbs['instance.balloon']['args'];
 

@@ -2,12 +2,14 @@
  * Takes an instance to another node group: chooses a node there, and leaves the way to the job that it makes. Mirrored disks go
  * one copy after the other, while the guest runs.
  */
+
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
 import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, targetGroupsEnv } from '../../hooks/declare-hooks.ts';
 import { flag, listOf, name, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { howItMoves, moveOp } from '../../planning/move-op.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
@@ -43,6 +45,7 @@ interface ChangeGroupParams {
 export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
   id: 'OP_INSTANCE_CHANGE_GROUP',
   version: 1,
+  hooks: instanceHooks('instance-change-group', { pre: 'leader', post: 'leader', env: targetGroupsEnv }),
   parse(input) {
     const { instance_name, instance_uuid, target_groups } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid), target_groups };

@@ -18,6 +18,7 @@ import { outlivesItsHost } from '../../../config/ha/protected.ts';
 import { meta_key } from '../../../config/keys.ts';
 import type { Evidence, Node, Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, moveEnv, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
 import { built_in_allocator, pickCopy, pickTarget } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
@@ -88,6 +89,16 @@ interface Plan {
 export const instanceFailover: Opcode<FailoverParams> = {
   id: 'OP_INSTANCE_FAILOVER',
   version: 3,
+  hooks: instanceHooks('instance-failover', {
+    env: (scene, subject) => ({
+      ...paramEnv(
+        { IGNORE_CONSISTENCY: 'ignore_consistency', SHUTDOWN_TIMEOUT: 'shutdown_timeout' },
+        { shutdown_timeout: 120, ignore_consistency: false },
+      )(scene),
+      ...moveEnv(scene, subject),
+    }),
+  }),
+  rights: { kind: 'instance', verb: 'move', params: ['target_node'] },
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, ...rest } = parse(input);
     return {

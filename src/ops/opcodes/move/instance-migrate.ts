@@ -20,12 +20,15 @@ import type { GuestSpec } from '../../../drivers/hypervisor/types.ts';
 import { type MigrationLimits, postcopy_capability } from '../../../drivers/hypervisor/types.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
+import { named } from '../../hooks/hook-environment.ts';
 import { copyBehind } from '../../maintenance/trouble.ts';
+import type { NodeVerbs, PlacedDisk } from '../../node-verbs.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { canMigrate } from '../../planning/can-migrate.ts';
 import { built_in_allocator, pickTarget, pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
-import { type NodeVerbs, type Opcode, OpError, type PlacedDisk } from '../../types.ts';
+import { type Opcode, OpError } from '../../types.ts';
 import {
   chosenLocks,
   clusterOf,
@@ -112,6 +115,20 @@ interface Unreported {
 export const instanceMigrate: Opcode<MigrateParams> = {
   id: 'OP_INSTANCE_MIGRATE',
   version: 2,
+  hooks: instanceHooks('instance-migrate', {
+    env: (scene, subject) => ({
+      ...named('', {
+        MIGRATE_LIVE: scene.input['mode'] !== 'non-live' && scene.input['live'] !== false,
+        MIGRATE_CLEANUP: scene.input['cleanup'] ?? false,
+      }),
+      ...moveEnv(scene, subject),
+    }),
+  }),
+  rights: {
+    kind: 'instance',
+    verb: 'move',
+    params: ['mode', 'live', 'target_node', 'cleanup', 'allow_failover'],
+  },
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, live, mode, ...rest } = parse(input);
     if (live !== null && mode !== null)

@@ -9,6 +9,7 @@
 
 import type { Migration, Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
 import { pickTargetWithDisks } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -58,6 +59,12 @@ interface Plan {
 export const instanceMove: Opcode<MoveParams> = {
   id: 'OP_INSTANCE_MOVE',
   version: 2,
+  hooks: instanceHooks('instance-move', {
+    env: (scene) => ({
+      ...paramEnv({ SHUTDOWN_TIMEOUT: 'shutdown_timeout' }, { shutdown_timeout: 120 })(scene),
+      TARGET_NODE: targetName(scene),
+    }),
+  }),
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, ...rest } = parse(input);
     return {

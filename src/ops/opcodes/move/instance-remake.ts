@@ -10,6 +10,7 @@ import type { Evidence, Instance, Owner, Params } from '../../../config/model.ts
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
 import { flag, optional, parser } from '../../params.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -54,6 +55,7 @@ export interface NewPlace {
 export const instanceRemake: Opcode<{ readonly instance: string }> = {
   id: 'OP_INSTANCE_REMAKE',
   version: 2,
+  hooks: instanceHooks('instance-failover', { env: moveEnv }),
   parse(input) {
     const { instance_name, instance_uuid } = parse(input);
     return { instance: refOf('instance_name', instance_name, instance_uuid) };

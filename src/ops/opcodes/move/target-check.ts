@@ -5,8 +5,9 @@
 import type { StateView } from '../../../config/api.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import type { NodeVerbs } from '../../node-verbs.ts';
 import { replanStep } from '../../planning/choices.ts';
-import { type NodeVerbs, OpError } from '../../types.ts';
+import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
 
 export interface Target {

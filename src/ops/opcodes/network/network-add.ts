@@ -6,6 +6,7 @@ import { limits } from '../../../config/limits.ts';
 import { checkNetwork, checkRanges, isInNetwork } from '../../../config/pool.ts';
 import { checkTag } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { networkHooks } from '../../hooks/declare-hooks.ts';
 import { flag, listOf, name, nullable, optional, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -35,6 +36,12 @@ interface AddNetwork {
 export const networkAdd: Opcode<AddNetwork> = {
   id: 'OP_NETWORK_ADD',
   version: 1,
+  hooks: networkHooks('network-add'),
+  rights: {
+    kind: 'network',
+    verb: 'create',
+    params: ['network', 'gateway', 'network6', 'gateway6', 'mac_prefix', 'add_reserved_ips', 'tags'],
+  },
   parse(input) {
     const { network_name, conflicts_check, add_reserved_ips, mac_prefix, ...given } = parse(input);
     const reserved = add_reserved_ips ?? [];

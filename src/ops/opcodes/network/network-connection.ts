@@ -5,6 +5,8 @@ import type { StateView } from '../../../config/api.ts';
 import type { LockRequest, Network, NodeGroup } from '../../../config/model.ts';
 import { addressesOf, isInNetwork, prefixesOf } from '../../../config/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { networkHooks, paramEnv } from '../../hooks/declare-hooks.ts';
+import { connection } from '../../hooks/hook-subjects.ts';
 import { flag, name, oneOf, optional, parser, text } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -41,6 +43,19 @@ function locks({ group_name, network_name }: Both, state: StateView): readonly L
 export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
   id: 'OP_NETWORK_CONNECT',
   version: 1,
+  hooks: networkHooks('network-connect', {
+    subject: connection,
+    pre: 'nodes',
+    post: 'nodes',
+    env: paramEnv(
+      {
+        GROUP_NETWORK_MODE: 'network_mode',
+        GROUP_NETWORK_LINK: 'network_link',
+        GROUP_NETWORK_VLAN: 'network_vlan',
+      },
+      { network_vlan: '' },
+    ),
+  }),
   parse(input) {
     const given = parseConnect(input);
     checkVlan(given.network_vlan);
@@ -68,6 +83,7 @@ export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
 export const networkDisconnect: Opcode<Both> = {
   id: 'OP_NETWORK_DISCONNECT',
   version: 1,
+  hooks: networkHooks('network-disconnect', { subject: connection, pre: 'nodes', post: 'nodes' }),
   parse: parseDisconnect,
   summary: ({ network_name }) => summary('OP_NETWORK_DISCONNECT', network_name),
   locks,

@@ -1,6 +1,7 @@
 /** Removes a network that no node group is connected to. */
 
 import type { RunContext } from '../../engine/op-context.ts';
+import { networkHooks } from '../../hooks/declare-hooks.ts';
 import { flag, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -11,6 +12,8 @@ const parse = parser({ network_name: name, force: { ...optional(flag, false), un
 export const networkRemove: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_NETWORK_REMOVE',
   version: 1,
+  hooks: networkHooks('network-remove'),
+  rights: { kind: 'network', verb: 'remove' },
   parse,
   summary: ({ network_name }) => summary('OP_NETWORK_REMOVE', network_name),
   locks: ({ network_name }, state) => [cluster_shared, networkLock(state, network_name, true)],

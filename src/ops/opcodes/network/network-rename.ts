@@ -1,6 +1,7 @@
 /** Gives a network another name. */
 
 import type { RunContext } from '../../engine/op-context.ts';
+import { networkHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { name, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -12,6 +13,12 @@ const parse = parser({ network_name: name, new_name: name });
 export const networkRename: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_NETWORK_RENAME',
   version: 1,
+  hooks: networkHooks('network-rename', {
+    pre: 'leader-and-nodes',
+    post: 'leader-and-nodes',
+    env: paramEnv({ OLD_NAME: 'network_name', NEW_NAME: 'new_name' }),
+  }),
+  rights: { kind: 'network', verb: 'modify', params: ['new_name'] },
   parse(input) {
     const given = parse(input);
     const wrong = checkNetworkName(given.new_name);

@@ -6,6 +6,10 @@ import { limits } from '../../../config/limits.ts';
 import type { Network } from '../../../config/model.ts';
 import { changedReserved, checkNetwork, checkRanges } from '../../../config/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { networkHooks } from '../../hooks/declare-hooks.ts';
+import { networkEnvironment } from '../../hooks/hook-environment.ts';
+import type { Scene, Subject } from '../../hooks/hook-spec.ts';
+import { network as hookedNetwork } from '../../hooks/hook-subjects.ts';
 import { listOf, name, nullable, parser, text, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
@@ -35,6 +39,12 @@ interface SetNetwork {
 export const networkSetParams: Opcode<SetNetwork> = {
   id: 'OP_NETWORK_SET_PARAMS',
   version: 1,
+  hooks: networkHooks('network-modify', { subject: modifiedNetwork }),
+  rights: {
+    kind: 'network',
+    verb: 'modify',
+    params: ['gateway', 'network6', 'gateway6', 'mac_prefix', 'add_reserved_ips', 'remove_reserved_ips'],
+  },
   parse(input) {
     const { network_name, add_reserved_ips, remove_reserved_ips, ...given } = parse(input);
     const changes: Record<string, string | null> = {};
@@ -79,4 +89,12 @@ function withoutEffect(
       .filter((text) => same(changedReserved(reserved, [], [text])))
       .map((text) => `${text} was not reserved`),
   ];
+}
+
+/** As in Ganeti, pre hooks see the new gateways and prefixes. */
+function modifiedNetwork(scene: Scene): Subject | null {
+  const subject = hookedNetwork(scene);
+  const now = scene.state.get('networks', subject?.uuid ?? '');
+  if (subject === null || now === undefined || scene.object !== null) return subject;
+  return { ...subject, env: networkEnvironment({ ...now, ...networkSetParams.parse(scene.input).changes }) };
 }

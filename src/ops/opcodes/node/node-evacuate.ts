@@ -65,6 +65,7 @@ interface Plan {
 export const nodeEvacuate: Opcode<EvacuateParams> = {
   id: evacuate_id,
   version: 2,
+  rights: { kind: 'node', verb: 'move', params: ['mode', 'remote_node', 'early_release'] },
   waits_for_jobs: true,
   parse(input) {
     const { node_name, node_uuid, remote_node, remote_node_uuid, mode, allow_restart, skein_drain } =

@@ -3,9 +3,11 @@
  * Each finds its own node when its turn comes, so that one may find no room that another has taken; `node-evacuate.ts`
  * has one plan for all.
  */
+
 import type { OpInput } from '../../../config/model.ts';
 import { submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { nodeHooks } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
 import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
@@ -34,6 +36,8 @@ interface NodeMigrateParams {
 export const nodeMigrate: Opcode<NodeMigrateParams> = {
   id: 'OP_NODE_MIGRATE',
   version: 1,
+  hooks: nodeHooks('node-migrate', { pre: 'leader', post: 'leader' }),
+  rights: { kind: 'node', verb: 'move', params: ['mode', 'live', 'target_node'] },
   parse(input) {
     const { node_name, node_uuid, target_node, target_node_uuid, ...options } = parse(input);
     const { live, mode } = options;

@@ -22,6 +22,7 @@ interface PowercycleParams {
 export const nodePowercycle: Opcode<PowercycleParams> = {
   id: 'OP_NODE_POWERCYCLE',
   version: 1,
+  rights: { kind: 'node', verb: 'power', params: ['force'] },
   parse(input) {
     const { node_name, node_uuid, force } = parse(input);
     return { node: refOf('node_name', node_name, node_uuid), force };

@@ -8,6 +8,8 @@ import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { consensusOutcome, messageOf } from '../../engine/session.ts';
+import { nodeHooks } from '../../hooks/declare-hooks.ts';
+import { removedNode } from '../../hooks/hook-subjects.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -28,6 +30,7 @@ const member_tries = 8;
 export const nodeRemove: Opcode<{ readonly node: string }> = {
   id: 'OP_NODE_REMOVE',
   version: 1,
+  hooks: nodeHooks('node-remove', { subject: removedNode, pre: 'nodes', post: 'nodes', ends_node: true }),
   parse(input) {
     const { node_name, node_uuid } = parse(input);
     return { node: refOf('node_name', node_name, node_uuid) };

@@ -2,6 +2,7 @@
  * Changes a node's roles and parameters. `offline`, `drained` and `master_candidate` exclude each other; setting one
  * clears the others, as Ganeti does.
  */
+
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { givenUpWith } from '../../../config/ha/recreate.ts';
@@ -9,6 +10,7 @@ import type { Node, Params } from '../../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../../config/params.ts';
 import { checkIp } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import { nodeHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, name, nullable, optional, params, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -56,6 +58,20 @@ type Changes = Extract<Command, { type: 'node-set' }>['changes'];
 export const nodeSetParams: Opcode<NodeParams> = {
   id: 'OP_NODE_SET_PARAMS',
   version: 1,
+  hooks: nodeHooks('node-modify', {
+    env: paramEnv({
+      MASTER_CANDIDATE: 'master_candidate',
+      OFFLINE: 'offline',
+      DRAINED: 'drained',
+      MASTER_CAPABLE: 'master_capable',
+      VM_CAPABLE: 'vm_capable',
+    }),
+  }),
+  rights: {
+    kind: 'node',
+    verb: 'modify',
+    params: ['drained', 'offline', 'master_candidate', 'auto_promote'],
+  },
   parse(input) {
     const { node_name, node_uuid, ...rest } = parse(input);
     const given: NodeParams = {

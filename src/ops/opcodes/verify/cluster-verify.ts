@@ -6,14 +6,17 @@
  * One job does it all. Ganeti's has others do the parts, which are here for whoever submits them: the configuration, and
  * the nodes of a group. Their result is whether all is well.
  */
+
 import type { RunContext } from '../../engine/op-context.ts';
+import { clusterHooks } from '../../hooks/declare-hooks.ts';
+import { verified } from '../../hooks/hook-subjects.ts';
 import { name, nullable, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needGroup } from '../common/lookup.ts';
+import type { Finding } from './finding.ts';
 import { verifyCertificates } from './verify-certificates.ts';
 import {
-  type Finding,
   type NodeReport,
   strandedFinding,
   verifyConfiguration,
@@ -30,6 +33,16 @@ const parseGroup = parser({ ...finding_params, ...node_check_params, group_name:
 export const clusterVerify: Opcode<ReturnType<typeof parse>> = {
   id: 'OP_CLUSTER_VERIFY',
   version: 1,
+  hooks: clusterHooks('cluster-verify', {
+    subject: verified,
+    pre: 'nobody',
+    post: 'nodes',
+    failed(result, failures) {
+      const [, findings] = result as [boolean, readonly Finding[]];
+      const found = failures.map((why): Finding => ['ERROR', 'ENODEHOOKS', 'node', '', why]);
+      return [false, [...findings, ...found]];
+    },
+  }),
   parse,
   summary: (given) => summary('OP_CLUSTER_VERIFY', given.group_name),
   locks: () => [cluster_shared],
@@ -65,6 +78,12 @@ export const clusterVerifyConfig: Opcode<ReturnType<typeof parseConfig>> = {
 export const clusterVerifyGroup: Opcode<ReturnType<typeof parseGroup>> = {
   id: 'OP_CLUSTER_VERIFY_GROUP',
   version: 1,
+  hooks: clusterHooks('cluster-verify', {
+    subject: verified,
+    pre: 'nobody',
+    post: 'nodes',
+    failed: () => false,
+  }),
   parse: parseGroup,
   summary: (given) => summary('OP_CLUSTER_VERIFY_GROUP', given.group_name),
   locks: () => [cluster_shared],

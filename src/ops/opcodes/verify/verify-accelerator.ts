@@ -1,9 +1,9 @@
 /** The part of `cluster verify` that reports emulation which nobody chose. Pure, like verify-checks.ts. */
 import type { StateView } from '../../../config/api.ts';
 import { fillHvParams } from '../../../config/params.ts';
-import type { NodeVerifyReport } from '../../types.ts';
+import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
-import type { Finding } from './verify-checks.ts';
+import type { Finding } from './finding.ts';
 
 export function verifyAccelerator(
   state: StateView,

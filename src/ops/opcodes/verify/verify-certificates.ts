@@ -1,6 +1,7 @@
 /** What `cluster verify` calls wrong with certificates of the remote API. Pure. */
-import type { CertificateReport } from '../../types.ts';
-import type { Finding, NodeReport } from './verify-checks.ts';
+import type { CertificateReport } from '../../node-verbs.ts';
+import type { Finding } from './finding.ts';
+import type { NodeReport } from './verify-checks.ts';
 
 /** Ganeti's. What the cluster makes is renewed before either, and so is its authority. */
 const warning_days = 30;

@@ -10,8 +10,9 @@ import {
   three_nodes,
   tokenAdd,
 } from '../../../config/testing/fixtures.ts';
-import type { NodeVerifyReport } from '../../types.ts';
-import { type Finding, verifyConfiguration, verifyNodes } from './verify-checks.ts';
+import type { NodeVerifyReport } from '../../node-verbs.ts';
+import type { Finding } from './finding.ts';
+import { verifyConfiguration, verifyNodes } from './verify-checks.ts';
 
 const up = {
   type: 'instance-set',

@@ -9,15 +9,14 @@ import { ignoredRepairTags, tooFewHosts } from '../../../config/ha/protected.ts'
 import { first_level } from '../../../config/levels.ts';
 import type { Instance } from '../../../config/model.ts';
 import type { Stranded } from '../../../placement/redundancy/stranded.ts';
+import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { violators } from '../../planning/policy-check.ts';
-import type { LiveNode, NodeVerifyReport } from '../../types.ts';
+import type { LiveNode } from '../../types.ts';
 import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
 import { diskTroubles } from '../disk/disk-problems.ts';
+import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
-
-/** [type, error code, object type, object name, text] */
-export type Finding = readonly ['ERROR' | 'WARNING', string, string, string, string];
 
 export interface NodeReport {
   readonly uuid: string;

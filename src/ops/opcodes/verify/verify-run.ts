@@ -1,10 +1,12 @@
 /** What the opcodes that verify have in common: asking nodes, and telling findings. */
 
 import type { RunContext } from '../../engine/op-context.ts';
+import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
 import { awaitFirstWords } from '../../planning/await-node-reports.ts';
-import { type NodeVerifyReport, OpError } from '../../types.ts';
-import type { Finding, NodeReport } from './verify-checks.ts';
+import { OpError } from '../../types.ts';
+import type { Finding } from './finding.ts';
+import type { NodeReport } from './verify-checks.ts';
 
 /** Of every opcode that tells findings. */
 export const finding_params = {

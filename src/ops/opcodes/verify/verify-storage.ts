@@ -2,8 +2,9 @@
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
 import { storageDirsOf } from '../../../config/storage-dirs.ts';
-import type { LiveNode, NodeVerifyReport } from '../../types.ts';
-import type { Finding } from './verify-checks.ts';
+import type { NodeVerifyReport } from '../../node-verbs.ts';
+import type { LiveNode } from '../../types.ts';
+import type { Finding } from './finding.ts';
 
 /** Of a directory for disks: images take their room only as they are written. */
 const least_free_mib = 100;
