@@ -65,7 +65,7 @@ export function renew(w: World, h: Host): void {
       logged_boot: w.stateOf(to).boots.get(h.id) ?? null,
       applied: to.applied,
     };
-    duty.desk.offer(renewal, input, (answer) => {
+    duty.grants.offer(renewal, input, (answer) => {
       if (!answer.ok) return;
       w.send(to, h, () => {
         if (h.agent_life === agent_life && h.boot === boot) granted(w, h, answer.grant, renewal);

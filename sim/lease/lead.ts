@@ -14,7 +14,7 @@ export function viewOf(w: World, h: Host, duty: Lead): HaWorld {
       ? { ...model_ha, kill_ms: model_ha.kill_ms / 2 }
       : model_ha;
   const held = short ? { guard_slack_ms: 0, kill_ms: 0 } : one_w ? { kill_ms: model_ha.kill_ms / 2 } : {};
-  const heard = new Map([...duty.desk.heard()].map(([id, n]) => [id, { ...n, ...held }]));
+  const heard = new Map([...duty.grants.heard()].map(([id, n]) => [id, { ...n, ...held }]));
   return {
     now_ms: w.clock(h),
     leader_since_ms: w.variant === 'new-leader-does-not-wait' ? -1e9 : duty.since_ms,
@@ -22,7 +22,7 @@ export function viewOf(w: World, h: Host, duty: Lead): HaWorld {
     nodes: toNodes(state),
     instances: toInstances(state),
     heard,
-    live: duty.desk.live(w.clock(h)),
+    live: duty.grants.live(w.clock(h)),
     busy: duty.busy,
     failures: new Map(),
     wall_s: w.now / 1000,
@@ -34,7 +34,7 @@ export function viewOf(w: World, h: Host, duty: Lead): HaWorld {
 }
 
 export function lead(w: World, h: Host, duty: Lead): void {
-  for (const [node, heard] of duty.desk.heard()) {
+  for (const [node, heard] of duty.grants.heard()) {
     if (heard.boot <= (w.stateOf(h).boots.get(node) ?? 0) || duty.proposed_boots.has(node)) continue;
     duty.proposed_boots.add(node);
     propose(w, h, duty, { type: 'boot', node, boot: heard.boot }, () => duty.proposed_boots.delete(node));
@@ -46,7 +46,7 @@ export function lead(w: World, h: Host, duty: Lead): void {
       duty.busy.add(action.node);
       const lift =
         action.health === 'lost' && w.variant !== 'grant-while-loss-proposed'
-          ? duty.desk.bar(action.node)
+          ? duty.grants.bar(action.node)
           : () => undefined;
       propose(
         w,
@@ -94,7 +94,7 @@ export function failover(w: World, h: Host, duty: Lead, instance: string, target
     `failover by ${evidence.kind}`,
     `${instance} from ${owner.node} to ${node}: ${evidence.text} (by ${h.id})`,
   );
-  const lift = w.variant === 'grant-while-loss-proposed' ? () => undefined : duty.desk.bar(owner.node);
+  const lift = w.variant === 'grant-while-loss-proposed' ? () => undefined : duty.grants.bar(owner.node);
   const boot = w.stateOf(h).boots.get(node) ?? 0;
   propose(w, h, duty, { type: 'owner', instance, if_epoch: owner.epoch, node, boot }, () => {
     duty.busy.delete(instance);

@@ -4,7 +4,7 @@
  */
 
 import { no_memory } from '../../src/node/ha/observe.ts';
-import { GrantDesk } from '../../src/node/lease/grant-queue.ts';
+import { GrantQueue } from '../../src/node/lease/grant-queue.ts';
 import { applyEntry, type ModelEntry, model_ha } from './state.ts';
 import type { Host, Lead, World } from './world.ts';
 
@@ -21,7 +21,7 @@ export function confirmed(w: World, h: Host, term: number): boolean {
 }
 
 export function round(w: World, h: Host, duty: Lead): void {
-  if (!duty.desk.beginRound()) return;
+  if (!duty.grants.beginRound()) return;
   const life = h.agent_life;
   let quorum = w.variant === 'grant-without-round';
   w.at(w.now + w.between(1, 25), () => {
@@ -31,7 +31,7 @@ export function round(w: World, h: Host, duty: Lead): void {
         h,
         () => {
           if (h.lead !== duty) return;
-          duty.desk.endRound(quorum ? { term: duty.term, index: h.applied } : null, model_ha);
+          duty.grants.endRound(quorum ? { term: duty.term, index: h.applied } : null, model_ha);
           round(w, h, duty);
         },
         life,
@@ -69,7 +69,7 @@ export function commit(w: World, entry: ModelEntry): void {
 }
 
 export function stepDown(h: Host): void {
-  h.lead?.desk.clear();
+  h.lead?.grants.clear();
   h.lead = null;
 }
 
@@ -102,7 +102,7 @@ export function elect(w: World, h: Host): void {
     term,
     established: false,
     since_ms: 0,
-    desk: new GrantDesk(),
+    grants: new GrantQueue(),
     memory: no_memory,
     busy: new Set(),
     proposed_boots: new Set(),

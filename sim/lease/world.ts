@@ -6,7 +6,7 @@
 import type { HaMemory } from '../../src/node/ha/observe.ts';
 import type { RunEvent } from '../../src/node/ha/testing/oracle.ts';
 import { type FenceLease, no_lease } from '../../src/node/keeper/fence-action.ts';
-import type { GrantDesk } from '../../src/node/lease/grant-queue.ts';
+import type { GrantQueue } from '../../src/node/lease/grant-queue.ts';
 import { type NodeLeaseMemory, no_node_lease } from '../../src/node/lease/node-lease.ts';
 import { Queue, randomFrom } from './queue.ts';
 import type { ModelEntry, ModelState } from './state.ts';
@@ -46,7 +46,7 @@ export interface Lead {
   readonly term: number;
   established: boolean;
   since_ms: number;
-  readonly desk: GrantDesk;
+  readonly grants: GrantQueue;
   memory: HaMemory;
   readonly busy: Set<string>;
   readonly proposed_boots: Set<string>;

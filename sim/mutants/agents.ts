@@ -114,7 +114,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'scenarios',
     edits: [
       {
-        file: 'src/node/ha/ha-loop.ts',
+        file: 'src/node/ha/node-duties.ts',
         find: 'if (word === undefined || word.boot !== heard.boot) return;',
         replace: 'if (word !== undefined) return;\n    if (word === undefined) return;',
       },

@@ -3,7 +3,7 @@
  * any fault may be wholly off, so that in some runs the others have room to do their worst.
  */
 
-import type { RelayLimits } from '../../src/consensus/core/relay-plan.ts';
+import type { RelayLimits } from '../../src/consensus/core/relay-types.ts';
 import type { Timing } from '../../src/consensus/index.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { NetworkKnobs } from './network.ts';

@@ -14,7 +14,7 @@ import type {
   Ready,
   SnapshotMeta,
 } from '../types.ts';
-import type { RelayLimits } from './relay-plan.ts';
+import type { RelayLimits } from './relay-types.ts';
 
 export interface CoreOptions {
   readonly id: MemberId;
@@ -27,7 +27,7 @@ export interface CoreOptions {
   readonly max_inflight_bytes: number;
   /** Uncommitted payload bytes that the leader accepts before it answers `busy`. */
   readonly max_uncommitted_bytes: number;
-  /** Absent: as in relay-plan.ts. */
+  /** Absent: as in relay-types.ts. */
   readonly relays?: RelayLimits;
   /** A commit index that has nothing to travel with waits for {@link Core.tellCommit}. Absent: it is sent at once. */
   readonly defer_commit?: boolean;

@@ -15,8 +15,7 @@ import { EntryLog } from './entry-log.ts';
 import { Outbox } from './outbox.ts';
 import type { Progress } from './progress.ts';
 import type { QuorumRounds } from './quorum-rounds.ts';
-import type { Relaying } from './relay.ts';
-import type { Relays } from './relay-plan.ts';
+import type { Relaying, Relays } from './relay-types.ts';
 
 /** What exists only while this member leads. */
 export interface Leadership {

@@ -5,42 +5,16 @@
  * a voter, falls silent or falls behind a relay's log is fed by the leader from that moment.
  */
 
-import type { MemberId, MemberProgress, RelayBranch, RelayReport } from '../types.ts';
+import type { MemberId, MemberProgress, RelayReport } from '../types.ts';
 import type { CoreState } from './core-state.ts';
 import { Progress } from './progress.ts';
 import { branchesBelow, nextTree, root } from './relay-tree.ts';
-
-export interface RelayLimits {
-  /** Relays are used when there are more learners than this. */
-  readonly over: number;
-  /** Learners that the leader feeds itself, and that each relay feeds. */
-  readonly fan_out: number;
-}
+import type { RelayLimits, Relays } from './relay-types.ts';
 
 /** Derivations in docs/design/relays.md. */
 export const relay_limits: RelayLimits = { over: 20, fan_out: 16 };
 
-/** A learner below a relay, as it was reported last. */
-interface Relayed {
-  match: number;
-  round: number;
-  /** The tick of the last report with a new round; of the move to this parent, before one. */
-  heard_at: number;
-}
-
 type RelayedProgress = Omit<MemberProgress, 'learner' | 'faulty'>;
-
-export interface Relays {
-  tree: Map<MemberId, MemberId>;
-  /** The members whose parent is not the leader: they have no flow control here. */
-  readonly relayed: Map<MemberId, Relayed>;
-  /** What each relay of the first level is told. */
-  readonly below: Map<MemberId, readonly RelayBranch[]>;
-  /** Parents that did not reach a child, and until which tick it is kept from them: `child>parent`. */
-  readonly shunned: Map<string, number>;
-  /** The commit index at the last heartbeats, oldest first. */
-  readonly commits: number[];
-}
 
 /** A member may miss this many heartbeats of the leader before it counts as silent here. */
 const direct_heartbeats = 3;

@@ -8,29 +8,11 @@
 import type { MemberId, Message, RelayBranch, RelayReport } from '../types.ts';
 import type { CoreState } from './core-state.ts';
 import { Progress } from './progress.ts';
+import type { Child } from './relay-types.ts';
 import { sendEntries } from './replication.ts';
 
 type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 type Reply = Extract<Message, { type: 'append-reply' | 'heartbeat-reply' }>;
-
-/** A member below this one. */
-interface Child {
-  readonly progress: Progress;
-  /** The last round it answered; 0: none yet. */
-  round: number;
-  reports: readonly RelayReport[];
-  /** Only the leader can help it: its storage is damaged, or it lacks entries that are no longer in memory here. */
-  lost: boolean;
-}
-
-/** The duty to feed others, for as long as the leader goes on renewing it. */
-export interface Relaying {
-  readonly term: number;
-  readonly leader: MemberId;
-  /** The tick after which it is over unless renewed. */
-  readonly until: number;
-  readonly children: ReadonlyMap<MemberId, Child>;
-}
 
 /** Renewed with every heartbeat; two may be lost. */
 const duty_heartbeats = 3;

@@ -2,7 +2,8 @@
  * What a replica is made of, and the limits it keeps.
  */
 import type { Timing } from '../api.ts';
-import { type RelayLimits, relay_limits } from '../core/relay-plan.ts';
+import { relay_limits } from '../core/relay-plan.ts';
+import type { RelayLimits } from '../core/relay-types.ts';
 import type { DiskLogStore } from '../log/log-store.ts';
 import { type CompactorLimits, compactor_limits } from '../snapshot/compactor.ts';
 import { type TransferLimits, transfer_limits } from '../snapshot/snapshot-transfer.ts';

@@ -4,7 +4,7 @@ import { default_ha } from '../../config/defaults.ts';
 import type { Disk, Instance, Job, Node } from '../../config/model.ts';
 import { createState } from '../../config/state.ts';
 import { init, instanceAdd, node } from '../../config/testing/fixtures.ts';
-import { type Attempt, type AttemptsView, failuresOf, stable_ms, tendAttempts } from './attempts.ts';
+import { type Attempt, type AttemptsView, failuresOf, stable_ms, updateAttempts } from './attempts.ts';
 
 const web = 'instance-web';
 const start_ms = 1_000_000;
@@ -77,7 +77,7 @@ const at = (state: Attempt['state'], at_ms = start_ms, count = 3): Attempt => ({
   at_ms,
 });
 const look = (attempt: Attempt, scene: Scene) =>
-  tendAttempts(new Map([[web, attempt]]), view(scene)).get(web);
+  updateAttempts(new Map([[web, attempt]]), view(scene)).get(web);
 
 test('a job that has not ended says nothing; one that ended badly or is gone is a failure; one that ended well is none yet', () => {
   const running = at('running', 5);
@@ -118,7 +118,7 @@ test('what a person stopped or removed is forgotten; only failures make the deci
   assert.deepEqual(look(at('failed', 5), { runs: true }), at('started'), 'somebody else started it');
   assert.deepEqual(look(at('failed', 5), { runs: true, busy: true }), at('failed', 5));
   assert.deepEqual(look(at('failed', 5), { runs: true, job_ended_at_ms: start_ms }), at('failed', 5));
-  assert.equal(tendAttempts(new Map([['gone', at('failed')]]), view({})).size, 0);
+  assert.equal(updateAttempts(new Map([['gone', at('failed')]]), view({})).size, 0);
   const attempts = new Map([
     ['a', at('running')],
     ['b', at('started')],
@@ -131,5 +131,5 @@ test('a guest that runs on from a copy that has failed was not repaired by that:
   assert.deepEqual(look(at('failed'), { runs: true }), at('started'));
   const disks = view({}).instances[0]!.disks.map((uuid) => ({ uuid, mirror: { own_failed: true } }) as Disk);
   const attempts = new Map([[web, at('failed')]]);
-  assert.deepEqual(tendAttempts(attempts, { ...view({ runs: true }), disks }), attempts);
+  assert.deepEqual(updateAttempts(attempts, { ...view({ runs: true }), disks }), attempts);
 });

@@ -6,7 +6,7 @@
 import { byUuid } from '../../config/by-uuid.ts';
 import type { Disk, Instance, Job } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import { evidenceFor, isWell } from './evidence.ts';
+import { evidenceFor, isHealthy } from './evidence.ts';
 import type { HaView } from './ha-types.ts';
 
 /** A guest that ended again within this time was not repaired. */
@@ -39,7 +39,7 @@ export interface AttemptsView extends Omit<HaView, 'failures'> {
 }
 
 /** The attempts after this look. Those of instances that are gone or shall not run are forgotten. */
-export function tendAttempts(attempts: Attempts, view: AttemptsView): Attempts {
+export function updateAttempts(attempts: Attempts, view: AttemptsView): Attempts {
   if (attempts.size === 0) return attempts;
   const next = new Map<string, Attempt>();
   for (const [uuid, attempt] of attempts) {
@@ -80,7 +80,7 @@ function nextAttempt(attempt: Attempt, instance: Instance, view: AttemptsView): 
 function seenAtMs(instance: Instance, view: AttemptsView): number | null {
   const owner = byUuid(view.nodes, instance.owner.node);
   const live = view.live.get(instance.owner.node);
-  if (owner === undefined || live === undefined || !isWell(view, owner)) return null;
+  if (owner === undefined || live === undefined || !isHealthy(view, owner)) return null;
   return evidenceFor(view, owner.uuid, instance.owner.boot) === null ? view.now_ms - live.age_ms : null;
 }
 

@@ -6,7 +6,7 @@
  */
 import type { Job, Node } from '../../config/model.ts';
 import { goDownJob } from '../../ops/planning/going-down.ts';
-import { isWell } from './evidence.ts';
+import { isHealthy } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
@@ -26,7 +26,9 @@ export function backSince(
   const all = jobs();
   return new Map(
     returning
-      .filter((node) => node.health === 'member' && isWell(world, node) && goDownJob(all, node) === undefined)
+      .filter(
+        (node) => node.health === 'member' && isHealthy(world, node) && goDownJob(all, node) === undefined,
+      )
       .map(({ uuid }) => [uuid, before.get(uuid) ?? world.now_ms]),
   );
 }
@@ -35,7 +37,8 @@ export function backSince(
 function awaitsOthers(world: HaWorld, { uuid }: Node): boolean {
   const ready = world.nodes.filter(
     (node) =>
-      node.uuid === uuid || (node.returns === undefined && node.health === 'member' && isWell(world, node)),
+      node.uuid === uuid ||
+      (node.returns === undefined && node.health === 'member' && isHealthy(world, node)),
   );
   const there = new Set(ready.map((node) => node.uuid));
   return world.instances.some(({ home, owner }) => home === uuid && !there.has(owner.node));

@@ -13,13 +13,13 @@ import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import type { Evidence, Instance, Node } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
-import { evidenceFor, evidenceOn, isSuspect, isWell } from './evidence.ts';
+import { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 import type { HaAction, HaView } from './ha-types.ts';
 import { calmMs, no_memory, observe } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
 export { retryDelayMs } from './attempts.ts';
-export { evidenceFor, evidenceOn, isSuspect, isWell } from './evidence.ts';
+export { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 export { calmMs, type HaMemory, no_memory, observe, stormThreshold } from './observe.ts';
 export type { HaWorld } from './world.ts';
 
@@ -109,14 +109,14 @@ function isCalm(world: HaWorld, node: Node, calm_since_ms: number | undefined): 
 /** Failovers and starts, highest priority first, within the limits per node. */
 function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaAction[] {
   const nodes = new Map(world.nodes.map((node) => [node.uuid, node]));
-  const well = world.nodes.filter((node) => isWell(world, node));
+  const healthy = world.nodes.filter((node) => isHealthy(world, node));
   const starts = new Map<string, number>();
   const count = (node: string, by: number) => starts.set(node, (starts.get(node) ?? 0) + by);
   for (const instance of world.instances) if (world.busy.has(instance.uuid)) count(instance.owner.node, 1);
-  // Placement is not known yet for these: they may together use what the well nodes have left.
+  // Placement is not known yet for these: they may together use what the healthy nodes have left.
   let placed = 0;
   const free = () =>
-    well.reduce((sum, node) => sum + Math.max(0, max_starts_per_node - (starts.get(node.uuid) ?? 0)), 0);
+    healthy.reduce((sum, node) => sum + Math.max(0, max_starts_per_node - (starts.get(node.uuid) ?? 0)), 0);
   const actions: HaAction[] = [];
   const failed = new Map(
     world.disks.filter(({ mirror }) => mirror?.own_failed).map((disk) => [disk.uuid, disk]),
@@ -136,7 +136,7 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
       ? ({ type: 'user-down', instance: instance.uuid } as const)
       : isWaiting(world, instance)
         ? null
-        : sound !== null && isWell(world, owner)
+        : sound !== null && isHealthy(world, owner)
           ? leaveFailed(world, instance, owner, sound)
           : actionFor(world, instance, owner, storm, held);
     if (wanted !== null) queue.push({ instance, wanted });
@@ -171,7 +171,7 @@ function isDownByUser(world: HaWorld, instance: Instance, owner: Node): boolean 
   const is_ended = live?.ended?.some((one) => one.uuid === uuid && one.epoch === instance.owner.epoch);
   if (is_ended !== true || world.cluster.enabled_user_shutdown !== true) return false;
   if (fillHvParams(world.cluster, instance)['user_shutdown'] !== true) return false;
-  return isWell(world, owner) && needsStart(world, instance, owner);
+  return isHealthy(world, owner) && needsStart(world, instance, owner);
 }
 
 function isWaiting(world: HaView, instance: Instance): boolean {
@@ -196,12 +196,12 @@ function actionFor(
   // Given up by a node that is back: it starts it anew, under another epoch.
   if (evidence === null || evidence.kind === 'released') {
     if (waitsForHost(instance, owner)) return null;
-    if (isWell(world, owner) && needsStart(world, instance, owner)) return start(instance, owner);
+    if (isHealthy(world, owner) && needsStart(world, instance, owner)) return start(instance, owner);
     if (evidence === null) return null;
   }
   const reason = `${evidence.kind}: ${evidence.text}`;
   // Also of what was given up in an earlier boot: whoever else could take it may be drained.
-  if (instance.owner.boot < owner.boot && isWell(world, owner)) {
+  if (instance.owner.boot < owner.boot && isHealthy(world, owner)) {
     return { type: 'failover', instance: instance.uuid, target: owner.uuid, reason };
   }
   // Silence proves nothing of a guest that nobody ends on the silent host.
@@ -244,7 +244,7 @@ export function isMovable(world: HaWorld, instance: Instance, owner: Node): bool
   const copies = nodesInSync(disks);
   if (copies !== null) {
     const elsewhere = world.nodes.filter(({ uuid }) => uuid !== owner.uuid && copies.has(uuid));
-    if (!elsewhere.some((node) => isWell(world, node))) return false;
+    if (!elsewhere.some((node) => isHealthy(world, node))) return false;
   }
   return isProtected(world.cluster, instance, disks, group, world.wall_s, owner);
 }

@@ -8,7 +8,7 @@ import type { Instance, Job, Node } from '../../config/model.ts';
 import { now } from '../../config/testing/fixtures.ts';
 import { aCluster, aGroup, aNode, anInstance } from '../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import { ailingChanges, toLeave, wellSince } from './degraded.ts';
+import { degradedChanges, healthySince, toLeave } from './degraded.ts';
 import { evidenceFor } from './evidence.ts';
 import { no_memory } from './observe.ts';
 import type { HaWorld } from './world.ts';
@@ -87,7 +87,7 @@ function repairOf(name: string, id: number, status: Job['status'], ended_s: numb
 }
 
 test('an ailing node is recorded as soon as it says so, and in new words when it has some', () => {
-  const changes = (scene: Scene) => ailingChanges(worldOf(scene), new Map());
+  const changes = (scene: Scene) => degradedChanges(worldOf(scene), new Map());
   assert.deepEqual(changes({ nodes: {}, says: { n2: 'smoke' } }), [{ node: 'u-n2', text: 'smoke' }]);
   assert.deepEqual(changes({ nodes: {}, says: { n2: 'smoke' }, silent: ['n2'] }), [], 'an old report');
   assert.deepEqual(changes({ says: { n1: ailing.text } }), [], 'it is known');
@@ -98,8 +98,8 @@ test('it is well again when it has said nothing for ten minutes without a gap', 
   let since: ReadonlyMap<string, number> = new Map();
   const after = (minutes: number, scene: Scene = {}) => {
     const world = worldOf({ ...scene, at_ms: now_ms + minutes * minute });
-    since = wellSince(since, world);
-    return ailingChanges(world, since);
+    since = healthySince(since, world);
+    return degradedChanges(world, since);
   };
   assert.deepEqual(after(0), []);
   assert.deepEqual(after(9.9), []);
@@ -115,7 +115,7 @@ test('a clock that is off by more than half of what is assumed makes a node aili
   const slow = { since: now, text: 'its clock is 0.6 % too slow', clock_off: -0.006 };
   const changes = (clocks: Scene['clocks'], scene: Scene = { nodes: {} }) => {
     const since = new Map(scene.nodes?.['n1'] === undefined ? [] : [['u-n1', 0]]);
-    return ailingChanges(worldOf({ ...scene, ...(clocks ? { clocks } : {}) }), since);
+    return degradedChanges(worldOf({ ...scene, ...(clocks ? { clocks } : {}) }), since);
   };
   assert.deepEqual(changes({ n1: -0.5 }), []);
   assert.deepEqual(changes({ n1: -0.6 }), [{ node: 'u-n1', text: slow.text, clock_off: -0.006 }]);

@@ -13,12 +13,12 @@ import type { Ailing, Instance, Job, Node } from '../../config/model.ts';
 import { canMigrate } from '../../ops/planning/can-migrate.ts';
 import { runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';
-import { isWell } from './evidence.ts';
+import { isHealthy } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
 
 /** A node is well again when it has said so for this many times of calm: ten minutes with the default lease. */
-const calms_until_well = 10;
+const calms_until_healthy = 10;
 /** By then every other host has looked at itself too: what comes over all of them at once is noticed before a guest is moved. */
 const calms_until_left = 2;
 /** Of the bound, below which a clock that was off is as good as others again. */
@@ -30,7 +30,10 @@ const last_retry_s = 3_600;
 type Found = Omit<Ailing, 'since'>;
 
 /** Since when, by this leader's own clock, nothing is wrong any more with each node that is recorded as ailing. */
-export function wellSince(before: ReadonlyMap<string, number>, world: HaWorld): ReadonlyMap<string, number> {
+export function healthySince(
+  before: ReadonlyMap<string, number>,
+  world: HaWorld,
+): ReadonlyMap<string, number> {
   return new Map(
     world.nodes.flatMap((node) => {
       if (node.ailing === undefined || wrongWith(world, node)?.text !== '') return [];
@@ -40,17 +43,17 @@ export function wellSince(before: ReadonlyMap<string, number>, world: HaWorld): 
 }
 
 /** What is to be recorded; '' for a node that is well again. */
-export function ailingChanges(
+export function degradedChanges(
   world: HaWorld,
-  well_since_ms: ReadonlyMap<string, number>,
+  healthy_since_ms: ReadonlyMap<string, number>,
 ): readonly ({ readonly node: string } & Found)[] {
   return world.nodes.flatMap((node) => {
     const { uuid, ailing } = node;
     const found = wrongWith(world, node);
     if (found !== null && found.text !== '')
       return found.text === ailing?.text ? [] : [{ node: uuid, ...found }];
-    const since_ms = well_since_ms.get(uuid);
-    if (since_ms === undefined || world.now_ms - since_ms < calms_until_well * calmMs(world.ha)) return [];
+    const since_ms = healthy_since_ms.get(uuid);
+    if (since_ms === undefined || world.now_ms - since_ms < calms_until_healthy * calmMs(world.ha)) return [];
     return [{ node: uuid, text: '' }];
   });
 }
@@ -98,7 +101,7 @@ export function toLeave(world: HaWorld, jobs: readonly Job[]): Leaving | null {
   const nodes = new Map(
     world.nodes
       // The job that empties a host before it is shut down sees to its guests.
-      .filter((node) => ailing.has(node.uuid) && node.returns === undefined && isAilingForLong(world, node))
+      .filter((node) => ailing.has(node.uuid) && node.returns === undefined && isDegradedForLong(world, node))
       .map((node) => [node.uuid, node]),
   );
   const wanted = world.instances
@@ -116,7 +119,7 @@ export function toLeave(world: HaWorld, jobs: readonly Job[]): Leaving | null {
   return null;
 }
 
-function isAilingForLong({ ha, wall_s }: HaWorld, { ailing }: Node): boolean {
+function isDegradedForLong({ ha, wall_s }: HaWorld, { ailing }: Node): boolean {
   // A former leader's clock may have been ahead, by anything.
   return ailing !== undefined && Math.abs(wall_s - ailing.since) * 1000 >= calms_until_left * calmMs(ha);
 }
@@ -127,7 +130,7 @@ function mayLeave(world: HaWorld, instance: Instance): boolean {
   const live = world.live.get(instance.owner.node);
   if (instance.admin_state !== 'up' || !canMigrate(world.cluster, instance) || world.busy.has(instance.uuid))
     return false;
-  if (owner === undefined || live === undefined || !isWell(world, owner)) return false;
+  if (owner === undefined || live === undefined || !isHealthy(world, owner)) return false;
   if (owner.boot !== instance.owner.boot || runsNot(instance, live, world.now_ms, world.job_ended_at_ms))
     return false;
   const group = world.groups.find(({ uuid }) => uuid === owner.group) ?? null;

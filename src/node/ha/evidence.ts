@@ -29,8 +29,8 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   const proof = view.no_power?.get(node_uuid);
   if (proof !== undefined && proof.boot >= (boot ?? node.boot) && isSuspect(view, node_uuid))
     return { kind: 'power', text: proof.text };
-  const vouched = vouchedFor(view, node, boot ?? node.boot);
-  if (vouched !== null) return vouched;
+  const confirmed = confirmedOff(view, node, boot ?? node.boot);
+  if (confirmed !== null) return confirmed;
   const word = view.unseen?.get(node_uuid);
   if (word !== undefined) {
     // Whoever is heard is not off, whatever was said; that it was seen is about to be recorded.
@@ -69,7 +69,7 @@ export function evidenceOn(view: EvidenceView, instance: Instance): Evidence | n
  * An operator's word on this boot, or a later one, once the node has been silent for T: a host that is alive after all
  * has come back by then, or its guests with a guard are ended.
  */
-export function vouchedFor(view: EvidenceView, node: Node, of_boot: number): Evidence | null {
+export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): Evidence | null {
   const { uuid, name, word } = node;
   if (word === undefined || word.boot < of_boot) return null;
   const silent_ms = silentMs(view, uuid);
@@ -82,7 +82,7 @@ export function vouchedFor(view: EvidenceView, node: Node, of_boot: number): Evi
 }
 
 /** Heard recently enough for new work, in its logged boot, and meant to run guests. */
-export function isWell(view: EvidenceView, node: Node): boolean {
+export function isHealthy(view: EvidenceView, node: Node): boolean {
   if (node.offline || !node.vm_capable) return false;
   if (node.health !== 'member' && node.health !== 'returning') return false;
   return view.heard.get(node.uuid)?.boot === node.boot && !isSuspect(view, node.uuid);

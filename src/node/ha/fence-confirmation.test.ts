@@ -9,7 +9,7 @@ import { accept, instanceAdd, node, refuses, stateWith, three_nodes } from '../.
 import { whyLines } from '../api/instance-why.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { type EvidenceView, evidenceFor } from './evidence.ts';
-import { vouchLook, vouchRefusal } from './fence-confirmation.ts';
+import { confirmationRefusal, vouchLook } from './fence-confirmation.ts';
 import { createHaLoop } from './ha-loop.ts';
 import type { HeardNode } from './ha-types.ts';
 
@@ -61,7 +61,8 @@ test('it counts after T of silence, counted by this leader, for its boot and tho
 });
 
 test('it is not taken of a node that is heard, nor by a leader that cannot know yet', () => {
-  const refusal = (heard: HeardNode | null, led_ms = 5 * T) => vouchRefusal(view(heard, {}, led_ms), node);
+  const refusal = (heard: HeardNode | null, led_ms = 5 * T) =>
+    confirmationRefusal(view(heard, {}, led_ms), node);
   assert.match(refusal(heardAt(now_ms - L + 1))!, /^node node1 is not off: it renewed its lease 9999 ms ago/);
   assert.equal(refusal(heardAt(now_ms - L)), null);
   assert.match(refusal(null, L - 1)!, /^the leader has led for 9999 ms only/);

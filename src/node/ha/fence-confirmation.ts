@@ -10,7 +10,7 @@ import type { VouchLook } from '../api/api-types.ts';
 import { type EvidenceView, silentMs } from './evidence.ts';
 
 /** Why the word is not taken now, by what this leader has heard; null: it is. Whoever renewed within a lease is not off. */
-export function vouchRefusal(view: EvidenceView, node: Node): string | null {
+export function confirmationRefusal(view: EvidenceView, node: Node): string | null {
   const { lease_ms } = view.ha;
   const silent_ms = Math.round(silentMs(view, node.uuid));
   if (silent_ms >= lease_ms) return null;

@@ -66,7 +66,7 @@ export interface HaView {
   readonly leader?: string;
   readonly ha: HaParams;
   readonly nodes: readonly Node[];
-  /** Those at rest may be left out (ha/unrest.ts). */
+  /** Those at rest may be left out (ha/candidates.ts). */
   readonly instances: readonly Instance[];
   readonly heard: ReadonlyMap<string, HeardNode>;
   /** uuids of nodes not seen since the cluster was recovered, and whether an operator says that they are off; absent: none. */

@@ -4,7 +4,7 @@
  * has heard a peer or a word: a boot that is not logged owns nothing, however often its agent is started. Pure.
  */
 import type { Node } from '../../config/model.ts';
-import { type EvidenceView, vouchedFor } from './evidence.ts';
+import { confirmedOff, type EvidenceView } from './evidence.ts';
 
 /** The peers that a leader who votes alone waits for; none: it may start guests. */
 export function awaitedPeers(view: EvidenceView, own_boot: number): readonly Node[] {
@@ -14,5 +14,5 @@ export function awaitedPeers(view: EvidenceView, own_boot: number): readonly Nod
   const peers = view.nodes.filter((node) => node !== own && view.unseen?.has(node.uuid) !== true);
   if (peers.some(({ uuid }) => view.heard.has(uuid))) return [];
   // Not `power`: a peer that is off now may have run the guests, and have the later data.
-  return peers.filter((node) => vouchedFor(view, node, node.boot) === null);
+  return peers.filter((node) => confirmedOff(view, node, node.boot) === null);
 }

@@ -1,4 +1,4 @@
-/** In drawn clusters that change step by step, every decider makes of the instances in unrest what it makes of all. */
+/** In drawn clusters that change step by step, every decider makes of the instances in candidates what it makes of all. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StateView } from '../../config/api.ts';
@@ -10,14 +10,14 @@ import { Table } from '../../config/table.ts';
 import { aCluster, aDisk, aGroup, aNode, anInstance, aReport } from '../../ops/testing/placement-state.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { randomFrom } from '../../placement/model/random.ts';
-import { type Attempt, failuresOf, tendAttempts } from './attempts.ts';
+import { type Attempt, failuresOf, updateAttempts } from './attempts.ts';
 import { backHome } from './back-home.ts';
 import { decide, no_memory } from './decide.ts';
 import { toLeave } from './degraded.ts';
 import type { HeardNode } from './ha-types.ts';
 import { createNodeNotes } from './node-notes.ts';
 import { unfreeable } from './power-off.ts';
-import { createUnrest } from './repair-candidates.ts';
+import { createRepairCandidates } from './repair-candidates.ts';
 import { type CopyAttempt, copiesToReplace } from './secondary-replicas.ts';
 import type { HaWorld } from './world.ts';
 
@@ -140,7 +140,7 @@ function decisions({ world, attempts, copies }: ReturnType<ReturnType<typeof dra
   const view = { ...world, job_ended_at_ms: world.job_ended_at_ms!, job: () => undefined };
   return {
     actions: decide(world),
-    attempts: [...tendAttempts(attempts, view)],
+    attempts: [...updateAttempts(attempts, view)],
     leaving: [toLeave(world, []) ?? []].flat(),
     back: backHome(world, new Map(world.nodes.map(({ uuid }) => [uuid, now_ms - 100_000]))),
     copies: copiesToReplace(world, copies),
@@ -154,10 +154,10 @@ test('the deciders come to the same without the instances that are at rest', () 
   let [shown, all] = [0, 0];
   for (let seed = 0; seed < 150; seed++) {
     const { state, step } = drawn(seed);
-    const unrest = createUnrest(state);
+    const candidates = createRepairCandidates(state);
     for (let turn = 0; turn < 40; turn++) {
       const { world, attempts, copies } = step();
-      const few = unrest(world, [...world.busy, ...attempts.keys(), ...copies.keys()]);
+      const few = candidates(world, [...world.busy, ...attempts.keys(), ...copies.keys()]);
       const expected = decisions({ world, attempts, copies });
       const found = decisions({ world: { ...world, ...few }, attempts, copies });
       assert.deepEqual(found, expected, `seed ${seed}, turn ${turn}`);

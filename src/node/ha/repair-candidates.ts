@@ -10,31 +10,34 @@ import { type Kept, keep } from '../../config/memoize.ts';
 import type { Disk, Instance, Node } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { runsNot } from './attempts.ts';
-import { type EvidenceView, evidenceFor, isWell } from './evidence.ts';
+import { type EvidenceView, evidenceFor, isHealthy } from './evidence.ts';
 import type { HaView } from './ha-types.ts';
 import type { HaWorld } from './world.ts';
 
-type Sight = EvidenceView & Pick<HaView, 'live'>;
+type NodeView = EvidenceView & Pick<HaView, 'live'>;
 
 /** In key order. @param also uuids of instances that are wanted in any case: those with jobs, or with attempts */
-export type Unrest = (sight: Sight, also: Iterable<string>) => Pick<HaWorld, 'instances' | 'disks'>;
+export type RepairCandidates = (
+  view: NodeView,
+  also: Iterable<string>,
+) => Pick<HaWorld, 'instances' | 'disks'>;
 
 /** One for a leader's term. */
-export function createUnrest(state: Pick<StateView, 'get' | 'find'>): Unrest {
+export function createRepairCandidates(state: Pick<StateView, 'get' | 'find'>): RepairCandidates {
   let standing: Kept<ReadonlySet<string>> | undefined;
   let on_nodes = new Map<string, Kept<readonly Instance[]>>();
   const disksOf = ({ disks }: Instance) => disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
 
-  return (sight, also) => {
-    const uuids = sight.nodes.filter((node) => isInGoodStanding(sight, node)).map(({ uuid }) => uuid);
+  return (view, also) => {
+    const uuids = view.nodes.filter((node) => isInGoodStanding(view, node)).map(({ uuid }) => uuid);
     standing = keep(standing, uuids, () => new Set(uuids));
     const good = standing.value;
     on_nodes = new Map(
-      sight.nodes.map((node) => {
+      view.nodes.map((node) => {
         const owned = state.find('instances', `owner ${node.uuid}`);
-        const live = good.has(node.uuid) ? sight.live.get(node.uuid) : undefined;
-        const restless = () => owned.filter((one) => !isAtRest(one, disksOf(one), live, good));
-        return [node.uuid, keep(on_nodes.get(node.uuid), [owned, good, live?.boot, live?.guests], restless)];
+        const live = good.has(node.uuid) ? view.live.get(node.uuid) : undefined;
+        const unsettled = () => owned.filter((one) => !isAtRest(one, disksOf(one), live, good));
+        return [node.uuid, keep(on_nodes.get(node.uuid), [owned, good, live?.boot, live?.guests], unsettled)];
       }),
     );
     const found = new Set([
@@ -47,12 +50,12 @@ export function createUnrest(state: Pick<StateView, 'get' | 'find'>): Unrest {
 }
 
 /** Nothing speaks against it, and it has reported in the boot that is logged. */
-function isInGoodStanding(sight: Sight, node: Node): boolean {
+function isInGoodStanding(view: NodeView, node: Node): boolean {
   return (
-    isWell(sight, node) &&
-    evidenceFor(sight, node.uuid) === null &&
+    isHealthy(view, node) &&
+    evidenceFor(view, node.uuid) === null &&
     node.ailing === undefined &&
-    sight.live.get(node.uuid)?.boot === node.boot
+    view.live.get(node.uuid)?.boot === node.boot
   );
 }
 

@@ -5,7 +5,7 @@ import { default_ha } from '../../config/defaults.ts';
 import type { Disk, DiskMirror, Instance, Job, Node } from '../../config/model.ts';
 import { cluster, group, instanceAdd, node, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import { no_memory } from './observe.ts';
-import { type CopyAttempts, copiesToReplace, tendCopyAttempts } from './secondary-replicas.ts';
+import { type CopyAttempts, copiesToReplace, updateCopyAttempts } from './secondary-replicas.ts';
 import type { HaWorld } from './world.ts';
 
 const minute = 60_000;
@@ -145,7 +145,7 @@ test('what succeeded is forgotten; what failed or is gone keeps when this leader
     ({ 1: { status: 'success', end_timestamp: 1 }, 2: { status: 'error', end_timestamp: 1 } })[id] as Job;
   const running = { count: 2, failed_at_ms: null };
   const attempts = new Map([1, 2, 3].map((id) => [`i${id}`, { ...running, job: id }]));
-  const next = tendCopyAttempts(attempts, 50, job);
+  const next = updateCopyAttempts(attempts, 50, job);
   assert.deepEqual(
     [...next].map(([uuid, { failed_at_ms }]) => [uuid, failed_at_ms]),
     [
@@ -153,5 +153,5 @@ test('what succeeded is forgotten; what failed or is gone keeps when this leader
       ['i3', 50],
     ],
   );
-  assert.equal(tendCopyAttempts(next, 90, job).get('i2')?.failed_at_ms, 50);
+  assert.equal(updateCopyAttempts(next, 90, job).get('i2')?.failed_at_ms, 50);
 });

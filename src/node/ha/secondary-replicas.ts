@@ -13,7 +13,7 @@ import type { DiskMirror, Instance, Job, Node } from '../../config/model.ts';
 import { lastingProblem } from '../../ops/opcodes/disk/disk-problems.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
 import { instancePriority } from './decide.ts';
-import { evidenceFor, isWell, silentMs } from './evidence.ts';
+import { evidenceFor, isHealthy, silentMs } from './evidence.ts';
 import type { HaWorld } from './world.ts';
 
 /** Instances of one node whose second copies are brought up to date at a time: each is read and sent as a whole. */
@@ -36,7 +36,7 @@ export interface CopyAttempt {
 export type CopyAttempts = ReadonlyMap<string, CopyAttempt>;
 
 /** The attempts after this look; those that succeeded are forgotten. */
-export function tendCopyAttempts(
+export function updateCopyAttempts(
   attempts: CopyAttempts,
   now_ms: number,
   job: (id: number) => Job | undefined,
@@ -72,7 +72,7 @@ export function copiesToReplace(world: HaWorld, attempts: CopyAttempts): readonl
       count(instance.owner.node);
       return false;
     }
-    if (second === undefined || !isWell(world, second) || problemOf(instance) !== null) return true;
+    if (second === undefined || !isHealthy(world, second) || problemOf(instance) !== null) return true;
     if (copies.some(({ in_sync, nodes: all }) => in_sync.length < all.length)) count(instance.owner.node);
     return false;
   });
@@ -125,7 +125,7 @@ function mayBegin(
 ): boolean {
   const owner = nodes.get(instance.owner.node);
   const live = world.live.get(instance.owner.node);
-  if (owner === undefined || live === undefined || !isWell(world, owner)) return false;
+  if (owner === undefined || live === undefined || !isHealthy(world, owner)) return false;
   if (owner.boot !== instance.owner.boot || world.busy.has(instance.uuid)) return false;
   if (runsNot(instance, live, world.now_ms, world.job_ended_at_ms)) return false;
   const diskOf = (uuid: string) => byUuid(world.disks, uuid);
@@ -141,6 +141,6 @@ function mayBegin(
       !taken.has(node.uuid) &&
       !node.drained &&
       node.health === 'member' &&
-      isWell(world, node),
+      isHealthy(world, node),
   );
 }

@@ -27,7 +27,7 @@ import { createLeaseGranter, type LeaseGranter } from '../lease/lease-granter.ts
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { holdsLeases } from '../recovery/recover-hold.ts';
 import type { Machine } from '../store/machine.ts';
-import { createVoterTender } from '../voters/reconciler.ts';
+import { createVoterReconciler } from '../voters/reconciler.ts';
 import type { MemberStanding } from '../voters/standing.ts';
 import { voterNodes } from '../voters/voter-nodes.ts';
 import { CommandRefused, createOpsPorts, proposeCommand } from './ops-ports.ts';
@@ -140,7 +140,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     onSilence: nodesChanged,
   });
   const { awaitsPeer } = ha;
-  const voters = createVoterTender({
+  const voters = createVoterReconciler({
     env,
     replica,
     self: deps.self_member,
@@ -194,7 +194,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     evidence: (uuid, instance) => ha.evidence(uuid, instance),
     async vouch(uuid, vouch) {
       const node = state.get('nodes', uuid);
-      const why = node === undefined ? `there is no node ${uuid}` : ha.vouchRefusal(node);
+      const why = node === undefined ? `there is no node ${uuid}` : ha.confirmationRefusal(node);
       if (why !== null) throw new CommandRefused('denied', why);
       await propose({ type: 'node-word', time: env.wall_s(), uuid, vouch });
     },

@@ -51,7 +51,7 @@ export interface GrantInput {
 /** More waiting renewals than any pool has nodes: beyond it somebody is broken, and the oldest is turned away. */
 export const max_waiting = 1024;
 
-export class GrantDesk {
+export class GrantQueue {
   readonly #known = new Map<string, Known>();
   readonly #bars = new Map<string, number>();
   #waiting = new Map<string, Waiting>();

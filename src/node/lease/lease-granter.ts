@@ -1,5 +1,5 @@
 /**
- * Runs the grant desk on the leader, for one term: a renewal waits for a quorum round that begins after it arrived,
+ * Runs the grant queue on the leader, for one term: a renewal waits for a quorum round that begins after it arrived,
  * rounds follow each other and serve all that waited. Routine renewals wait a while for others, so that a leader of many
  * nodes runs a few rounds a second and not one for each. Made when the term's own entry is applied, stopped when the lead
  * is lost; after `stop` nothing is granted.
@@ -7,7 +7,7 @@
 import type { HaParams } from '../../config/model.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { HeardNode, LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
-import { GrantDesk } from './grant-queue.ts';
+import { GrantQueue } from './grant-queue.ts';
 
 export interface LeaseGranterPorts {
   /** Boot-time clock. */
@@ -49,7 +49,7 @@ export interface LeaseGranter {
 }
 
 export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
-  const desk = new GrantDesk();
+  const grants = new GrantQueue();
   let stopped = false;
   let term: number | null = null;
   let stopGathering: (() => void) | null = null;
@@ -64,19 +64,19 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
   function stop(): void {
     stopped = true;
     stopGathering?.();
-    desk.clear();
+    grants.clear();
   }
 
   function round(): void {
     stopGathering?.();
     stopGathering = null;
-    if (stopped || !desk.beginRound()) return;
+    if (stopped || !grants.beginRound()) return;
     let over = false;
     const end = (confirmed: { readonly index: number; readonly term: number } | null): void => {
       if (over || stopped) return;
       over = true;
       cancel();
-      desk.endRound(confirmed, ports.ha());
+      grants.endRound(confirmed, ports.ha());
       round();
     };
     // A round as old as a lease could grant nothing that still counts.
@@ -111,7 +111,7 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
           applied: ports.applied(),
         };
         ports.heard?.(renewal, input.now_ms);
-        desk.offer(renewal, input, (answer) => {
+        grants.offer(renewal, input, (answer) => {
           if (answer.ok) resolve(answer.grant);
           else reject(new LeaseRefused(answer.reason));
         });
@@ -119,10 +119,10 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
         else gather();
       });
     },
-    bar: (node_uuid) => desk.bar(node_uuid),
-    heard: () => desk.heard(),
-    live: () => desk.live(ports.now_ms()),
-    liveOf: (node_uuid) => desk.liveOf(node_uuid, ports.now_ms()),
+    bar: (node_uuid) => grants.bar(node_uuid),
+    heard: () => grants.heard(),
+    live: () => grants.live(ports.now_ms()),
+    liveOf: (node_uuid) => grants.liveOf(node_uuid, ports.now_ms()),
     stop,
   };
 }

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { ConsensusError } from '../../consensus/api.ts';
 import type { Configuration, MemberChange, MemberId } from '../../consensus/types.ts';
 import { createTestEnv } from '../testing/env.ts';
-import { createVoterTender } from './reconciler.ts';
+import { createVoterReconciler } from './reconciler.ts';
 import { lease_ms, plainNode, TestGroup } from './testing/group.ts';
 import { type VoterNode, voterLimits } from './view.ts';
 
@@ -127,11 +127,11 @@ test('a witness is the third voter of two hosts, and does not keep the lead', as
 test('a voter is removed in one joint step with its replacement, and not taken in again', async (t) => {
   const group = await groupOf(t, 4, 3);
   const leader = group.leader();
-  assert.ok(leader?.tender);
+  assert.ok(leader?.reconciler);
   const voters = group.voters();
   const leaving = voters.find((id) => id !== leader.id) ?? 0;
   group.configurations.splice(0, Number.POSITIVE_INFINITY, leader.replica.status().configuration);
-  await group.wait(leader.tender.tender.removeMember(leaving));
+  await group.wait(leader.reconciler.reconciler.removeMember(leaving));
   const now = group.voters();
   assert.equal(path(group.configurations), `${voters}>${voters}+${now}>${now}`);
   assert.deepEqual([now.length, now.includes(leaving)], [3, false]);
@@ -142,7 +142,7 @@ test('a voter is removed in one joint step with its replacement, and not taken i
   group.wake();
   await group.clock.run(lease_ms);
   assert.deepEqual(leader.replica.status().configuration.learners, []);
-  await group.wait(leader.tender.tender.removeMember(leaving));
+  await group.wait(leader.reconciler.reconciler.removeMember(leaving));
 });
 
 test('a leader that is removed hands over; the next one finishes', async (t) => {
@@ -150,9 +150,9 @@ test('a leader that is removed hands over; the next one finishes', async (t) => 
     const group = await groupOf(t, hosts, hosts === 2 ? 1 : 3);
     await group.clock.run(lease_ms);
     const first = group.leader();
-    assert.ok(first?.tender);
+    assert.ok(first?.reconciler);
     await assert.rejects(
-      group.wait(first.tender.tender.removeMember(first.id)),
+      group.wait(first.reconciler.reconciler.removeMember(first.id)),
       (error: ConsensusError) => error.outcome === 'unknown',
     );
     await group.until(
@@ -161,8 +161,8 @@ test('a leader that is removed hands over; the next one finishes', async (t) => 
       'another leads',
     );
     const next = group.leader();
-    assert.ok(next?.tender);
-    await group.wait(next.tender.tender.removeMember(first.id));
+    assert.ok(next?.reconciler);
+    await group.wait(next.reconciler.reconciler.removeMember(first.id));
     assert.deepEqual(group.voters(), [next.id]);
     group.nodes = group.nodes.filter((node) => node.member !== first.id);
     await group.clock.run(lease_ms);
@@ -206,12 +206,12 @@ function fakeReplica(voters: readonly MemberId[], learners: readonly MemberId[])
 }
 
 /** Of the first member, which leads and reaches everybody. */
-function tenderOf(
+function reconcilerOf(
   env: ReturnType<typeof createTestEnv>,
   replica: ReturnType<typeof fakeReplica>,
   nodes: () => readonly VoterNode[],
 ) {
-  return createVoterTender({
+  return createVoterReconciler({
     env,
     replica,
     self: 1,
@@ -230,16 +230,16 @@ test('a refused change of the voters is tried less and less often, and holds up 
   replica.answer = (changes) =>
     changes.some(({ type }) => type === 'add-voter') ? Promise.reject(refused) : Promise.resolve();
   let nodes = [1, 2, 3].map(plainNode);
-  const tender = tenderOf(env, replica, () => nodes);
+  const reconciler = reconcilerOf(env, replica, () => nodes);
   const tries = () => replica.asked.filter((changes) => changes === 'add-voter 2 add-voter 3').length;
   await env.advance(60_000);
   assert.ok(tries() >= 5 && tries() <= 9, `${tries()} tries in a minute`);
 
   nodes = [...nodes, plainNode(4)];
-  tender.wake();
+  reconciler.wake();
   await env.advance(100);
   assert.equal(replica.asked.at(-1), 'add-learner 4');
-  tender.stop();
+  reconciler.stop();
   assert.equal(env.timers, 0);
 });
 
@@ -248,13 +248,13 @@ test('the lead is not handed to a voter that is being sent a snapshot, however f
   const replica = fakeReplica([1, 2, 3], []);
   replica.in_snapshot = new Set([2, 3]);
   const nodes = [{ ...plainNode(1), drained: true }, plainNode(2), plainNode(3)];
-  const tender = tenderOf(env, replica, () => nodes);
+  const reconciler = reconcilerOf(env, replica, () => nodes);
   await env.advance(60_000);
   assert.deepEqual(replica.asked, []);
   replica.in_snapshot = new Set([2]);
   await env.advance(60_000);
   assert.equal(replica.asked[0], 'transfer 3');
-  tender.stop();
+  reconciler.stop();
 });
 
 test('one change at a time: a removal and a join wait for the one that is being committed, and follow at once', async () => {
@@ -263,11 +263,11 @@ test('one change at a time: a removal and a join wait for the one that is being 
   const commits: (() => void)[] = [];
   replica.answer = () => new Promise((resolve) => commits.push(resolve));
   let nodes = [1, 2, 3].map(plainNode);
-  const tender = tenderOf(env, replica, () => nodes);
+  const reconciler = reconcilerOf(env, replica, () => nodes);
   await env.advance(0);
   nodes = [...nodes, plainNode(4)];
-  tender.wake();
-  const removal = tender.removeMember(3);
+  reconciler.wake();
+  const removal = reconciler.removeMember(3);
   await env.advance(20_000);
   assert.deepEqual(replica.asked, ['add-voter 2 add-voter 3']);
   replica.configuration = { ...replica.configuration, voters: [1, 2, 3], learners: [] };
@@ -279,7 +279,7 @@ test('one change at a time: a removal and a join wait for the one that is being 
   await removal;
   await env.advance(100);
   assert.deepEqual(replica.asked.slice(2), ['add-learner 4']);
-  tender.stop();
+  reconciler.stop();
 });
 
 test('what is due together: the join first; and nothing else while a member is being removed', async () => {
@@ -289,7 +289,7 @@ test('what is due together: the join first; and nothing else while a member is b
   replica.answer = () => new Promise((resolve) => commits.push(resolve));
   let nodes = [1, 2, 3, 4].map(plainNode);
   let pool = 5;
-  const tender = createVoterTender({
+  const reconciler = createVoterReconciler({
     env,
     replica,
     self: 1,
@@ -306,9 +306,9 @@ test('what is due together: the join first; and nothing else while a member is b
   commits[0]?.();
   await env.advance(2 * lease_ms);
 
-  const removal = tender.removeMember(4);
+  const removal = reconciler.removeMember(4);
   nodes = [...nodes, plainNode(5)];
-  tender.wake();
+  reconciler.wake();
   await env.advance(2 * lease_ms);
   assert.deepEqual(replica.asked, ['add-learner 4', 'remove 4'], 'n5 waits while the removal is committed');
   replica.configuration = { ...replica.configuration, learners: [2, 3] };
@@ -316,14 +316,14 @@ test('what is due together: the join first; and nothing else while a member is b
   await env.advance(100);
   await removal;
   assert.deepEqual(replica.asked.slice(2), ['add-learner 5']);
-  tender.stop();
+  reconciler.stop();
 });
 
 test('a voter with damaged storage is replaced at once, not after the patience for the silent', async () => {
   const env = createTestEnv();
   const replica = fakeReplica([1, 2, 3], [4]);
   replica.faulty = [{ id: 3, reason: 'segment 7 is torn' }];
-  const tender = createVoterTender({
+  const reconciler = createVoterReconciler({
     env,
     replica,
     self: 1,
@@ -335,10 +335,10 @@ test('a voter with damaged storage is replaced at once, not after the patience f
   });
   await env.advance(stable_ms - 1_000);
   assert.deepEqual(replica.asked, []);
-  assert.match(tender.reason(), /n3 has damaged storage \(segment 7 is torn\), and nobody is ready/);
+  assert.match(reconciler.reason(), /n3 has damaged storage \(segment 7 is torn\), and nobody is ready/);
   await env.advance(2_000);
   assert.equal(replica.asked[0], 'add-voter 4 add-learner 3');
-  tender.stop();
+  reconciler.stop();
 });
 
 test('a faulty voter votes again under a new number, its vote never missing; and more losses are borne', async (t) => {

@@ -13,7 +13,7 @@ import { type MemberStanding, memberStandings } from './standing.ts';
 import type { VoterStep } from './step.ts';
 import { type VoterNode, type VoterView, voterLimits } from './view.ts';
 
-export interface VoterTenderDeps {
+export interface VoterReconcilerDeps {
   readonly env: {
     now_ms(): number;
     after(delay_ms: number, fn: () => void): () => void;
@@ -31,7 +31,7 @@ export interface VoterTenderDeps {
   renew(member: MemberId): Promise<void>;
 }
 
-export interface VoterTender {
+export interface VoterReconciler {
   /** The nodes or the cluster's parameters changed. */
   wake(): void;
   /**
@@ -72,7 +72,7 @@ class Backoff {
   }
 }
 
-export function createVoterTender(deps: VoterTenderDeps): VoterTender {
+export function createVoterReconciler(deps: VoterReconcilerDeps): VoterReconciler {
   const { env, replica } = deps;
   const began_ms = env.now_ms();
   const watch = new MemberWatch(voterLimits(deps.leaseMs()).caught_up_entries);

@@ -1,5 +1,5 @@
 /**
- * A Raft group of real replicas in virtual time, each with a tender while it leads: what the tests of the tender run on.
+ * A Raft group of real replicas in virtual time, each with a reconciler while it leads: what the tests of the reconciler run on.
  */
 import assert from 'node:assert/strict';
 import type { ReplicaApi, Timing } from '../../../consensus/api.ts';
@@ -11,7 +11,7 @@ import { MemoryDisk } from '../../../consensus/testing/memory-disk.ts';
 import { MemoryNetwork } from '../../../consensus/testing/memory-transport.ts';
 import { VirtualClock, VirtualNode } from '../../../consensus/testing/virtual-env.ts';
 import type { Configuration, Entry, MemberId, SnapshotMeta, StateMachine } from '../../../consensus/types.ts';
-import { createVoterTender, type VoterTender } from '../reconciler.ts';
+import { createVoterReconciler, type VoterReconciler } from '../reconciler.ts';
 import type { VoterNode } from '../view.ts';
 
 const timing: Timing = { tick_ms: 50, election_ticks: 40, heartbeat_ticks: 8 };
@@ -64,7 +64,7 @@ interface Member {
   readonly env: VirtualNode;
   readonly replica: ReplicaApi;
   readonly disk: MemoryDisk;
-  tender: { readonly term: number; readonly tender: VoterTender } | null;
+  reconciler: { readonly term: number; readonly reconciler: VoterReconciler } | null;
 }
 
 export class TestGroup {
@@ -101,7 +101,7 @@ export class TestGroup {
     const env = new VirtualNode(`n${id}`, this.clock);
     const transport = this.network.join(id, env);
     const replica = openReplica({ id, timing }, { log, machine: new CountingMachine(), transport, env });
-    const member: Member = { id, env, replica, disk, tender: null };
+    const member: Member = { id, env, replica, disk, reconciler: null };
     this.members.set(id, member);
     replica.on('role', () => this.#tendRole(member));
     replica.on('configuration', (configuration) => {
@@ -135,13 +135,13 @@ export class TestGroup {
 
   #tendRole(member: Member): void {
     const { established, term } = member.replica.status();
-    if (member.tender && (!established || member.tender.term !== term)) {
-      member.tender.tender.stop();
-      member.tender = null;
+    if (member.reconciler && (!established || member.reconciler.term !== term)) {
+      member.reconciler.reconciler.stop();
+      member.reconciler = null;
     }
-    if (!established || member.tender) return;
+    if (!established || member.reconciler) return;
     const { env, replica } = member;
-    const tender = createVoterTender({
+    const reconciler = createVoterReconciler({
       env: {
         now_ms: () => env.now_ms(),
         after: (delay_ms, fn) => env.after(delay_ms, fn),
@@ -156,7 +156,7 @@ export class TestGroup {
       leaseMs: () => lease_ms,
       renew: (old) => this.#renew(old),
     });
-    member.tender = { term, tender };
+    member.reconciler = { term, reconciler };
   }
 
   change(id: MemberId, changes: Partial<VoterNode>): void {
@@ -165,7 +165,7 @@ export class TestGroup {
   }
 
   wake(): void {
-    for (const { tender } of this.members.values()) tender?.tender.wake();
+    for (const { reconciler } of this.members.values()) reconciler?.reconciler.wake();
   }
 
   /** As kill -9: for good. */
@@ -176,7 +176,7 @@ export class TestGroup {
   }
 
   leader(): Member | undefined {
-    return [...this.members.values()].find(({ tender }) => tender !== null);
+    return [...this.members.values()].find(({ reconciler }) => reconciler !== null);
   }
 
   /** As the leader's log has them; nobody while they change, or while there is no leader. */
@@ -217,8 +217,8 @@ export class TestGroup {
 
   async end(): Promise<void> {
     for (const { env } of this.members.values()) assert.equal(env.fatal_reason, null);
-    const closing = [...this.members.values()].map(({ replica, tender }) => {
-      tender?.tender.stop();
+    const closing = [...this.members.values()].map(({ replica, reconciler }) => {
+      reconciler?.reconciler.stop();
       return replica.close();
     });
     await Promise.all(closing);

@@ -1,0 +1,90 @@
+/** Collects what the leader knows at this moment into the views that the pure deciders take. It proposes nothing. */
+import type { StateView } from '../../config/api.ts';
+import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { jobKey, meta_key } from '../../config/keys.ts';
+import type { Cluster } from '../../config/model.ts';
+import { fillNdParams, oobProgram } from '../../config/params.ts';
+import type { Env } from '../host/env.ts';
+import type { LeaseGranter } from '../lease/lease-granter.ts';
+import type { AttemptsView } from './attempts.ts';
+import { type EvidenceView, isSuspect } from './evidence.ts';
+import { createJobWatch } from './job-watch.ts';
+import type { SilentNode } from './power-watch.ts';
+import { createRepairCandidates } from './repair-candidates.ts';
+import type { HaWorld } from './world.ts';
+
+export interface LeaderViewDeps {
+  readonly env: Pick<Env, 'now_ms' | 'wall_s'>;
+  readonly state: StateView;
+  readonly granter: Pick<LeaseGranter, 'heard' | 'live'>;
+  readonly self_member: number;
+  /** When this leader's own-term entry was applied. */
+  readonly since_ms: number;
+  clocksOff(): ReadonlyMap<string, number>;
+  powerProofs(): NonNullable<EvidenceView['no_power']>;
+  /** UUIDs of instances with a recent repair, which the deciders must see even if they look healthy. */
+  underRepair(): readonly string[];
+}
+
+export interface LeaderView {
+  /** What evidence is judged by. It reads no instances. */
+  nodes(cluster: Cluster): EvidenceView;
+  /** The same, with the repair candidates and their jobs. */
+  world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'>;
+  /** The nodes that miss heartbeats, each with its out-of-band script. */
+  silentNodes(cluster: Cluster): readonly SilentNode[];
+  /** UUIDs of instances with an unfinished job. */
+  busy(): ReadonlySet<string>;
+}
+
+export function createLeaderView(deps: LeaderViewDeps): LeaderView {
+  const { env, state, granter } = deps;
+  const jobs = createJobWatch(state);
+  const candidates = createRepairCandidates(state);
+  const at_election = new Set(state.list('nodes').map(({ uuid }) => uuid));
+  const joined_ms = new Map<string, number>();
+
+  function nodeView(cluster: Cluster): EvidenceView {
+    const nodes = state.list('nodes');
+    for (const { uuid } of nodes)
+      if (!at_election.has(uuid) && !joined_ms.has(uuid)) joined_ms.set(uuid, env.now_ms());
+    const own = nodes.find(({ member }) => member === deps.self_member);
+    return {
+      now_ms: env.now_ms(),
+      leader_since_ms: deps.since_ms,
+      joined_ms,
+      ...(own === undefined ? {} : { leader: own.uuid }),
+      ha: cluster.ha,
+      nodes,
+      heard: granter.heard(),
+      unseen: unseenNodes(state.get('meta', meta_key)?.recovery),
+      no_power: deps.powerProofs(),
+    };
+  }
+
+  function world(cluster: Cluster): AttemptsView & Omit<HaWorld, 'failures'> {
+    const seen = { ...nodeView(cluster), live: granter.live(), busy: jobs.busy() };
+    return {
+      ...seen,
+      wall_s: env.wall_s(),
+      cluster,
+      groups: state.list('groups'),
+      ...candidates(seen, [...seen.busy, ...deps.underRepair()]),
+      clocks_off: deps.clocksOff(),
+      job_ended_at_ms: jobs.look(seen.now_ms),
+      job: (id) => state.get('jobs', jobKey(id)),
+    };
+  }
+
+  function silentNodes(cluster: Cluster): readonly SilentNode[] {
+    const seen = nodeView(cluster);
+    return state.list('nodes').flatMap((node) => {
+      if (!isSuspect(seen, node.uuid)) return [];
+      const group = state.get('groups', node.group);
+      const program = group === undefined ? '' : oobProgram(fillNdParams(cluster, group, node));
+      return [{ uuid: node.uuid, name: node.name, boot: node.boot, program }];
+    });
+  }
+
+  return { nodes: nodeView, world, silentNodes, busy: jobs.busy };
+}
