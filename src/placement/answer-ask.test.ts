@@ -6,7 +6,7 @@ import { answerAsk } from './answer-ask.ts';
 import type { PlacementCluster, PlacementInstance, PlacementNode } from './model/cluster.ts';
 import { buildTable } from './model/table.ts';
 import { type AllocateAsk, explainRefusals, type PlacementView, type Refusal } from './placement-ask.ts';
-import type { Loss } from './redundancy/loss.ts';
+import type { Loss } from './redundancy/redundancy-model.ts';
 import { cluster, group, instance, node } from './testing/allocation.ts';
 import { frozen } from './testing/requests.ts';
 

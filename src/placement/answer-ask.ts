@@ -47,14 +47,10 @@ import {
   type Search,
   secondRefusal,
 } from './placement-refusals.ts';
-import { type Loss, one_node } from './redundancy/loss.ts';
+import { one_node } from './redundancy/loss.ts';
 import { firstUnbearable } from './redundancy/node-loss.ts';
-import {
-  isRedundant,
-  openRedundancy,
-  type Redundancy,
-  type RedundancyOptions,
-} from './redundancy/redundancy.ts';
+import { isRedundant, openRedundancy, type RedundancyOptions } from './redundancy/redundancy.ts';
+import type { Loss, Redundancy } from './redundancy/redundancy-model.ts';
 import { moveOut } from './redundancy/residents.ts';
 import { ruleFailures } from './rules/rule-failures.ts';
 import type { PlacementRules } from './rules/rules.ts';

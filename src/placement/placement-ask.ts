@@ -5,7 +5,7 @@
  * nodes are offline in the cluster.
  */
 import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
-import type { Loss } from './redundancy/loss.ts';
+import type { Loss } from './redundancy/redundancy-model.ts';
 
 export type RefusedFor =
   | 'excluded'

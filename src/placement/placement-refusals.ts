@@ -24,7 +24,7 @@ import {
   unallocatedMemory,
 } from './model/table.ts';
 import type { Admission, NodeRefusal, PlacementView, Refusal } from './placement-ask.ts';
-import type { Loss } from './redundancy/loss.ts';
+import type { Loss } from './redundancy/redundancy-model.ts';
 import { ruleFailures } from './rules/rule-failures.ts';
 
 /** What is looked for, and where. */

@@ -9,7 +9,7 @@ import { nextJob } from '../cluster/jobs-support.ts';
 import { findAgent, othersThan, submit, waitForJob, waitUntil } from '../cluster/support.ts';
 import { giveLead } from './lead.ts';
 import { allWell, breachesOf, type GuestName, healAll, placeOf, type World } from './record-world.ts';
-import type { Round } from './strikes.ts';
+import type { Round } from './round.ts';
 
 const blows = (['before', 'after'] as const).flatMap((moment) =>
   (['source', 'target'] as const).flatMap((side) =>

@@ -2,6 +2,7 @@
  * What happens to the hosts of a record world (record-world.ts) in one round. Each strike draws its moments from the round's
  * own random numbers and may leave hosts hurt: they are healed afterwards.
  */
+
 import {
   labCut,
   labFreeze,
@@ -31,20 +32,12 @@ import { guestProcesses } from '../cluster/support-guest.ts';
 import { apart, most_excess_bytes } from './apart.ts';
 import { interruptEachEntry } from './migration-entries.ts';
 import { cutPair } from './pair-cut.ts';
-import { type GuestName, haOf, mirrored, type Place, placeOf, shared, type World } from './record-world.ts';
+import { haOf, mirrored, placeOf, shared } from './record-world.ts';
+import type { Round } from './round.ts';
 import { switchOff } from './switch-off.ts';
 
 /** Until a guest comes to a block that its disk has not got yet, and somebody has seen what became of that. */
 const full_timeout_ms = 120_000;
-
-export interface Round {
-  readonly world: World;
-  readonly lab: Lab;
-  readonly guest: GuestName;
-  readonly place: Place;
-  readonly random: () => number;
-  readonly say: (text: string) => void;
-}
 
 /** T of the lab's leases: after so long a silent host's guests may be started elsewhere. */
 function horizonOf(lab: Lab): number {

@@ -5,7 +5,7 @@ import { pause_at } from '../../src/node/lease/node-lease.ts';
 import { sleep, waitUntil } from '../cluster/support.ts';
 import { guestProcesses } from '../cluster/support-guest.ts';
 import { type GuestName, haOf, mirrored, placeOf, shared } from './record-world.ts';
-import type { Round } from './strikes.ts';
+import type { Round } from './round.ts';
 
 /** Between two records of a guest that runs, on a busy machine. */
 const most_between_records_ms = 1_000;

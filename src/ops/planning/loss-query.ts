@@ -1,7 +1,8 @@
 /** What loss somebody asks about, by the names that people use. */
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
-import { type Loss, most_lost_nodes, readLoss } from '../../placement/redundancy/loss.ts';
+import { most_lost_nodes, readLoss } from '../../placement/redundancy/loss.ts';
+import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import { failureDomains } from '../../placement/rules/failure-domains.ts';
 import { wrongInput } from '../params.ts';
 

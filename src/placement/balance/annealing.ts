@@ -22,7 +22,7 @@ import {
 import { currentScore, enter, leave, metrics, openScore, type RunningScore } from '../model/score.ts';
 import { FITS, forget, mark, type Table, undoTo } from '../model/table.ts';
 import { kindAllowed } from './move-kinds.ts';
-import type { MoveRules } from './move-search.ts';
+import type { MoveRules } from './search-state.ts';
 
 export interface AnnealingOptions {
   readonly rules: MoveRules;

@@ -39,8 +39,9 @@ import {
   nodesOfGroup,
   type Step,
 } from './balance.ts';
-import { type FoundMove, findMove, type MoveRules, openSearch } from './move-search.ts';
+import { type FoundMove, findMove, openSearch } from './move-search.ts';
 import { leastScoreOf } from './search-bounds.ts';
+import type { MoveRules } from './search-state.ts';
 
 /** All moves of an instance that the rules know, in the order in which they are tried. */
 function kindsOf(

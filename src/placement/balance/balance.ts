@@ -6,7 +6,8 @@ import type { DiskTemplate } from '../model/cluster.ts';
 import { type MoveKind, tryMove } from '../model/moves.ts';
 import { clusterScore, leastScore } from '../model/score.ts';
 import { forget, type Table } from '../model/table.ts';
-import { findMove, type MoveRules, type MoveSearch, openSearch } from './move-search.ts';
+import { findMove, openSearch } from './move-search.ts';
+import type { MoveRules, MoveSearch } from './search-state.ts';
 
 export interface BalanceOptions extends MoveRules {
   /** At most so many moves; negative: no limit. */

@@ -37,8 +37,9 @@ import {
   undoTo,
 } from '../model/table.ts';
 import { addedPenalty, isConcerned, moveTo, refuses, type TableRules } from '../rules/table-rules.ts';
-import { isCandidate, keepCandidate, type MoveSearch } from './move-search.ts';
+import { isCandidate, keepCandidate } from './search-candidates.ts';
 import type { Columns } from './search-columns.ts';
+import type { MoveSearch } from './search-state.ts';
 
 /** What the score has for an instance whose primary is offline, or whose secondary is. */
 const offline_primary = 20;

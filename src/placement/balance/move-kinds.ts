@@ -12,7 +12,7 @@ import {
   tryMove,
 } from '../model/moves.ts';
 import { FITS, type Table } from '../model/table.ts';
-import type { MoveRules } from './move-search.ts';
+import type { MoveRules } from './search-state.ts';
 
 /** From where it is now, whatever the limits of nodes. All kinds but a failover go to a target, which must be online. */
 export function kindAllowed(table: Table, instance: number, kind: MoveKind, rules: MoveRules): boolean {

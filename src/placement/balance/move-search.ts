@@ -32,86 +32,10 @@ import {
 } from '../model/score.ts';
 import { FITS, mark, RESERVED_MEMORY, STRIDE, type Table, undoTo } from '../model/table.ts';
 import { tryInstance } from './instance-trial.ts';
-import { type Bounds, leastScoreOf, openBounds, refreshBounds } from './search-bounds.ts';
+import { leastScoreOf, openBounds, refreshBounds } from './search-bounds.ts';
+import { type Candidates, dropBeaten, isCandidate } from './search-candidates.ts';
 import { buildColumns, type Columns, fillColumns } from './search-columns.ts';
-
-export interface MoveRules {
-  /** May a copy be made on another node? */
-  readonly disk_moves: boolean;
-  /** May the primary change? */
-  readonly instance_moves: boolean;
-  /** No replacing of primaries; migrations only off drained nodes, other than plain failovers. */
-  readonly restricted_migration: boolean;
-  /** Soft limits do not count. */
-  readonly ignore_soft_errors: boolean;
-}
-
-export interface MoveSearch {
-  readonly table: Table;
-  /** Of the group, ascending; and those of them that can take instances. */
-  readonly nodes: readonly number[];
-  readonly online: readonly number[];
-  readonly rules: MoveRules;
-  /** What goes with the primary; what goes with each copy. */
-  readonly roles: Columns;
-  readonly copies: Columns;
-  readonly reserved: Reserved;
-  readonly base: Base;
-  /** {@link countPairs} of the online nodes. */
-  readonly pairs: Int32Array;
-  readonly candidates: Candidates;
-  readonly bounds: Bounds;
-  readonly scratch: Scratch;
-}
-
-/** The column of memory in reserve. */
-export interface Reserved {
-  readonly value: Float64Array;
-  readonly unit: Float64Array;
-  sum: number;
-  squares: number;
-  /** What the score gains for each unit of the sum. */
-  readonly total_weight: number;
-}
-
-/** Shares of the score as it is now. */
-export interface Base {
-  /** Of all metrics that are sums, and of broken rules. */
-  linear: number;
-  roles: number;
-  copies: number;
-  reserved: number;
-}
-
-/** What is left of the columns' sums without the instance that is being looked at. */
-export interface Scratch {
-  /** Of each instance: {@link leastScoreOf}. */
-  readonly least: Float64Array;
-  /** Of the primary columns, without its primary. */
-  readonly primary_sums: Float64Array;
-  readonly primary_squares: Float64Array;
-  /** Of the copy columns, without its copy on the primary node; without that on the secondary node. */
-  readonly first_sums: Float64Array;
-  readonly first_squares: Float64Array;
-  readonly second_sums: Float64Array;
-  readonly second_squares: Float64Array;
-  /** How far off the scores of the moves to one target may be: where a spread nearly vanishes, digits are lost. */
-  slack: number;
-}
-
-/** Moves that may be the best one. */
-export interface Candidates {
-  count: number;
-  /** The best move's score is at most this. */
-  bound: number;
-  /** Added to `bound` when a move is judged; how well two scores can be told apart. */
-  margin: number;
-  readonly instance: number[];
-  readonly kind: MoveKind[];
-  readonly target: number[];
-  /** Its score is at least this. */
-  readonly least: number[];
-}
+import type { MoveRules, MoveSearch } from './search-state.ts';
 
 /** How near to each other two scores can be so that sums and squares cannot say which is less, relative to 1 + score. */
 const near = 1e-10;
@@ -237,45 +161,6 @@ function spreadOf(columns: Columns, node_count: number): number {
     spread += Math.sqrt(Math.max(0, columns.squares[column]! - (sum * sum) / node_count));
   }
   return spread;
-}
-
-/** Could a move with this score be the best one? */
-export function isCandidate(candidates: Candidates, score: number, slack: number): boolean {
-  return score - slack <= candidates.bound + candidates.margin;
-}
-
-/** Keeps a move that is allowed and {@link isCandidate}. */
-export function keepCandidate(
-  candidates: Candidates,
-  instance: number,
-  kind: MoveKind,
-  target: number,
-  score: number,
-  slack: number,
-): void {
-  if (score + slack < candidates.bound) candidates.bound = score + slack;
-  if (candidates.count === 4096) dropBeaten(candidates);
-  const at = candidates.count;
-  candidates.instance[at] = instance;
-  candidates.kind[at] = kind;
-  candidates.target[at] = target;
-  candidates.least[at] = score - slack;
-  candidates.count = at + 1;
-}
-
-/** Drops those that were kept when the best was not known yet. */
-function dropBeaten(candidates: Candidates): void {
-  const limit = candidates.bound + candidates.margin;
-  let kept = 0;
-  for (let at = 0; at < candidates.count; at++) {
-    if (candidates.least[at]! > limit) continue;
-    candidates.instance[kept] = candidates.instance[at]!;
-    candidates.kind[kept] = candidates.kind[at]!;
-    candidates.target[kept] = candidates.target[at]!;
-    candidates.least[kept] = candidates.least[at]!;
-    kept += 1;
-  }
-  candidates.count = kept;
 }
 
 function leastCandidate(search: MoveSearch, current_score: number): FoundMove | null {

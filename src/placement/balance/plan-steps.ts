@@ -19,7 +19,7 @@ import { FITS, forget, mark, type Table, undoTo } from '../model/table.ts';
 import type { Placement } from './annealing.ts';
 import type { Step } from './balance.ts';
 import { kindAllowed, moveTo } from './move-kinds.ts';
-import type { MoveRules } from './move-search.ts';
+import type { MoveRules } from './search-state.ts';
 
 /**
  * Makes the steps in the table, and answers them.

@@ -22,57 +22,11 @@ import {
   type Table,
 } from '../model/table.ts';
 import { penalty } from '../rules/rules.ts';
-import type { MoveSearch } from './move-search.ts';
 import type { Columns } from './search-columns.ts';
-
-export interface Bounds {
-  readonly roles: Chords;
-  readonly copies: Chords;
-  readonly reserved: Chord & { cap: number };
-  /** Instances that take the same are of one class, and classes that take about the same are in one bucket. */
-  readonly class_of: readonly (Taker | undefined)[];
-  readonly bucket_of: readonly (Taker | undefined)[];
-  readonly buckets: readonly Taker[];
-  /** Counts the states for which bounds were worked out. */
-  round: number;
-}
-
-/** What some instances take: something between the low amounts and the high ones. */
-interface Taker {
-  readonly role_low: Float64Array;
-  readonly role_high: Float64Array;
-  readonly copy_low: Float64Array;
-  readonly copy_high: Float64Array;
-  readonly spindles_low: Float64Array | null;
-  readonly spindles_high: Float64Array | null;
-  /** Memory that a secondary keeps for them, at most. */
-  readonly kept: number;
-  /** The round for which the rest was worked out. */
-  round: number;
-  /** The least that any target adds: as the new secondary; as the new primary, with a copy. */
-  least_secondary: number;
-  least_primary: number;
-}
+import type { Bounds, Chord, Chords, MoveSearch, Taker } from './search-state.ts';
 
 /** With more classes than that, buckets are made of them. */
 const most_buckets = 128;
-
-/** A column's chord: its share of the score is at least `base + slope × change of the sum of squares`. */
-interface Chord {
-  base: number;
-  slope: number;
-}
-
-interface Chords {
-  /** Of all columns. */
-  base: number;
-  readonly slope: Float64Array;
-  /** What one node's change counts for at most. */
-  readonly cap: Float64Array;
-  /** The largest amounts of any instance. */
-  readonly most: Float64Array;
-  readonly most_spindles: Float64Array;
-}
 
 export function openBounds(
   table: Table,

@@ -7,7 +7,7 @@ import { clusterScore } from '../model/score.ts';
 import { cloneTable, forget, mark, type Table, undoTo } from '../model/table.ts';
 import type { Step } from './balance.ts';
 import { moveTo } from './move-kinds.ts';
-import type { MoveRules } from './move-search.ts';
+import type { MoveRules } from './search-state.ts';
 
 /** Where an instance is after a step. */
 type Stop = Pick<Step, 'instance' | 'primary' | 'secondary'>;

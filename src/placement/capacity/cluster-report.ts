@@ -6,9 +6,10 @@
 import type { AllocPolicy, DiskTemplate, PlacementCluster } from '../model/cluster.ts';
 import { buildTable, type Table } from '../model/table.ts';
 import type { PlacementView } from '../placement-ask.ts';
-import { describeLoss, everyLoss, type Loss, type LostTogether, lostTogether } from '../redundancy/loss.ts';
+import { describeLoss, everyLoss, type LostTogether, lostTogether } from '../redundancy/loss.ts';
 import { type HomelessInstance, lossOf } from '../redundancy/node-loss.ts';
-import { openRedundancy, type Redundancy } from '../redundancy/redundancy.ts';
+import { openRedundancy } from '../redundancy/redundancy.ts';
+import type { Loss, Redundancy } from '../redundancy/redundancy-model.ts';
 import { readResidents } from '../redundancy/residents.ts';
 import { soundRules } from '../rules/table-rules.ts';
 import { type InstanceSize, type PlacedSize, sizeOf } from './capacity.ts';

@@ -8,7 +8,7 @@
 
 import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
 import { mayRestart } from '../rules/table-rules.ts';
-import type { Redundancy } from './redundancy.ts';
+import type { Redundancy } from './redundancy-model.ts';
 import { allowedOn, MADE_ANEW, type Resident, TAKES_OVER } from './residents.ts';
 
 /** Of the group of a node: those that may take what has to leave it. @param gone nodes that are lost with it, itself among them */

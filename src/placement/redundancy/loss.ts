@@ -2,14 +2,12 @@
  * What a cluster is to bear: the loss of any one node, of several nodes of a group at once, or of a whole failure domain.
  * Instances stay in their groups, so each group is judged by itself.
  */
+
 import type { PlacementCluster } from '../model/cluster.ts';
 import { FREE_DISK, STRIDE, unallocatedMemory } from '../model/table.ts';
 import { failureDomains } from '../rules/failure-domains.ts';
 import { takersOf } from './loss-capacity.ts';
-import type { Redundancy } from './redundancy.ts';
-
-/** `level`: one of the failure domains (docs/design/placement-rules.md); a node in none that is known is alone in its own. */
-export type Loss = { readonly nodes: number } | { readonly level: string };
+import type { Loss, Redundancy } from './redundancy-model.ts';
 
 export const one_node: Loss = { nodes: 1 };
 

@@ -2,7 +2,8 @@
 import type { PlacementInstance } from '../model/cluster.ts';
 import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
 import { lossesOf } from './loss.ts';
-import { bears, playLoss, type Redundancy } from './redundancy.ts';
+import { bears, playLoss } from './redundancy.ts';
+import type { Redundancy } from './redundancy-model.ts';
 import { type Resident, TAKES_OVER } from './residents.ts';
 
 export interface HomelessInstance {

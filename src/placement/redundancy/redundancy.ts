@@ -32,8 +32,9 @@ import {
   undoTo,
 } from '../model/table.ts';
 import { lacks, mayRestart } from '../rules/table-rules.ts';
-import { type Loss, lossesOf, one_node } from './loss.ts';
+import { lossesOf, one_node } from './loss.ts';
 import { certainlyFits, takersOf } from './loss-capacity.ts';
+import type { Loss, Redundancy } from './redundancy-model.ts';
 import {
   allowedOn,
   MADE_ANEW,
@@ -44,24 +45,6 @@ import {
   STARTS_ANYWHERE,
   TAKES_OVER,
 } from './residents.ts';
-
-export interface Redundancy {
-  readonly table: Table;
-  readonly residents: Residents;
-  /** All that take part, by index, ascending. */
-  readonly nodes: readonly number[];
-  /** Those that may die. */
-  readonly judged: readonly number[];
-  /** Of each group: those of `nodes` that are in it. */
-  readonly group_nodes: readonly (readonly number[])[];
-  readonly any_exclusive: boolean;
-  /** Nodes that are offline take nothing. */
-  readonly only_online: boolean;
-  readonly by_group: boolean;
-  /** What is lost at once. */
-  readonly loss: Loss;
-  readonly known_safe: boolean;
-}
 
 export interface RedundancyOptions {
   /** Nodes that are offline already are not judged. */

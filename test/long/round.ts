@@ -1,0 +1,12 @@
+/** What a strike is given for one round. */
+import type { Lab } from '../cluster/support.ts';
+import type { GuestName, Place, World } from './record-world.ts';
+
+export interface Round {
+  readonly world: World;
+  readonly lab: Lab;
+  readonly guest: GuestName;
+  readonly place: Place;
+  readonly random: () => number;
+  readonly say: (text: string) => void;
+}
