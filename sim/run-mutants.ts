@@ -5,7 +5,6 @@
  *     node sim/run-mutants.ts --mutant NAME --mutant NAME     some of them
  *     node sim/run-mutants.ts --simulator raft                those of one simulator
  *     node sim/run-mutants.ts --base 7 --seeds 50 --budget 60 the seeds, how many at most (`--from`: but the first), and seconds a mutant at most
- *     node sim/run-mutants.ts --table docs/mutants.md         and the outcomes go into that page, in place of older ones
  *     node sim/run-mutants.ts --no-control                    without the real code on the seeds that killed a mutant
  *
  * One child process a mutant, one at a time; the child puts the patched text in place when it loads the module, nothing
@@ -14,14 +13,12 @@
  * 1 when a mutant survives that must not, when the real code fails, or when a patch does not apply.
  */
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { formatSeed, nthSeed, parseSeed } from './kit/seed.ts';
 import { filesOf, type Mutant, PatchError, patched, type SimulatorName } from './mutants/mutant.ts';
 import { oracleOf } from './mutants/oracle-names.ts';
-import { pageOf, type Row, real_code, rowsOf } from './mutants/report.ts';
 import { simulators } from './mutants/simulators.ts';
 import { mutants } from './mutants/table.ts';
 
@@ -35,7 +32,6 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '200' },
     budget: { type: 'string', default: '300' },
     hang: { type: 'string', default: '120' },
-    table: { type: 'string' },
     'no-control': { type: 'boolean', default: false },
     /** What a child runs: a mutant's name, or `real` for the code as it is. */
     child: { type: 'string' },
@@ -197,27 +193,13 @@ function row(cells: readonly string[]): string {
     .join(' ');
 }
 
-function rowsSoFar(): readonly Row[] {
-  const file = values.table;
-  return file !== undefined && existsSync(file) ? rowsOf(readFileSync(file, 'utf8')) : [];
-}
-
-/** Whole or not at all, after each mutant: a run that is ended early has not been for nothing. */
-function report(now: readonly Row[]): void {
-  const file = values.table;
-  if (file === undefined) return;
-  writeFileSync(`${file}.new`, pageOf(mutants, rowsSoFar(), now));
-  renameSync(`${file}.new`, file);
-}
-
-/** Runs a mutant until it is killed. Of the scenarios the one that the table names for it is played first. */
+/** Runs a mutant until it is killed. The scenario that it names is played first. */
 async function hunt(mutant: Mutant, base: number): Promise<Outcome> {
   const inOrder = () => huntAmong(mutant, base, Number(values.from), number('seeds'));
   if (mutant.simulator !== 'scenarios') return await inOrder();
   // Not at the top: a child must not load the agent before its mutant is in place.
   const scenarios = (await import('./run-scenarios.ts')).scenarioNames();
-  const by = rowsSoFar().find(({ name }) => name === mutant.name)?.by;
-  const nth = scenarios.findIndex((name) => by?.endsWith(`: ${name}`));
+  const nth = scenarios.indexOf(mutant.scenario ?? '');
   const again = nth < 0 ? null : await huntAmong(mutant, base, nth, nth + 1);
   const outcome = again === null || again.breach === null ? await inOrder() : again;
   return { ...outcome, oracle: `${outcome.oracle}: ${scenarios[outcome.seeds - 1]}` };
@@ -257,8 +239,6 @@ async function control(used: ReadonlyMap<SimulatorName, number>, base: number): 
   let well = true;
   for (const [simulator, seeds] of used) {
     const outcome = await judge('real', simulator, base, 0, seeds);
-    const by = outcome.breach === null ? null : outcome.oracle;
-    report([{ name: real_code, simulator, by, seeds: outcome.seeds, base }]);
     well &&= outcome.breach === null && outcome.seeds === seeds;
     console.log(
       row([
@@ -303,7 +283,6 @@ async function all(): Promise<boolean> {
       continue;
     }
     const killed = outcome.breach !== null;
-    report([{ name, simulator, by: killed ? outcome.oracle : null, seeds: outcome.seeds, base }]);
     const by = killed ? outcome.oracle : mutant.survives === undefined ? 'SURVIVED' : 'survived, as argued';
     console.log(row([name, simulator, by, String(outcome.seeds), `${outcome.wall_s.toFixed(1)} s`]));
     if (!killed) {

@@ -7,6 +7,7 @@ export const agent_mutants: readonly Mutant[] = [
     danger:
       'A guest that stands still for the end of a migration goes on when its host has a lease again, although it was started elsewhere.',
     simulator: 'scenarios',
+    scenario: 'source-cut-off-while-it-stands',
     edits: [
       {
         file: 'src/node/lease/guard.ts',
@@ -36,6 +37,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'new-leader-does-not-wait',
     danger: 'A new leader takes nodes for lost that its predecessor has granted leases to.',
     simulator: 'scenarios',
+    scenario: 'host-and-leader-lost',
     edits: [
       {
         file: 'src/node/ha/evidence.ts',
@@ -48,6 +50,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'power-proof-outlives-its-boot',
     danger: 'A host that was switched on again and is only cut off is taken for switched off still.',
     simulator: 'scenarios',
+    scenario: 'power-of-an-earlier-boot',
     edits: [
       {
         file: 'src/node/ha/power-watch.ts',
@@ -70,6 +73,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'power-off-in-a-storm',
     danger: 'A switch is cut, and every host behind it is switched off, with all that runs there.',
     simulator: 'scenarios',
+    scenario: 'cut-switch-switches-nobody-off',
     edits: [
       {
         file: 'src/node/ha/power-off.ts',
@@ -87,6 +91,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'power-off-counts-without-status',
     danger: 'A host whose board said yes and did nothing runs on, and what it runs is started elsewhere.',
     simulator: 'scenarios',
+    scenario: 'board-says-yes-and-does-nothing',
     edits: [
       {
         file: 'src/node/ha/power-watch.ts',
@@ -100,6 +105,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'word-counts-at-once',
     danger: 'A wrong word on a host that is only cut off for a moment has its guests run twice.',
     simulator: 'scenarios',
+    scenario: 'vouched-off-by-mistake',
     edits: [
       {
         file: 'src/node/ha/evidence.ts',
@@ -112,6 +118,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'word-outlives-its-host',
     danger: 'A host that was said to be off and is heard again is taken for off when it is next cut off.',
     simulator: 'scenarios',
+    scenario: 'vouched-off-by-mistake',
     edits: [
       {
         file: 'src/node/ha/node-duties.ts',
@@ -124,6 +131,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'horizon-of-a-disarmed-node',
     danger: 'A host that did not hear that it is armed again runs on, and its guests are started elsewhere.',
     simulator: 'scenarios',
+    scenario: 'disarmed-for-work',
     edits: [
       {
         file: 'src/node/ha/evidence.ts',
@@ -137,6 +145,7 @@ export const agent_mutants: readonly Mutant[] = [
     danger:
       'A guest is started elsewhere while its node’s lease and its keeper’s deadline are still running.',
     simulator: 'scenarios',
+    scenario: 'agent-frozen-past-failover',
     edits: [
       {
         file: 'src/config/ha/failover-timeout.ts',
@@ -161,6 +170,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'guest-goes-on-while-migrating',
     danger: 'A guest whose state was sent goes on where it was, and its copy gets the instance.',
     simulator: 'scenarios',
+    scenario: 'agent-restarts-while-the-switch-commits',
     edits: [
       {
         file: 'src/node/lease/guard.ts',
@@ -191,6 +201,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'owner-changed-before-all-is-sent',
     danger: 'The guest is ended as superseded while its state is still on its way.',
     simulator: 'scenarios',
+    scenario: 'agent-restarts-while-the-switch-commits',
     edits: [
       {
         file: 'src/ops/opcodes/move/instance-migrate.ts',
@@ -204,6 +215,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'memory-thrown-away',
     danger: 'The process that still has part of the memory of a guest is ended as one that nobody needs.',
     simulator: 'scenarios',
+    scenario: 'postcopy',
     edits: [
       {
         file: 'src/node/lease/guard.ts',
@@ -216,6 +228,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'torn-guest-runs-on',
     danger: 'A guest is said to be well, and waits for ever for memory that was lost with its former host.',
     simulator: 'scenarios',
+    scenario: 'postcopy-source-lost',
     edits: [
       {
         file: 'src/ops/opcodes/move/fetch-memory.ts',
@@ -228,6 +241,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'keeper-does-not-fence',
     danger: 'A guest runs on where its agent is dead or stands still, while another host starts it.',
     simulator: 'scenarios',
+    scenario: 'agent-frozen-past-failover',
     edits: [
       {
         file: 'src/node/keeper/fence-action.ts',
@@ -240,6 +254,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'hung-agent-takes-its-guests-along',
     danger: 'Guests of a host that is well are ended, since nobody renews its lease while its agent hangs.',
     simulator: 'scenarios',
+    scenario: 'agent-hangs-its-guest-runs-on',
     edits: [
       {
         file: 'src/node/keeper/fence-action.ts',
@@ -253,6 +268,7 @@ export const agent_mutants: readonly Mutant[] = [
     danger:
       'An agent that ends again and again is started so late that guests of a host that is well are given up.',
     simulator: 'scenarios',
+    scenario: 'agent-ends-again-and-again',
     edits: [
       {
         file: 'src/node/keeper/restart-policy.ts',
@@ -265,6 +281,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'lost-boot-is-not-over',
     danger: 'A rebooted node keeps an epoch whose guests died with the boot, and nobody starts them.',
     simulator: 'scenarios',
+    scenario: 'higher-boot',
     edits: [
       {
         file: 'src/node/ha/evidence.ts',
@@ -277,6 +294,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'superseded-guest-left-running',
     danger: 'A guest runs on a node that the configuration has given to another.',
     simulator: 'scenarios',
+    scenario: 'agent-restarts-while-the-switch-commits',
     edits: [
       {
         file: 'src/node/lease/guard.ts',
@@ -374,6 +392,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'grant-without-a-round',
     danger: 'A leader that was deposed unawares goes on granting.',
     simulator: 'scenarios',
+    scenario: 'deposed-unawares',
     edits: [
       {
         file: 'src/node/leader/leader-duties.ts',
@@ -387,6 +406,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'step-program-not-fenced',
     danger: 'The script of an agent that stands still writes on to a disk that is given to others.',
     simulator: 'scenarios',
+    scenario: 'agent-frozen-while-installing',
     edits: [
       { file: 'src/node/actions/fence-program.ts', find: 'return world.adopt(pid);', replace: 'return;' },
     ],
@@ -407,6 +427,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'agent-reads-without-a-round',
     danger: 'A leader that was deposed unawares says up to where it is enough to have read.',
     simulator: 'scenarios',
+    scenario: 'deposed-unawares-is-read',
     edits: [
       {
         file: 'src/node/member.ts',
@@ -431,6 +452,7 @@ export const agent_mutants: readonly Mutant[] = [
     name: 'grant-index-not-required',
     danger: 'A node starts what the log has given to another since, because it has not read that far.',
     simulator: 'scenarios',
+    scenario: 'cut-off-host-returns-stale',
     edits: [
       {
         file: 'src/node/lease/node-lease.ts',

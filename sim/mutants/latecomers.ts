@@ -6,6 +6,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     name: 'lone-voter-starts-at-once',
     danger: 'The rebooted voter of two hosts starts guests that its recovered peer runs.',
     simulator: 'scenarios',
+    scenario: 'two-hosts-voter-lost',
     edits: [
       {
         file: 'src/node/ha/ha-loop.ts',
@@ -18,6 +19,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     name: 'renewal-of-an-old-boot-counts',
     danger: 'A renewal that was held up makes the leader go by a boot that is over.',
     simulator: 'scenarios',
+    scenario: 'late-renewal',
     edits: [
       {
         file: 'src/node/lease/grant-queue.ts',
@@ -30,6 +32,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     name: 'shorter-leases-count-at-once',
     danger: 'A new leader waits the short T for a host that still holds a long lease.',
     simulator: 'scenarios',
+    scenario: 'shorter-leases-then-leader-lost',
     edits: [
       {
         file: 'src/ops/opcodes/cluster/cluster-set-params.ts',
@@ -42,6 +45,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     name: 'horizon-across-a-recovery',
     danger: 'Silence is evidence against a host that the old majority may still give leases.',
     simulator: 'scenarios',
+    scenario: 'recovered-without-a-word',
     edits: [
       {
         file: 'src/node/ha/evidence.ts',
@@ -59,6 +63,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     name: 'call-served-after-its-step',
     danger: 'A call that was held up stops a guest after its job has ended.',
     simulator: 'scenarios',
+    scenario: 'late-call',
     edits: [
       {
         file: 'src/node/actions/index.ts',
@@ -73,6 +78,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     danger:
       'An agent that was stopped resumes a guest that runs elsewhere by now, and its keeper took it for paused.',
     simulator: 'scenarios',
+    scenario: 'late-resume',
     edits: [
       {
         file: 'src/node/lease/guard.ts',
@@ -95,6 +101,7 @@ export const latecomer_mutants: readonly Mutant[] = [
     name: 'doubted-copy-taken-unasked',
     danger: 'After a recovery a guest goes on from a copy that may lack writes, and nobody said so.',
     simulator: 'scenarios',
+    scenario: 'two-hosts-voter-lost',
     edits: [
       {
         file: 'src/ops/opcodes/move/instance-failover.ts',

@@ -7,6 +7,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'A guest that could not be stopped is let go on when its host has a lease again, although it was started elsewhere.',
     simulator: 'scenarios',
+    scenario: 'mirror-primary-cut-off',
     edits: [
       {
         file: 'src/node/lease/guard.ts',
@@ -20,6 +21,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'A copy is promoted while its former primary, which stood still, can still write it and acknowledge.',
     simulator: 'scenarios',
+    scenario: 'mirror-keeper-stands-still',
     edits: [
       {
         file: 'src/node/mirror/prepare.ts',
@@ -32,6 +34,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-any-copy-will-do',
     danger: 'A guest is started from a copy that lacks what was acknowledged without it.',
     simulator: 'scenarios',
+    scenario: 'mirror-fails-over-and-back',
     edits: [
       {
         file: 'src/config/apply/apply-mirror.ts',
@@ -49,6 +52,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-start-believes-both',
     danger: 'A guest is started on one of two copies that count, and acknowledges before the other has it.',
     simulator: 'scenarios',
+    scenario: 'mirror-guest-dies',
     edits: [
       {
         file: 'src/node/mirror/prepare.ts',
@@ -66,6 +70,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-in-sync-too-early',
     danger: 'A copy is said to count while it is still being brought up to date.',
     simulator: 'scenarios',
+    scenario: 'mirror-agent-killed-alone',
     edits: [
       {
         file: 'src/node/mirror/decide.ts',
@@ -78,6 +83,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-alone-keeps-its-epoch',
     danger: 'What was allowed under an epoch is allowed on, though another set of copies counts.',
     simulator: 'scenarios',
+    scenario: 'mirror-agent-killed-alone',
     edits: [
       {
         file: 'src/config/apply/apply-mirror.ts',
@@ -90,6 +96,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-release-at-once',
     danger: 'A guest goes on without its replica when that does not answer, before the log says so.',
     simulator: 'scenarios',
+    scenario: 'mirror-agent-killed-alone',
     edits: [
       {
         file: 'src/node/mirror/decide.ts',
@@ -109,6 +116,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'Both copies are taken for the same though a write of the guest that was sent is on one of them only.',
     simulator: 'scenarios',
+    scenario: 'mirror-migrates',
     edits: [
       {
         file: 'src/node/actions/migration.ts',
@@ -121,6 +129,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-goes-on-before-its-door-is-closed',
     danger: 'A guest that was sent writes a copy which its former host can still write.',
     simulator: 'scenarios',
+    scenario: 'mirror-migrates',
     edits: [
       {
         file: 'src/node/mirror/together.ts',
@@ -134,6 +143,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'A guest that was sent writes on where it was, while the entry that gives its instance away may still come.',
     simulator: 'scenarios',
+    scenario: 'mirror-leader-killed-at-switch',
     edits: [
       {
         file: 'src/node/actions/migration.ts',
@@ -146,6 +156,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-new-copy-counts-at-once',
     danger: 'A second copy that has just been made is taken for as good as the one that it replaces.',
     simulator: 'scenarios',
+    scenario: 'mirror-evacuated',
     edits: [
       {
         file: 'src/config/apply/apply-mirror.ts',
@@ -158,6 +169,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-even-believed-twice',
     danger: 'What a clean stop proved of two copies is believed after the guest has written again.',
     simulator: 'scenarios',
+    scenario: 'mirror-stopped-clean',
     edits: [
       {
         file: 'src/config/apply/apply-mirror.ts',
@@ -176,6 +188,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'A guest that was stopped with writes in flight is taken for one that left two copies that are the same.',
     simulator: 'scenarios',
+    scenario: 'mirror-stopped-in-flight',
     edits: [
       {
         file: 'src/node/mirror/even.ts',
@@ -189,6 +202,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'A second copy is removed and made anew while the guest is copied to it: what it had is taken for what the new one has.',
     simulator: 'scenarios',
+    scenario: 'mirror-second-made-anew',
     edits: [
       {
         file: 'src/ops/opcodes/disk/instance-replace-disks.ts',
@@ -208,6 +222,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'A guest that was sent is let go on by a host whose agent has just begun, before its disks are written to their second copies.',
     simulator: 'scenarios',
+    scenario: 'mirror-target-agent-killed-migrating',
     edits: [
       {
         file: 'src/node/lease/guard.ts',
@@ -220,6 +235,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-copied-the-wrong-way',
     danger: 'A copy that has failed is made the one that counts, and the sound one is overwritten with it.',
     simulator: 'scenarios',
+    scenario: 'mirror-own-copy-fails-unrepaired',
     edits: [
       {
         file: 'src/config/apply/apply-mirror.ts',
@@ -233,6 +249,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'A guest goes on alone under an epoch whose release was withdrawn, in which the log may have taken the other copy back.',
     simulator: 'scenarios',
+    scenario: 'mirror-cut-off-at-in-sync',
     edits: [
       {
         file: 'src/node/mirror/decide.ts',
@@ -252,6 +269,7 @@ export const mirror_mutants: readonly Mutant[] = [
     danger:
       'The log is told that both copies count while the gate still lets the guest write without the second.',
     simulator: 'scenarios',
+    scenario: 'mirror-agent-killed-alone',
     edits: [
       {
         file: 'src/node/mirror/decide.ts',
@@ -264,6 +282,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-counts-after-a-recovery',
     danger: 'A guest is started from a copy that the lost voters had let it go on without.',
     simulator: 'scenarios',
+    scenario: 'mirror-recovered-from-a-stale-log',
     edits: [
       { file: 'src/config/apply/apply-recover.ts', find: 'recoverMirrors(draft, node, time);', replace: '' },
     ],
@@ -272,6 +291,7 @@ export const mirror_mutants: readonly Mutant[] = [
     name: 'mirror-followed-under-a-guest',
     danger: 'A copy is brought up to date while a former guest on its host can still write it.',
     simulator: 'scenarios',
+    scenario: 'mirror-sent-guest-lingers',
     edits: [
       {
         file: 'src/node/mirror/follow.ts',

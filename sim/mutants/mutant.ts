@@ -18,6 +18,8 @@ export interface Mutant {
   readonly danger: string;
   /** The simulator that must kill it. */
   readonly simulator: SimulatorName;
+  /** The scenario that is known to kill it, which is played first. */
+  readonly scenario?: string;
   /** More than one: assertions and second copies that would hide the fault go with it. */
   readonly edits: readonly Edit[];
   /** Why it may survive: it is proven equivalent, or names what no simulator does yet. Absent: it must be killed. */

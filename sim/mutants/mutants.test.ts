@@ -1,7 +1,7 @@
 /** Every patch applies, in one place, to code that still loads; and the quickest mutants are killed. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -86,4 +86,12 @@ test('breaches are named after their oracle', () => {
   assert.equal(oracleOf('O1: instance i1 runs on n1 while it runs on n2 (at 5 ms)'), 'O1');
   assert.equal(oracleOf('members 1 and 2 both lead term 3\nnode sim'), 'one leader a term');
   assert.equal(oracleOf('member 3 ended itself: an invariant is broken: entry 4'), 'assertion of the core');
+});
+
+test('every scenario that a mutant names exists', () => {
+  const named = mutants.flatMap(({ scenario }) => scenario ?? []);
+  assert.deepEqual(
+    named.filter((name) => !existsSync(new URL(`../scenarios/${name}`, import.meta.url))),
+    [],
+  );
 });

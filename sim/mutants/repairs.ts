@@ -6,6 +6,7 @@ export const repair_mutants: readonly Mutant[] = [
     name: 'ailing-node-takes-new-instances',
     danger: 'An instance is made on a host that has said that it is about to fail.',
     simulator: 'scenarios',
+    scenario: 'ailing-host-is-left',
     edits: [
       {
         file: 'src/ops/planning/placement-view.ts',
@@ -19,6 +20,7 @@ export const repair_mutants: readonly Mutant[] = [
     danger:
       'A guest runs twice: its host has a clock so slow that silence proves something later than for others.',
     simulator: 'scenarios',
+    scenario: 'clock-off-host-is-left',
     edits: [
       {
         file: 'src/node/ha/evidence.ts',
@@ -31,6 +33,7 @@ export const repair_mutants: readonly Mutant[] = [
     name: 'leader-with-a-fast-clock-waits-no-longer',
     danger: 'A guest runs twice: T passes too soon by the clock of the host that leads.',
     simulator: 'scenarios',
+    scenario: 'clock-of-the-leader-too-fast',
     edits: [
       {
         file: 'src/node/ha/evidence.ts',
@@ -43,6 +46,7 @@ export const repair_mutants: readonly Mutant[] = [
     name: 'paused-host-taken-for-one-with-a-slow-clock',
     danger: 'Guests leave a host, and nothing comes there, because it was paused as a whole for a moment.',
     simulator: 'scenarios',
+    scenario: 'clock-off-host-is-left',
     edits: [
       {
         file: 'src/node/ha/clock-rates.ts',
@@ -55,6 +59,7 @@ export const repair_mutants: readonly Mutant[] = [
     name: 'suspended-repair-acts',
     danger: 'Guests are moved although a person has said that they are to be left alone.',
     simulator: 'scenarios',
+    scenario: 'ailing-host-is-left',
     edits: [
       {
         file: 'src/config/ha/protected.ts',
@@ -67,6 +72,7 @@ export const repair_mutants: readonly Mutant[] = [
     name: 'repair-in-a-storm',
     danger: 'Guests are carried around while nobody knows what is wrong with half of the hosts.',
     simulator: 'scenarios',
+    scenario: 'ailing-in-a-storm',
     edits: [
       {
         file: 'src/node/ha/degraded.ts',
@@ -80,6 +86,7 @@ export const repair_mutants: readonly Mutant[] = [
     danger:
       'A bad health check that comes over all hosts, one after the other, has guests moved by the first.',
     simulator: 'scenarios',
+    scenario: 'ailing-everywhere',
     edits: [
       {
         file: 'src/node/ha/degraded.ts',
@@ -93,6 +100,7 @@ export const repair_mutants: readonly Mutant[] = [
     danger:
       'With a bad health check on all hosts nothing has anywhere to go any more, not even from a lost one.',
     simulator: 'scenarios',
+    scenario: 'ailing-everywhere',
     edits: [
       {
         file: 'src/config/ha/degraded.ts',
@@ -105,6 +113,7 @@ export const repair_mutants: readonly Mutant[] = [
     name: 'stopped-for-its-host-started-again',
     danger: 'Guests that were shut down because their host goes down are started again on it.',
     simulator: 'scenarios',
+    scenario: 'host-shut-down-in-order',
     edits: [
       {
         file: 'src/config/ha/waits-for-host.ts',
