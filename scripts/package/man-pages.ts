@@ -1,8 +1,8 @@
 /** Manual pages, generated from the same definitions as `--help`: one for `skein`, one for each command group. */
 import type { Command } from 'commander';
-import { createProgram, registerGroups } from '../../cli/command-line.ts';
-import { processTerminal } from '../../cli/runtime/terminal.ts';
+import { examplesOf } from '../../cli/runtime/examples.ts';
 import { version } from '../../src/node/host/version.ts';
+import { parameters, subcommands, wholeProgram } from '../docs/commands.ts';
 
 /** Text that roff prints as it is. */
 function text(plain: string): string {
@@ -24,32 +24,20 @@ function page(name: string, section: number, summary: string, body: readonly str
   return `${[title, '.nh', '.ad l', '.SH NAME', `${name} \\- ${text(summary)}`, ...body].join('\n')}\n`;
 }
 
-const subcommands = (command: Command): readonly Command[] =>
-  command.commands.filter(
-    (child) =>
-      !child.name().startsWith('__') && command.createHelp().visibleCommands(command).includes(child),
-  );
-
-function parameters(command: Command): readonly string[] {
-  const help = command.createHelp();
-  return [
-    ...help.visibleArguments(command).map((each) => item(each.name(), help.argumentDescription(each))),
-    ...help
-      .visibleOptions(command)
-      .filter(({ long }) => long !== '--help')
-      .map((each) => item(help.optionTerm(each), help.optionDescription(each))),
-  ];
+function parameterItems(command: Command): readonly string[] {
+  return parameters(command).map(([term, description]) => item(term, description));
 }
 
 /** A subsection for the command, or for each command below it. */
 function commandSections(command: Command): readonly string[] {
   const below = subcommands(command).flatMap(commandSections);
-  const own = parameters(command);
+  const own = parameterItems(command);
   if (below.length > 0 && own.length === 0) return below;
   return [
     `.SS ${text(command.createHelp().commandUsage(command))}`,
     text(command.description()),
     ...own,
+    ...examplesOf(command).map(({ line }) => `.PP\nExample: ${text(line)}`),
     ...below,
   ];
 }
@@ -74,14 +62,13 @@ function daemonPage(help: string): string {
 
 /** The pages by their path below /usr/share/man. */
 export async function manPages(daemon_help: string): Promise<ReadonlyMap<string, string>> {
-  const program = createProgram(processTerminal()).version(version, '--version', 'print the version');
-  await registerGroups(program, () => async () => undefined, 'all');
+  const program = (await wholeProgram()).version(version, '--version', 'print the version');
   const groups = subcommands(program);
   const main = page('skein', 1, 'manage a cluster of virtual machines', [
     ...['.SH SYNOPSIS', text('skein [options] command ...'), '.SH DESCRIPTION', text(program.description())],
-    ...['.SH OPTIONS', ...parameters(program), '.SH COMMANDS'],
+    ...['.SH OPTIONS', ...parameterItems(program), '.SH COMMANDS'],
     ...groups.map((group) => item(`skein-${group.name()}(1)`, group.description())),
-    ...['.SH SEE ALSO', '.BR skeind (8),', '/usr/share/doc/skein/install.md'],
+    ...['.SH SEE ALSO', '.BR skeind (8),', '/usr/share/doc/skein/guide/install.md'],
   ]);
   const pages = new Map([
     ['man1/skein.1', main],

@@ -1,0 +1,55 @@
+/** `npm run docs`: writes the generated pages of docs/reference. With `--check`, it only names those that are outdated. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { resources as queries } from '../../src/node/query/resources.ts';
+import { resources as routes } from '../../src/node/rapi/resources.ts';
+import { commandsPage } from './commands.ts';
+import { code, page, prose, table } from './markdown.ts';
+
+function queryFieldsPage(): string {
+  return page('Query fields', [
+    'Use these fields with `-o` and `--filter` of the list commands, and with `/2/query` of the [remote API](remote-api.md). ' +
+      'A field with `N` in its name exists for each disk or NIC, counted from 0.',
+    ...Object.entries(queries).flatMap(([kind, { fields }]) => {
+      const rows = [...fields.values()]
+        .filter(({ name }) => !/\/[1-9]\d*$/.test(name))
+        .map(({ name, kind, doc }) =>
+          name.endsWith('/0')
+            ? [code(name.replace(/0$/, 'N')), kind, prose(doc.replace('1st', 'Nth'))]
+            : [code(name), kind, prose(doc)],
+        );
+      return [`## ${kind}`, table(['Field', 'Type', 'Meaning'], rows)];
+    }),
+  ]);
+}
+
+function apiRoutesPage(): string {
+  return page('API routes', [
+    '[Remote API](remote-api.md) explains authentication. Each node serves the schemas of bodies and answers at `/skein/v1/openapi.json`. ' +
+      'A route with the access `any` needs no password, unless the node requires authentication.',
+    table(
+      ['Route', 'Access', 'Purpose', 'Query parameters'],
+      routes.map(({ method, path, access, about, query }) => [
+        code(`${method} ${path.replaceAll('#', '')}`),
+        access,
+        prose(about),
+        query.map(code).join(', '),
+      ]),
+    ),
+  ]);
+}
+
+const pages: Readonly<Record<string, string>> = {
+  'api-routes': apiRoutesPage(),
+  commands: await commandsPage(),
+  'query-fields': queryFieldsPage(),
+};
+
+for (const [name, text] of Object.entries(pages)) {
+  const path = `docs/reference/${name}.md`;
+  const file = new URL(`../../${path}`, import.meta.url);
+  if (existsSync(file) && readFileSync(file, 'utf8') === text) continue;
+  if (process.argv.includes('--check')) {
+    console.error(`${path} is outdated. Run \`npm run docs\`.`);
+    process.exitCode = 1;
+  } else writeFileSync(file, text);
+}

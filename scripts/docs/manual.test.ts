@@ -1,0 +1,133 @@
+/** The manual may show only commands, options, files and links that exist. */
+import assert from 'node:assert/strict';
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { commandTree } from '../../cli/completion/command-tree.ts';
+import { shellWords } from '../../cli/runtime/examples.ts';
+import { processTerminal } from '../../cli/runtime/terminal.ts';
+import { wholeProgram } from './commands.ts';
+
+const root = join(import.meta.dirname, '../..');
+const read = (path: string) => readFileSync(join(root, path), 'utf8');
+const pages = globSync(['*.md', 'docs/**/*.md'], { cwd: root });
+const fenced = /^ *```(\w*)\n([\s\S]*?)^ *```/gm;
+const withoutBlocks = (page: string) => read(page).replace(fenced, '');
+
+/** As GitHub names them. */
+const anchorsOf = (page: string) =>
+  [...withoutBlocks(page).matchAll(/^#+ (.*)/gm)].map(([, title]) =>
+    title!
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
+
+function linksOf(page: string) {
+  const text = withoutBlocks(page).replace(/`[^`]*`/g, 'code');
+  return [...text.matchAll(/(?<!\\)\[[^\]]*\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g)].map(([, path, anchor]) => ({
+    target: path ? join(dirname(page), path) : page,
+    anchor,
+  }));
+}
+
+/** Each `skein` and `gnt-*` command in a page's shell blocks and code spans, as words. */
+function commandsOf(page: string) {
+  const blocks = [...read(page).matchAll(fenced)].filter(([, language]) => language === 'sh');
+  const spans = [...withoutBlocks(page).matchAll(/`([^`]+)`/g)].map(([, span]) => span!.replace(/\s+/g, ' '));
+  const lines = [...blocks.flatMap(([, , body]) => body!.replaceAll('\\\n', ' ').split('\n')), ...spans];
+  return lines.flatMap((line) =>
+    [...line.matchAll(/(?:^\s*|^\w+# |npx |\$\(|&& |; )((?:skein|gnt-[a-z]+) [^)]*)/g)].map(([, command]) => {
+      const words = shellWords(command!);
+      const end = words.findIndex((word) => /^([#|>&;]|--$)/.test(word));
+      return end < 0 ? words : words.slice(0, end);
+    }),
+  );
+}
+
+test('every link leads to an existing page and heading', () => {
+  const broken = pages.flatMap((page) =>
+    linksOf(page)
+      .filter(
+        ({ target, anchor }) =>
+          !existsSync(join(root, target)) || (anchor && !anchorsOf(target).includes(anchor)),
+      )
+      .map(({ target, anchor }) => `${page}: ${target}#${anchor}`),
+  );
+  assert.deepEqual(broken, []);
+});
+
+test('the README links to every page', () => {
+  const linked = linksOf('README.md').map(({ target }) => target);
+  assert.deepEqual(
+    pages.filter((page) => page !== 'README.md' && !linked.includes(page)),
+    [],
+  );
+});
+
+test('every skein command and option in the manual exists', async () => {
+  const program = await wholeProgram();
+  const wrong: string[] = [];
+  const commands = pages.flatMap((page) => commandsOf(page).map((words) => ({ page, words })));
+  assert.ok(commands.length > 300, `only ${commands.length} commands were found`);
+  for (const { page, words } of commands.filter(({ words }) => words[0] === 'skein')) {
+    let command = program;
+    for (let at = 1; at < words.length && command.name() !== 'htools'; at++) {
+      const word = words[at]!.replace(/^\[(?=-)|\]$/g, '');
+      if (/^--?[a-zA-Z]/.test(word)) {
+        const [flag, value] = word.split('=');
+        const option = [...command.options, ...program.options].find(
+          ({ short, long }) => flag === short || flag === long,
+        );
+        // The launcher answers the last two.
+        if (!option && !['--help', '--version', '--print-node'].includes(flag!))
+          wrong.push(`${page}: ${flag} in ${words.join(' ')}`);
+        if (option?.required && value === undefined) at += 1;
+      } else if (command.commands.length > 0 && /^[a-z]/.test(word)) {
+        const children = word
+          .split(/\\?\|/)
+          .map((name) => command.commands.find((child) => [child.name(), ...child.aliases()].includes(name)));
+        if (children.includes(undefined)) {
+          wrong.push(`${page}: ${word} in ${words.join(' ')}`);
+          break;
+        }
+        command = children[0]!;
+      }
+    }
+  }
+  assert.deepEqual(wrong, []);
+});
+
+test('every gnt-* command in the manual exists', async () => {
+  const known = (await commandTree(processTerminal())).map(({ path }) => path);
+  const wrong = pages.flatMap((page) =>
+    commandsOf(page)
+      .filter(([program, name]) => program !== 'skein' && /^[a-z-]+$/.test(name!) && !name!.startsWith('-'))
+      .map(([program, name]) => `${program} ${name}`)
+      .filter((path) => !known.includes(path))
+      .map((path) => `${page}: ${path}`),
+  );
+  assert.deepEqual(wrong, []);
+});
+
+test('source files that the manual names exist, and the guide names none', () => {
+  const wrong = pages.flatMap((page) =>
+    [...read(page).matchAll(/(?<![\w/.-])(?:src|cli|sim|test|bench|scripts)\/[\w/-]+\.(?:test\.)?ts\b/g)]
+      .filter(([path]) => !/[A-Z]/.test(path))
+      .filter(([path]) => /^docs\/(guide|runbooks)/.test(page) || !existsSync(join(root, path)))
+      .map(([path]) => `${page}: ${path}`),
+  );
+  assert.deepEqual(wrong, []);
+});
+
+test('pages that the source names exist', () => {
+  const files = globSync(['{src,cli,sim,test,bench,scripts}/**/*.{ts,md,service,conf}', '.ci/run'], {
+    cwd: root,
+  });
+  const wrong = files.flatMap((file) =>
+    [...read(file).matchAll(/(?<![\w/])docs\/[\w/-]+\.md/g)]
+      .filter(([path]) => !existsSync(join(root, path)))
+      .map(([path]) => `${file}: ${path}`),
+  );
+  assert.deepEqual(wrong, []);
+});
