@@ -6,7 +6,7 @@ import { Command, CommanderError } from 'commander';
 import { ApiCallError } from '../src/node/api/api-client.ts';
 import { version } from '../src/node/host/version.ts';
 import { expectCommand } from './runtime/asked-command.ts';
-import { adviceOfCode, CliError, exit_status, exitOfCode } from './runtime/exit-status.ts';
+import { adviceOfCode, CliError, errorText, exit_status, exitOfCode } from './runtime/exit-status.ts';
 import { help_layout } from './runtime/help.ts';
 import type { Action, Register, Wrap } from './runtime/register.ts';
 import { type GlobalOptions, Session } from './runtime/session.ts';
@@ -215,7 +215,7 @@ export async function registerGroups(
 const help_flags: ReadonlySet<string> = new Set(['-h', '--help', '--version']);
 
 function report(terminal: Terminal, message: string, next: string): void {
-  terminal.err(`skein: ${message}\n${next === '' ? '' : `Try: ${next}\n`}`);
+  terminal.err(errorText(message, next));
 }
 
 function commandPath(command: Command): string {

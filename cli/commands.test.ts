@@ -29,7 +29,11 @@ test('error codes have their exit status, and advice even if the agent gives non
     });
     const result = await run('node', 'list');
     assert.equal(result.status, status, code);
-    assert.match(result.err, /^skein: so it is\nTry: .+\n$/, code);
+    assert.match(
+      result.err,
+      code === 'invalid' ? /^skein: so it is\n$/ : /^skein: so it is\nTry: .+\n$/,
+      code,
+    );
   }
 });
 

@@ -11,7 +11,7 @@ import { labDown } from '../cli/lab/down.ts';
 import { labCut, labPowerOff } from '../cli/lab/faults.ts';
 import { hostArgv } from '../cli/lab/host.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
-import { jobSummary, opError } from '../cli/output/job-text.ts';
+import { opError } from '../cli/output/job-text.ts';
 import { connectApi } from '../src/node/api/api-client.ts';
 import type { AgentStatus } from '../src/node/api/api-types.ts';
 import { installPackages, missingPackages } from './packages.ts';
@@ -83,7 +83,9 @@ async function run(node: LabNode, op: Record<string, unknown> & { OP_ID: string 
     const { jobs } = await client.call('submit', { request_id: crypto.randomUUID(), jobs: [{ ops: [op] }] });
     const job = await client.call('job.watch', { job: jobs[0]! }, { timeout_ms: 300_000 });
     if (job.status !== 'success')
-      throw new Error(`job ${job.id}, ${jobSummary(job)}: ${job.ops.map(opError).join('') || job.status}`);
+      throw new Error(
+        `job ${job.id} (${op.OP_ID}): ${job.status === 'error' ? opError(job.ops[0]!) : job.status}`,
+      );
     return job.id;
   } finally {
     client.close();

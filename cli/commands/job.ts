@@ -102,7 +102,7 @@ async function watch(session: Session, id: number, announce: boolean): Promise<E
   }
   const watched = await watchJob(session, id, announce);
   if (watched.type === 'detached') {
-    session.terminal.err(`\nThe job goes on. To see it again: skein job watch ${id}\n`);
+    session.terminal.err(`\nThe job keeps running. To follow it again: skein job watch ${id}\n`);
     return exit_status.failure;
   }
   const job: Job = watched.job;

@@ -1,5 +1,5 @@
-/** Jobs in words: summaries, results and errors, from the job object itself. */
-import type { Job, JobOp, OpInput, OpStatus } from '../../src/config/model.ts';
+/** The errors and log lines of jobs as text, from the job object itself. */
+import type { JobOp, OpInput, OpStatus } from '../../src/config/model.ts';
 
 const final_states: ReadonlySet<OpStatus> = new Set(['success', 'error', 'canceled']);
 
@@ -7,59 +7,52 @@ export function isFinal(status: OpStatus): boolean {
   return final_states.has(status);
 }
 
-/** `INSTANCE_CREATE(web1)`, as Ganeti prints an opcode. */
-export function opSummary(input: OpInput): string {
-  const name = input.OP_ID.replace(/^OP_/, '');
-  const subject = input.instance_name ?? input.node_name ?? input.name ?? input.kind ?? input.duration;
-  return typeof subject === 'string' || typeof subject === 'number' ? `${name}(${subject})` : name;
-}
-
-export function jobSummary(job: Job): string {
-  return job.ops.map((op) => opSummary(op.input)).join(', ');
-}
-
-/** An op's error as `message (code)`, from Ganeti's `[class, [message, code]]`; null when it has none. */
-export function opError(op: JobOp): string | null {
-  if (op.status !== 'error') return null;
-  const result = op.result;
-  if (!Array.isArray(result))
-    return result === null || result === undefined ? 'no reason given' : String(result);
+/** The message and Ganeti's error code of a failed op, from its result `[class, [message, code]]`. */
+export function opFailure({ result }: JobOp): { readonly message: string; readonly code: string } {
+  if (!Array.isArray(result)) return { message: String(result ?? 'no reason given'), code: '' };
   const parts: unknown = result[1];
-  if (!Array.isArray(parts)) return String(parts ?? result[0]);
-  const [message, code] = parts as readonly unknown[];
-  return code ? `${message} (${code})` : String(message);
+  if (!Array.isArray(parts)) return { message: String(parts ?? result[0]), code: '' };
+  return { message: String(parts[0]), code: String(parts[1] ?? '') };
 }
 
-/** What to try after an op failed, by Ganeti's error code. */
+/** `message (code)`, for Ganeti's programs, whose users know the codes. */
+export function opError(op: JobOp): string {
+  const { message, code } = opFailure(op);
+  return code === '' ? message : `${message} (${code})`;
+}
+
+/** What to try after an op failed; '' if the message says all that there is to say. */
 export function opAdvice(op: JobOp, job: number): string {
-  const parts: unknown = Array.isArray(op.result) ? op.result[1] : null;
-  const code: unknown = Array.isArray(parts) ? parts[1] : '';
-  const message: unknown = Array.isArray(parts) ? parts[0] : '';
-  if (typeof message === 'string' && / by policy: | violates policy: /.test(message))
-    return 'what the policy permits (skein group info), or --ignore-ipolicy';
-  const [, missing] = /^there is no (instance|node|group|network) "/.exec(String(message)) ?? [];
-  const instance = typeof op.input.instance_name === 'string' ? op.input.instance_name : null;
+  const { message, code } = opFailure(op);
+  if (/ by policy: | violates policy: |instance policy/.test(message))
+    return 'skein group info to see the instance policy, or --ignore-ipolicy';
   switch (code) {
-    case 'unknown_entity':
-      return missing
-        ? `skein ${missing} list`
-        : 'skein instance list, skein node list or skein os list for the names there are';
-    case 'already_exists':
-    case 'resource_not_unique':
-      return 'another name, or skein instance list';
+    case 'unknown_entity': {
+      const [, kind] = /\b(instance|group|node|network|OS) "/.exec(message) ?? [];
+      return kind === undefined ? '' : `skein ${kind.toLowerCase()} list`;
+    }
     case 'insufficient_resources':
     case 'temp_insufficient_resources':
-      return 'skein node list to see what is free, or ask for less';
+      return 'skein node list to see the free memory and disk space';
+    case 'already_exists':
+    case 'resource_not_unique':
     case 'wrong_input':
-      return 'the same command with --help';
+      return '';
     case 'wrong_state':
-      if (instance) return `skein instance why ${instance}`;
-      return typeof op.input.node_name === 'string'
-        ? `skein node info ${op.input.node_name}`
-        : 'skein status';
+      return stateAdvice(op.input, message);
     default:
       return `skein job info ${job}`;
   }
+}
+
+function stateAdvice({ OP_ID, instance_name, node_name }: OpInput, message: string): string {
+  if (OP_ID === 'OP_INSTANCE_CREATE') return '';
+  if (typeof instance_name !== 'string')
+    return typeof node_name === 'string' ? `skein node info ${node_name}` : '';
+  if (/\bbe (down|stopped|shut down)\b/.test(message)) return `skein instance stop ${instance_name}`;
+  // `why` only explains why an instance does not run.
+  const starts = OP_ID === 'OP_INSTANCE_STARTUP' || OP_ID === 'OP_INSTANCE_REBOOT';
+  return `skein instance ${starts ? 'why' : 'info'} ${instance_name}`;
 }
 
 /** Text of a log line, whatever its kind. */

@@ -1,6 +1,6 @@
 /**
  * The live view of a job: its log lines as they come, and on a terminal one status line below them with the step, a
- * bar and the time left. Ctrl-C detaches: the job goes on.
+ * bar and the time left. Ctrl-C detaches: the job keeps running.
  */
 
 import type { Job } from '../../src/config/model.ts';
@@ -8,10 +8,11 @@ import { ApiCallError } from '../../src/node/api/api-client.ts';
 import type { JobEvent } from '../../src/node/api/api-types.ts';
 import { printable } from '../../src/text/escape.ts';
 import { ctime } from '../ganeti/ctime.ts';
-import { CliError, type ExitStatus, exit_status } from '../runtime/exit-status.ts';
+import { CliError, type ExitStatus, errorText, exit_status } from '../runtime/exit-status.ts';
 import { retry_pauses_ms, type Session } from '../runtime/session.ts';
 import type { Terminal } from '../runtime/terminal.ts';
-import { isFinal, jobSummary, logText, opAdvice, opError } from './job-text.ts';
+import { successLine } from './job-outcome.ts';
+import { isFinal, logText, opAdvice, opError, opFailure } from './job-text.ts';
 
 type Progress = Extract<JobEvent, { type: 'progress' }>;
 
@@ -54,7 +55,7 @@ export class JobView {
     if (event.type === 'progress') {
       if (this.live) this.setShown(progressText(event, this.terminal.columns));
       else if (this.show_log && isWait(event) && !this.waits.has(event.text)) {
-        // Without a status line each wait is told once.
+        // Without a status line each wait is printed once.
         this.waits.add(event.text);
         this.line(logText(event.text));
       }
@@ -80,7 +81,7 @@ export class JobView {
     }
     if (job.status === this.status) return;
     this.status = job.status;
-    if (this.live && !isFinal(job.status)) this.setShown(`job ${job.id} ${job.status}: ${jobSummary(job)}`);
+    if (this.live && !isFinal(job.status)) this.setShown(`job ${job.id} is ${job.status}`);
   }
 
   /** A line above the status line. */
@@ -157,11 +158,11 @@ export async function followJob(
       if (!lost) throw error;
       if (pause_ms === undefined) {
         throw new CliError(
-          `lost sight of job ${id}: ${error.message}; it may go on`,
+          `cannot follow job ${id}, which may still be running: ${error.message}`,
           `skein job watch ${id}`,
         );
       }
-      view.line(`lost sight of job ${id} (${error.message}); looking again in ${pause_ms / 1000} s`);
+      view.line(`cannot follow job ${id} (${error.message}); retrying in ${pause_ms / 1000} s`);
       await session.disconnect();
       await new Promise((resolve) => setTimeout(resolve, pause_ms));
     }
@@ -177,18 +178,16 @@ export function reportEnd(session: Session, job: Job, quiet: boolean): ExitStatu
       session.terminal.err(`WARNING: ${logText(text)}\n`);
       return exit_status.ok;
     }
-    if (!quiet) session.terminal.err(`job ${job.id} ended well: ${jobSummary(job)}\n`);
+    if (!quiet) session.terminal.err(`${successLine(job)}\n`);
     return exit_status.ok;
   }
   if (job.status === 'canceled') {
-    session.terminal.err(
-      `skein: job ${job.id} was canceled: ${jobSummary(job)}\nTry: skein job info ${job.id}\n`,
-    );
+    session.terminal.err(errorText(`job ${job.id} was canceled`, `skein job info ${job.id}`));
     return exit_status.failure;
   }
   const failed = job.ops.find((op) => op.status === 'error');
-  const why = (failed && opError(failed)) ?? 'no reason given';
+  const why = failed && (session.globals.ganeti ? opError(failed) : opFailure(failed).message);
   const advice = failed ? opAdvice(failed, job.id) : `skein job info ${job.id}`;
-  session.terminal.err(`skein: job ${job.id} failed: ${why}\nTry: ${advice}\n`);
+  session.terminal.err(errorText(`job ${job.id} failed: ${why ?? 'no reason given'}`, advice));
   return exit_status.failure;
 }

@@ -28,6 +28,11 @@ export class CliError extends Error {
   }
 }
 
+/** An error as it is printed. @param next what to try; '' if nothing would help */
+export function errorText(message: string, next: string): string {
+  return `skein: ${message}\n${next === '' ? '' : `Try: ${next}\n`}`;
+}
+
 /** A mistake in what was typed. */
 export function usageError(message: string, next: string): CliError {
   return new CliError(message, next, exit_status.usage);
@@ -53,17 +58,17 @@ export function exitOfCode(code: ApiError['code']): ExitStatus {
   }
 }
 
-/** What to try when an agent gives no advice of its own. */
+/** What to try when an agent gives no advice of its own; '' where only the message can tell. */
 export function adviceOfCode(code: ApiError['code']): string {
   switch (code) {
     case 'no-cluster':
       return 'skein cluster init NAME, or skein join TOKEN';
     case 'no-quorum':
-      return 'the same with --stale to read what this node has, or skein status to see who is missing';
+      return 'skein status to see which nodes are unreachable; list and info commands still work with --stale';
     case 'invalid':
-      return 'the same command with --help';
+      return '';
     case 'not-found':
-      return 'the matching list command, e.g. skein instance list';
+      return 'the matching list command, such as skein instance list';
     case 'exists':
     case 'refused':
       return 'skein status, or the matching info command';
@@ -71,6 +76,6 @@ export function adviceOfCode(code: ApiError['code']): string {
     case 'unavailable':
     case 'unknown-outcome':
     case 'internal':
-      return 'skein status, and the agent’s log';
+      return 'skein status, and skein logs';
   }
 }

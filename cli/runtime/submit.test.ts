@@ -261,7 +261,7 @@ test('--submit, --print-jobid, --priority, --reason; --dry-run says so in every 
   agent.requests.length = 0;
   const dry = await run('instance', 'start', 'web1', '--dry-run');
   assert.equal(dry.status, 0);
-  assert.match(dry.err, /this was a dry run: nothing was changed/);
+  assert.match(dry.err, /This was a dry run: nothing was changed/);
   assert.deepEqual(submitted(), [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web1', dry_run: true }]);
 });
 
@@ -333,10 +333,7 @@ test('a failed job: reason, advice, status 1; a canceled one likewise', async ()
   );
   const failed = await run('instance', 'start', 'web1');
   assert.equal(failed.status, 1);
-  assert.equal(
-    failed.err,
-    'skein: job 40 failed: Instance web1 is not known (unknown_entity)\nTry: skein instance list, skein node list or skein os list for the names there are\n',
-  );
+  assert.equal(failed.err, 'skein: job 40 failed: Instance web1 is not known\n');
   agent.handle('job.watch', () =>
     fakeJob(40, 'error', { result: ['OpPrereqError', ['there is no node "n9"', 'unknown_entity']] }),
   );
@@ -346,6 +343,16 @@ test('a failed job: reason, advice, status 1; a canceled one likewise', async ()
     fakeJob(40, 'error', { result: ['OpPrereqError', [policy, 'insufficient_resources']] }),
   );
   assert.match((await run('instance', 'start', 'web1')).err, /^Try: .*--ignore-ipolicy$/m);
+  for (const [OP_ID, message, code, advice] of [
+    ['OP_INSTANCE_RENAME', 'web1 must be stopped', 'wrong_state', 'Try: skein instance stop web1\n'],
+    ['OP_INSTANCE_GROW_DISK', 'a disk cannot shrink', 'wrong_state', 'Try: skein instance info web1\n'],
+    ['OP_INSTANCE_STARTUP', 'its node is offline', 'wrong_state', 'Try: skein instance why web1\n'],
+    ['OP_INSTANCE_CREATE', 'invalid MAC address', 'wrong_input', ''],
+  ]) {
+    const op = { input: { OP_ID, instance_name: 'web1' }, result: ['OpPrereqError', [message, code]] };
+    agent.handle('job.watch', () => fakeJob(40, 'error', op));
+    assert.equal((await run('job', 'watch', '40')).err, `skein: job 40 failed: ${message}\n${advice}`);
+  }
   agent.handle('job.watch', () => fakeJob(40, 'canceled'));
   const canceled = await run('instance', 'start', 'web1');
   assert.equal(canceled.status, 1);
@@ -398,7 +405,7 @@ test('a watched job: each log line once, also over a broken connection; progress
   assert.match(plain.err, /00:01:00 disk made\n/);
   assert.match(plain.err, /00:01:00 WARNING: slow disk\n/);
   assert.ok(!plain.err.includes('unpacking') && !plain.err.includes('\u001b'));
-  assert.match(plain.err, /job 40 ended well: INSTANCE_STARTUP\(web1\)\n$/);
+  assert.match(plain.err, /^Started web1 \(job 40 succeeded\)\n$/m);
   const live = await runCli(agent.socket, ['job', 'watch', '40'], { tty: true });
   assert.ok(live.err.includes('install: unpacking [##########..........]  50 %, 3 s left'), live.err);
 });
@@ -430,7 +437,7 @@ test('Ctrl-C detaches: the job goes on, and how to see it again is said', async 
     },
   });
   assert.equal(result.status, 1);
-  assert.match(result.err, /The job goes on/);
+  assert.match(result.err, /The job keeps running/);
   assert.match(result.err, /skein job watch 40/);
   assert.ok(!agent.requests.some(({ method }) => method === 'job.cancel'));
 });

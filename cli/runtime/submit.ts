@@ -24,19 +24,22 @@ export interface SubmitOptions {
 const priorities: Readonly<Record<string, number>> = { low: 10, normal: 0, high: -10 };
 
 /** Ganeti's options of a command that submits jobs. @param dry_run what --dry-run does, if the command has one */
-export function addSubmitOptions(command: Command, dry_run = 'only see whether it would begin'): Command {
+export function addSubmitOptions(
+  command: Command,
+  dry_run = 'check the request, but change nothing',
+): Command {
   return command
-    .option('--submit', 'print the job id and do not wait')
-    .option('--print-jobid', 'print the job id first, and wait')
-    .option('--priority <priority>', 'low, normal or high')
-    .option('--reason <text>', 'recorded with the job')
+    .option('--submit', 'print the job ID and do not wait for the job')
+    .option('--print-jobid', 'print the job ID, then wait for the job')
+    .option('--priority <priority>', 'job priority: low, normal or high')
+    .option('--reason <text>', 'a note to record with the job')
     .option('--dry-run', dry_run);
 }
 
 export function parsePriority(text: string): number {
   const value = priorities[text];
   if (value !== undefined) return value;
-  throw usageError(`--priority "${text}" is not known`, `one of ${Object.keys(priorities).join(', ')}`);
+  throw usageError(`--priority: invalid value "${text}"`, `one of ${Object.keys(priorities).join(', ')}`);
 }
 
 /** How jobs are waited for. */
@@ -45,7 +48,7 @@ export interface Following {
   readonly onSuccess?: (job: Job) => void;
   /** false: nothing else is shown. */
   readonly show_log?: boolean;
-  /** Ids of jobs that a job which ended well has left behind: they are waited for, too. */
+  /** Ids of jobs that a job has submitted before it succeeded: they are waited for, too. */
   readonly left?: (job: Job) => readonly number[];
 }
 
@@ -95,7 +98,7 @@ export async function submitJobs(
   const status = await (options.dryRun
     ? waitForJobs(session, answer.jobs, {}, {})
     : waitForJobs(session, answer.jobs, following, lines));
-  if (options.dryRun && status === exit_status.ok) terminal.err('this was a dry run: nothing was changed\n');
+  if (options.dryRun && status === exit_status.ok) terminal.err('This was a dry run: nothing was changed.\n');
   return status;
 }
 
@@ -120,7 +123,7 @@ async function waitForJobs(
     if (watched.type === 'detached') {
       const rest = ids.slice(at);
       session.terminal.err(
-        `\nThe job goes on. To see it again:\n${rest.map((job) => `  skein job watch ${job}\n`).join('')}`,
+        `\nThe job keeps running. To follow it again:\n${rest.map((job) => `  skein job watch ${job}\n`).join('')}`,
       );
       return exit_status.failure;
     }

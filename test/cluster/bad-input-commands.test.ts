@@ -114,7 +114,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(2, /mode is "teleport": expected one of/, ...add('new', '--net', '0:mode=teleport')),
     refused(2, /"a b" is no tag/, ...add('new', '--tags', 'a b')),
     refused(2, /"x{20,}.*is no tag: expected 1 to 128/, ...add('new', '--tags', `a,${long}`)),
-    refused(2, /--priority "urgent" is not known/, ...add('new', '--priority', 'urgent')),
+    refused(2, /--priority: invalid value "urgent"/, ...add('new', '--priority', 'urgent')),
     refused(2, /unknown option '--nosuch'/, ...add('new', '--nosuch')),
   ],
   'instances that are there': [
@@ -249,7 +249,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(2, /no job was named/, 'job', 'cancel'),
     refused(1, /job 99999 does not exist/, 'job', 'change-priority', '--priority', 'high', '99999'),
     refused(2, /--priority <priority>' not specified/, 'job', 'change-priority', '1'),
-    refused(2, /--priority "soon" is not known/, 'job', 'change-priority', '--priority', 'soon', '1'),
+    refused(2, /--priority: invalid value "soon"/, 'job', 'change-priority', '--priority', 'soon', '1'),
     refused(1, /job "abc" does not exist/, 'job', 'list', 'abc'),
   ],
   'tags, groups, OS definitions and the rest': [
@@ -304,7 +304,7 @@ describe('bad input: commands', () => {
     const text = `skein ${wanted.args.join(' ').slice(0, 120)}: status ${answer.code}\n${answer.stderr}${answer.stdout}`;
     assert.equal(answer.code, wanted.exit, text);
     assert.match(answer.stderr, wanted.says, text);
-    assert.match(answer.stderr, /^Try: \S/m, `says what to try: ${text}`);
+    assert.doesNotMatch(answer.stderr, /^Try: *$|same command with --help/m, `useless advice: ${text}`);
     assert.doesNotMatch(answer.stderr, /^\s+at .*:\d+:\d+|undefined|\[object Object\]/m, text);
     assert.doesNotMatch(answer.stderr, /OP_\w+: OP_\w+:/, text);
   }

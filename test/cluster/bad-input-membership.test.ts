@@ -76,7 +76,7 @@ describe('bad input: membership and lab', () => {
       const text = `skein ${args.join(' ').slice(0, 200)} on ${on}: status ${answer.code}\n${answer.stderr}${answer.stdout}`;
       assert.equal(answer.code, exit, text);
       assert.match(answer.stderr, says, text);
-      assert.match(answer.stderr, /^Try: \S/m, text);
+      assert.doesNotMatch(answer.stderr, /^Try: *$|same command with --help/m, text);
       assert.doesNotMatch(answer.stderr, /^\s+at .*:\d+:\d+|undefined|\[object Object\]/m, text);
       assert.deepEqual(await looks(), before_all, text);
     }

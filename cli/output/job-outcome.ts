@@ -1,0 +1,77 @@
+/** The last line of a job that succeeded: what it did, in plain words. */
+import type { Job, JobOp, OpInput } from '../../src/config/model.ts';
+
+/** Returns null where the job's log says it better, or where the result depends on more than the input. */
+type Describe = (input: OpInput, result: unknown) => string | null;
+
+const toNode = (node: unknown): string => (typeof node === 'string' ? ` to ${node}` : '');
+
+function created({ instance_name, forthcoming }: OpInput, result: unknown): string {
+  const where = Array.isArray(result) && result.length > 0 ? ` on ${result[0]}` : '';
+  return `${forthcoming ? 'reserved' : 'created'} ${instance_name}${where}`;
+}
+
+function migrated({ instance_name, target_node, cleanup, allow_failover }: OpInput): string {
+  if (cleanup) return `cleaned up the migration of ${instance_name}`;
+  return `${allow_failover ? 'moved' : 'migrated'} ${instance_name}${toNode(target_node)}`;
+}
+
+const descriptions: Readonly<Record<string, Describe>> = {
+  OP_INSTANCE_CREATE: created,
+  OP_INSTANCE_MIGRATE: migrated,
+  // On an offline node these two only record the wanted state.
+  OP_INSTANCE_STARTUP: (op) => (op.ignore_offline_nodes ? null : `started ${op.instance_name}`),
+  OP_INSTANCE_SHUTDOWN: (op) => (op.ignore_offline_nodes ? null : `stopped ${op.instance_name}`),
+  OP_INSTANCE_REBOOT: (op) => `rebooted ${op.instance_name}`,
+  OP_INSTANCE_REMOVE: (op) => `removed ${op.instance_name}`,
+  OP_INSTANCE_RENAME: (op) => `renamed ${op.instance_name} to ${op.new_name}`,
+  OP_INSTANCE_REINSTALL: (op) => `reinstalled ${op.instance_name}`,
+  OP_INSTANCE_SET_PARAMS: (op) => `modified ${op.instance_name}`,
+  OP_INSTANCE_FAILOVER: (op) =>
+    op.cleanup ? migrated(op) : `failed over ${op.instance_name}${toNode(op.target_node)}`,
+  OP_INSTANCE_MOVE: (op) => `moved ${op.instance_name}${toNode(op.target_node)}`,
+  OP_INSTANCE_GROW_DISK: (op) => `resized disk ${op.disk} of ${op.instance_name}`,
+  OP_INSTANCE_REPLACE_DISKS: (op) =>
+    op.mode === 'replace_auto' ? null : `replaced the secondary replica of ${op.instance_name}`,
+  OP_INSTANCE_RECREATE_DISKS: (op) => `re-created the missing disks of ${op.instance_name}`,
+  OP_INSTANCE_VERIFY_DISKS: (op) => `verified the disks of ${op.instance_name}`,
+  OP_INSTANCE_DEACTIVATE_DISKS: (op) => `deactivated the disks of ${op.instance_name}`,
+  OP_DISK_REMOVE: (op) => `removed disk ${op.disk}`,
+  OP_BACKUP_EXPORT: (op) => `backed up ${op.instance_name}${toNode(op.target_node)}`,
+  OP_BACKUP_REMOVE: (op) => `removed the backups of ${op.instance_name}`,
+  OP_NODE_SET_PARAMS: (op) => `modified node ${op.node_name}`,
+  OP_NODE_REMOVE: (op) => `removed node ${op.node_name}`,
+  OP_GROUP_ADD: (op) => `created node group ${op.group_name}`,
+  OP_GROUP_SET_PARAMS: (op) => `modified node group ${op.group_name}`,
+  OP_GROUP_RENAME: (op) => `renamed node group ${op.group_name} to ${op.new_name}`,
+  OP_GROUP_REMOVE: (op) => `removed node group ${op.group_name}`,
+  OP_GROUP_ASSIGN_NODES: (op) => `assigned ${[op.nodes].flat().join(', ')} to node group ${op.group_name}`,
+  OP_GROUP_EVACUATE: (op) => `evacuated node group ${op.group_name}`,
+  OP_NETWORK_ADD: (op) => `created network ${op.network_name}`,
+  OP_NETWORK_SET_PARAMS: (op) => `modified network ${op.network_name}`,
+  OP_NETWORK_RENAME: (op) => `renamed network ${op.network_name} to ${op.new_name}`,
+  OP_NETWORK_REMOVE: (op) => `removed network ${op.network_name}`,
+  OP_NETWORK_CONNECT: (op) => `connected network ${op.network_name} to node group ${op.group_name}`,
+  OP_NETWORK_DISCONNECT: (op) => `disconnected network ${op.network_name} from node group ${op.group_name}`,
+  OP_TAGS_SET: (op) => `added tags to ${op.name || 'the cluster'}`,
+  OP_TAGS_DEL: (op) => `removed tags from ${op.name || 'the cluster'}`,
+  OP_CLUSTER_SET_PARAMS: () => 'modified the cluster settings',
+  OP_CLUSTER_RENAME: (op) => `renamed the cluster to ${op.name}`,
+  OP_CLUSTER_DESTROY: () => 'destroyed the cluster',
+  OP_CLUSTER_ACTIVATE_MASTER_IP: () => 'activated the master IP address',
+  OP_CLUSTER_DEACTIVATE_MASTER_IP: () => 'deactivated the master IP address',
+};
+
+function describeOp({ input, result }: JobOp): readonly string[] {
+  const text = input.dry_run ? null : descriptions[input.OP_ID]?.(input, result);
+  return text ? [text] : [];
+}
+
+/** `Created web1 on n2 (job 1 succeeded)`, or just `Job 1 succeeded`. */
+export function successLine({ id, ops }: Job): string {
+  const done = ops.flatMap(describeOp);
+  // A job of an import has dozens of operations.
+  if (done.length === 0 || done.length > 3) return `Job ${id} succeeded`;
+  const text = done.join(', ');
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)} (job ${id} succeeded)`;
+}
