@@ -22,7 +22,7 @@ import type { Configuration, Entry, SnapshotMeta, StateMachine } from '../../src
 import { openRealDisk } from '../../src/node/host/real-disk.ts';
 import { createRealEnv } from '../../src/node/host/real-env.ts';
 import { createMesh } from '../../src/node/mesh/libp2p-mesh.ts';
-import type { MeshPeer } from '../../src/node/mesh/mesh-types.ts';
+import type { MeshPeer } from '../../src/node/mesh/methods.ts';
 import { loadOrCreateIdentity } from '../../src/node/secrets/identity.ts';
 import { JoinedWrites } from './client.ts';
 import { decodePut, encodeFrame, type Frame, FrameSplitter, op_codes, status_codes } from './frames.ts';

@@ -56,8 +56,8 @@ test('requests, archives and tokens of a wrong shape cost no entry', async () =>
     /^invalid: token-revoke\.id: "no such id" is no id/,
   );
   // Another agent's word, past its own local checks.
-  const lead = (method: string, params: unknown) => () =>
-    host!.member!.leader.call(method, params, { timeout_ms: 5_000, repeat: true });
+  const lead = (method: 'lead.submit' | 'lead.propose', params: unknown) => () =>
+    host!.member!.leader.call(method, params as never, { timeout_ms: 5_000, repeat: true });
   assert.match(
     await refused(lead('lead.submit', { request_id: 'a b', jobs: [job] })),
     /^invalid: job-submit\.request_id: "a b" is no id/,

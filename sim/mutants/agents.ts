@@ -369,9 +369,9 @@ export const agent_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/lease/lease-loop.ts',
-        find: '.then((grant) => take(grant as LeaseGrant, sent))',
+        find: '.then((grant) => take(grant, sent))',
         replace:
-          '.then((grant) => {\n          const sent_at_ms = env.now_ms();\n          take({ ...(grant as LeaseGrant), sent_at_ms }, { ...sent, sent_at_ms });\n        })',
+          '.then((grant) => {\n          const sent_at_ms = env.now_ms();\n          take({ ...grant, sent_at_ms }, { ...sent, sent_at_ms });\n        })',
       },
     ],
   },

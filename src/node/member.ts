@@ -16,7 +16,7 @@ import { serveBackupReads } from './actions/backup-read.ts';
 import { serveCommands } from './actions/command-server.ts';
 import { serveDiskReads } from './actions/disk-copy.ts';
 import { serveDryStarts } from './actions/dry-start.ts';
-import { createStepServer, type StepCall } from './actions/index.ts';
+import { createStepServer } from './actions/index.ts';
 import { openJournal } from './actions/journal.ts';
 import { createLeftovers } from './actions/leftovers.ts';
 import { serveMigrationDoors } from './actions/migration-endpoint.ts';
@@ -62,6 +62,7 @@ import { createAcquaintance } from './membership/peer-directory.ts';
 import { beginAnew, watchOwnNumber } from './membership/rejoin.ts';
 import { tellRemoved } from './membership/tell-removed.ts';
 import type { ClusterGeneration } from './mesh/mesh-types.ts';
+import type { StepCall } from './mesh/methods.ts';
 import { serveHashes } from './mirror/compare.ts';
 import { serveFollow } from './mirror/follow.ts';
 import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
@@ -588,7 +589,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       request_id,
       jobs: sealed,
     });
-    return value;
+    return value as readonly number[];
   });
   mesh.handle('lead.renew', (_from, params) =>
     led().granter.renew((params as { renewal: LeaseRenewal }).renewal),

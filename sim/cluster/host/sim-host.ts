@@ -11,6 +11,7 @@ import { direct_placement_service } from '../../../src/node/leader/placement-ser
 import type { Member } from '../../../src/node/member-types.ts';
 import type { MeshCore } from '../../../src/node/mesh/mesh-core.ts';
 import { meshGeneration } from '../../../src/node/mesh/mesh-generation.ts';
+import { typedMesh } from '../../../src/node/mesh/mesh-types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib, type World } from '../world.ts';
 import { Kernel } from './kernel.ts';
@@ -509,7 +510,7 @@ export class SimHost {
         this.#on_network = true;
         this.#mesh = mesh;
         watchMesh(mesh, this.name, () => cluster?.own().generation ?? 0, this.#world.watcher);
-        return mesh;
+        return typedMesh(mesh);
       },
     };
   }

@@ -13,7 +13,7 @@ function askBehind(member: number, committed: () => readonly object[]): Promise<
       node_uuid: 'n2',
       state: { list: () => steps, get: () => ({ member: 3 }) } as never,
       drivers: { backup: { imageOf: () => [], images: { hash: () => ['h'], read: () => 'bytes' } } as never },
-      mesh: { handle: (_method, serve) => resolve(serve(member, ask, {} as never)) },
+      mesh: { handle: (_method, serve) => resolve(serve(member, ask as never, {} as never)) },
       async catchUp() {
         steps = committed();
       },

@@ -5,17 +5,10 @@ import type { DiskSpec } from '../../drivers/storage/types.ts';
 import type { NodeVerbs } from '../../ops/node-verbs.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
-import { catchUpToJudge, type ReadAsk, readRange } from './disk-copy.ts';
+import type { BackupReadAsk } from '../mesh/methods.ts';
+import { catchUpToJudge, readRange } from './disk-copy.ts';
 
 export const backup_read_method = 'backup.read';
-
-export interface BackupReadAsk extends ReadAsk {
-  /** Of the backup. */
-  readonly name: string;
-  /** uuid of the image. */
-  readonly image: string;
-  readonly size_mib: number;
-}
 
 export function readBackup(
   backup: BackupDriver,
@@ -42,8 +35,7 @@ export function serveBackupReads(deps: {
   catchUp(): Promise<void>;
 }): void {
   const { state, drivers, mesh, node_uuid } = deps;
-  mesh.handle(backup_read_method, async (member, params): Promise<Uint8Array | null> => {
-    const ask = params as BackupReadAsk;
+  mesh.handle(backup_read_method, async (member, ask) => {
     const asked = () =>
       state.list('steps').some((step) => {
         if (step.verb !== 'backup.restore' || step.status !== 'open') return false;

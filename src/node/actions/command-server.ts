@@ -2,7 +2,7 @@
  * What an operator on another member has done on this host: a command line, a file that is put here. The mesh lets in
  * members only, and their agents take such orders from root alone (docs/remote-commands.md).
  */
-import type { CommandDriver, FilePart } from '../../drivers/commands/types.ts';
+import type { CommandDriver } from '../../drivers/commands/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 
@@ -26,9 +26,8 @@ export function serveCommands({ env, mesh, driver, allowed }: CommandServerDeps)
     throw Object.assign(new Error(why), { code: 'denied' });
   }
 
-  mesh.handle('command.run', async (from, params, { signal }) => {
+  mesh.handle('command.run', async (from, { command, timeout_ms }, { signal }) => {
     check();
-    const { command, timeout_ms } = params as { command: string; timeout_ms: number };
     if (running >= most_running)
       throw Object.assign(new Error(`${running} commands run here already`), { code: 'busy' });
     running += 1;
@@ -40,9 +39,8 @@ export function serveCommands({ env, mesh, driver, allowed }: CommandServerDeps)
     }
   });
 
-  mesh.handle('file.put', async (from, params) => {
+  mesh.handle('file.put', async (from, part) => {
     check();
-    const part = params as FilePart;
     if (part.offset === 0) env.log('info', 'a file from another member', { from, path: part.path });
     await driver.writePart(part);
     return null;

@@ -8,6 +8,7 @@ import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';
+import type { ReadAsk } from '../mesh/methods.ts';
 
 export const read_method = 'disk.read';
 /** Of which each is a message of its own: others pass between them. */
@@ -17,16 +18,6 @@ const bytes_per_mib = 1 << 20;
 const ahead = 4;
 /** A host whose agent is restarted is back by then. */
 const patience_ms = 120_000;
-
-export interface ReadAsk {
-  readonly disk: string;
-  readonly offset: number;
-  readonly length: number;
-  /** Of what is here: the same is not sent. */
-  readonly hash: string;
-  /** The answer may be gzipped: it is if it is shorter than the range. */
-  readonly compress?: true;
-}
 
 export interface CopyOptions {
   readonly compress?: boolean;
@@ -153,8 +144,7 @@ export function serveDiskReads(deps: {
   catchUp(): Promise<void>;
 }): void {
   const { state, drivers, mesh, node_uuid } = deps;
-  mesh.handle(read_method, async (from, params): Promise<Uint8Array | null> => {
-    const { disk: uuid, ...range } = params as ReadAsk;
+  mesh.handle(read_method, async (from, { disk: uuid, ...range }) => {
     const known = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     if (!known || !mayRead(state, known, from)) await catchUpToJudge(deps.catchUp);
     const disk = state.get('disks', uuid);

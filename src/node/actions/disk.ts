@@ -6,7 +6,8 @@ import { mirror_template } from '../../config/apply/apply-mirror.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
-import { compareCopies, type HashAsk, type Hasher, hash_method, hasherOf } from '../mirror/compare.ts';
+import type { HashAsk } from '../mesh/methods.ts';
+import { compareCopies, type Hasher, hash_method, hasherOf } from '../mirror/compare.ts';
 import { mirroredDisks, otherNode, resyncRate } from '../mirror/disks.ts';
 import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
 import { withFencedStorage } from './fence-program.ts';
@@ -106,7 +107,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
   const own = hasherOf(storageOf(world.drivers, mirrored.disk.dev_type), mirrored.spec);
   const there: Hasher = async (range) => {
     const ask: HashAsk = { ...range, disk: args.disk };
-    return (await world.ask(other, hash_method, ask)) as readonly string[];
+    return await world.ask(other, hash_method, ask);
   };
   return await compareCopies(own, there, {
     size_bytes,

@@ -5,13 +5,7 @@ import { DriverError } from '../../drivers/types.ts';
 import { guestSpec } from '../guests/guest-spec.ts';
 import { type Drivers, hypervisorOf } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
-
-export interface DryStart {
-  /** Why the instance would not start; null if nothing was found. */
-  readonly problem: string | null;
-  /** What could not be checked, as sentences. */
-  readonly unchecked: readonly string[];
-}
+import type { DryStart } from '../mesh/methods.ts';
 
 interface Host {
   readonly state: StateView;
@@ -36,7 +30,7 @@ export function serveDryStarts(
 ): void {
   host.mesh.handle('instance.dry-start', async (_from, params) => {
     await host.catchUp();
-    const instance = host.state.get('instances', (params as { instance: string }).instance);
+    const instance = host.state.get('instances', params.instance);
     if (!instance) throw new Error('its node does not know the instance');
     return await dryStartHere(host, instance);
   });

@@ -7,10 +7,10 @@ import { createSharedFileStorageDriver } from '../../drivers/storage/sharedfile.
 import type { TransferDisk } from '../../drivers/transfer/types.ts';
 import { bootTimeMs } from '../keeper/boot-clock.ts';
 import { KeeperHarness, until } from '../keeper/testing/keeper-harness.ts';
+import type { ReadAsk } from '../mesh/methods.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { restoreBackup } from './backup.ts';
 import { copyDisk } from './disk.ts';
-import type { ReadAsk } from './disk-copy.ts';
 import { writeOsImage } from './os-image.ts';
 import { receiveImport } from './transfer.ts';
 import type { ActionWorld } from './types.ts';

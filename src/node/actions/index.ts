@@ -14,6 +14,7 @@ import { cluster_key, stepKey } from '../../config/keys.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { VerbName } from '../../ops/node-verbs.ts';
 import type { Progress, StepKey } from '../../ops/types.ts';
+import type { StepCall } from '../mesh/methods.ts';
 import { describeBackup, removeBackup, restoreBackup, writeBackup } from './backup.ts';
 import { awaitCertificate, checkCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';
@@ -145,14 +146,6 @@ const writers: ReadonlySet<VerbName> = new Set([
   'os.rename',
   'helper.run',
 ]);
-
-export interface StepCall {
-  readonly key: StepKey;
-  readonly term: number;
-  readonly index: number;
-  readonly verb: VerbName;
-  readonly args: unknown;
-}
 
 /** Thrown when there is nothing to do for this call; `code` travels to the caller. */
 export class StepRefused extends Error {

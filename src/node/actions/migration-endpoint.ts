@@ -17,7 +17,7 @@ export interface MigrationDoorDeps {
 
 export function serveMigrationDoors({ state, drivers, mesh, node_uuid, boot }: MigrationDoorDeps): void {
   mesh.handle('migration.door', async (from, params) => {
-    const instance = state.get('instances', (params as { instance: string }).instance);
+    const instance = state.get('instances', params.instance);
     const migration = instance?.migration;
     if (!instance || migration?.node !== node_uuid || migration.boot !== boot)
       throw new Error('it is not being migrated here');
@@ -26,7 +26,7 @@ export function serveMigrationDoors({ state, drivers, mesh, node_uuid, boot }: M
     return hypervisorOf(drivers, instance.hypervisor).door(instance.name);
   });
   mesh.handle('migration.listen', async (from, params) => {
-    const instance = state.get('instances', (params as { instance: string }).instance);
+    const instance = state.get('instances', params.instance);
     const { owner, memory_from } = instance ?? {};
     if (!instance || !memory_from || owner?.node !== node_uuid || owner.boot !== boot)
       throw new Error('none of its memory is to come here');

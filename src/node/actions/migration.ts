@@ -104,7 +104,7 @@ async function askDoor(
 ): Promise<MigrationDoor> {
   for (let waited_ms = 0; ; waited_ms += door_poll_ms) {
     try {
-      return (await world.ask(node, 'migration.door', { instance })) as MigrationDoor;
+      return await world.ask(node, 'migration.door', { instance });
     } catch (error) {
       const away = error instanceof RpcError && error.code === 'unreachable';
       if (!away || signal.aborted || waited_ms >= door_timeout_ms) throw error;

@@ -8,8 +8,9 @@ import { stepKey } from '../../config/keys.ts';
 import { cluster } from '../../config/testing/fixtures.ts';
 import type { OsDriver } from '../../drivers/os/types.ts';
 import { recordsIn } from '../host/real-host.ts';
+import type { StepCall } from '../mesh/methods.ts';
 import { createTestEnv, settled, type TestEnv } from '../testing/env.ts';
-import { createStepServer, type StepCall, type StepServer } from './index.ts';
+import { createStepServer, type StepServer } from './index.ts';
 import { openJournal } from './journal.ts';
 import type { ActionWorld } from './types.ts';
 

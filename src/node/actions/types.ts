@@ -9,6 +9,7 @@ import type { Progress } from '../../ops/types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Measures } from '../host/host.ts';
+import type { AskNode } from '../mesh/methods.ts';
 
 export interface ActionWorld {
   readonly env: Env;
@@ -32,7 +33,7 @@ export interface ActionWorld {
   /** A value that was sealed for this cluster. @throws Error that says why it cannot be read here */
   unseal(sealed: string): string;
   /** Asks another node; ends in bounded time. */
-  ask(node_uuid: string, method: string, params: unknown): Promise<unknown>;
+  readonly ask: AskNode;
   /** Resolves when it is applied here; rejects when it was refused, or its outcome is not known. */
   propose(command: Command): Promise<void>;
   /** null: this host has no remote API that needs one. */

@@ -19,12 +19,7 @@ import { diskTroubles } from '../../ops/opcodes/disk/disk-problems.ts';
 import { no_jobs } from '../../ops/opcodes/no-jobs.ts';
 import { maintenance_id } from '../../ops/opcodes/node/maintenance-run.ts';
 import { dryStartHere } from '../actions/dry-start.ts';
-import {
-  type ConsoleCheck,
-  checkLocalConsole,
-  localConsoleLog,
-  openLocalConsole,
-} from '../guests/console.ts';
+import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../guests/console.ts';
 import { vouchLook } from '../ha/fence-confirmation.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { within } from '../host/within.ts';
@@ -33,6 +28,7 @@ import { endWithCluster, isDestroyed } from '../membership/destroyed.ts';
 import { joinSettings } from '../membership/first-settings.ts';
 import { createJoinToken, join_secret_bytes, peersToJoin } from '../membership/join-token.ts';
 import type { ByteStream } from '../mesh/mesh-types.ts';
+import type { ConsoleCheck, PeerResult } from '../mesh/methods.ts';
 import { unknownLines } from '../query/condition.ts';
 import { queryMethods } from '../query/methods.ts';
 import { makeToken } from '../rapi/tokens.ts';
@@ -413,14 +409,18 @@ export function memberMethods(member: Member): Map<string, ApiHandler> {
   }
 
   /** Answers a question about an instance on its node: by `here` if that is this one, otherwise by the mesh call `verb`. */
-  async function askOwner<T>(name: string, verb: string, here: (instance: Instance) => Promise<T>) {
+  async function askOwner<M extends 'console.log' | 'instance.dry-start'>(
+    name: string,
+    verb: M,
+    here: (instance: Instance) => Promise<PeerResult<M>>,
+  ) {
     const { instance, node } = await withOwner(name);
     try {
       if (node.member === member.file.member) return { node: node.name, answer: await here(instance) };
       await awaitLink(member, node.member);
       const options = { timeout_ms: owner_timeout_ms };
       const answer = await member.mesh.call(node.member, verb, { instance: instance.uuid }, options);
-      return { node: node.name, answer: answer as T };
+      return { node: node.name, answer };
     } catch (error) {
       throw new ApiFailure(
         'unavailable',

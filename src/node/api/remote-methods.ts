@@ -41,8 +41,7 @@ export function remoteMethods(here: Member): ReadonlyMap<string, ApiHandler> {
   on('node.command', command_schema, async ({ node, command, timeout_s }, signal) => {
     const timeout_ms = timeout_s * 1000;
     const options = { timeout_ms: timeout_ms + answer_grace_ms, signal };
-    const answer = await mesh.call(await reach(node), 'command.run', { command, timeout_ms }, options);
-    return answer as ApiMethods['node.command']['result'];
+    return await mesh.call(await reach(node), 'command.run', { command, timeout_ms }, options);
   });
 
   on('node.copy-file', copy_schema, async ({ node, path }, signal) => {

@@ -6,6 +6,7 @@ import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import type { FlowStream } from '../mesh/flow.ts';
+import type { ConsoleCheck } from '../mesh/methods.ts';
 import { socketStream } from '../mesh/socket-stream.ts';
 
 export { pipeStreams } from '../mesh/flow.ts';
@@ -19,10 +20,6 @@ const monitor_timeout_ms = 1_500;
 const max_log_bytes = 256 * 1024;
 /** A reader that does not read is dropped when this much waits for it. */
 const max_unread_bytes = 4 * 1024 * 1024;
-
-export interface ConsoleCheck {
-  readonly started_paused: boolean;
-}
 
 /**
  * Whether a console can be opened here at all; does not touch it. A stream from another node has no place for a

@@ -14,7 +14,7 @@ function setUp(run: EventHooksDeps['driver']['run']) {
     env: { log: (_level, text) => void warnings.push(text) },
     state: world.state,
     driver: { run },
-    leader: { call: async (_method, params) => void submitted.push(params as (typeof submitted)[number]) },
+    leader: { call: async (_method, params) => submitted.push(params as never) as never },
     node_uuid: node_uuid(1),
     leaderName: () => 'n2',
     catchUp: async () => undefined,

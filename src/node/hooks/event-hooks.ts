@@ -85,7 +85,12 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
     );
     const op = { OP_ID: 'OP_HOOKS_RUN', hook: 'node-add', nodes, env: told };
     // A joiner that asks again is told again that it is in, and its hooks run once.
-    const job = { ops: [op], priority: 0, depends: [], reason: [['skein', `node ${node.name} joined`, 0]] };
+    const job = {
+      ops: [op],
+      priority: 0,
+      depends: [],
+      reason: [['skein', `node ${node.name} joined`, 0] as const],
+    };
     const request = { request_id: `node-add-${uuid}-${member}`, jobs: [job] };
     await leader.call('lead.submit', request, { timeout_ms: submit_timeout_ms, repeat: true });
   }

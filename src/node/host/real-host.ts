@@ -14,6 +14,7 @@ import type { AgentOptions } from '../agent-options.ts';
 import { createPlacementWorker } from '../leader/placement-worker.ts';
 import { createMesh } from '../mesh/libp2p-mesh.ts';
 import { meshGeneration } from '../mesh/mesh-generation.ts';
+import { typedMesh } from '../mesh/mesh-types.ts';
 import type { Identity } from '../secrets/identity.ts';
 import { createSealer } from '../secrets/sealing.ts';
 import { openImage } from '../store/image.ts';
@@ -49,15 +50,17 @@ export function createRealHost(options: AgentOptions, identity: Identity, env: E
     },
     wipeLog: () => removeDurable(at('log')),
     openPlacement: () => createPlacementWorker({ env }),
-    openMesh: (self_member, cluster) =>
-      createMesh({
-        private_key: identity.private_key,
-        self_member,
-        listen: self_member === 0 ? [] : options.listen,
-        env,
-        generation: meshGeneration(env),
-        ...(cluster && { cluster }),
-      }),
+    openMesh: async (self_member, cluster) =>
+      typedMesh(
+        await createMesh({
+          private_key: identity.private_key,
+          self_member,
+          listen: self_member === 0 ? [] : options.listen,
+          env,
+          generation: meshGeneration(env),
+          ...(cluster && { cluster }),
+        }),
+      ),
   };
 }
 

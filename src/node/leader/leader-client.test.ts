@@ -37,6 +37,7 @@ function createRig(answer: Answer) {
   return { env, asked, client, elect, handlers };
 }
 
+const proposal = { command: { type: 'queue-drain', time: 0, drained: true } } as const;
 const once = { timeout_ms: 10_000, repeat: false };
 const often = { timeout_ms: 10_000, repeat: true };
 /** Never answers; ends as a mesh call does when its caller gives it up. */
@@ -47,13 +48,13 @@ const frozen: Answer = (_member, signal) =>
 
 test('with no leader it waits for one, and says so at its deadline', async () => {
   const rig = createRig(async () => 'answer');
-  const waits = rig.client.call('read', {}, often);
+  const waits = rig.client.call('lead.read', { with_live: false }, often);
   await rig.env.advance(3_000);
   assert.deepEqual(rig.asked, []);
   rig.elect(2);
   assert.equal(await waits, 'answer');
   rig.elect(0);
-  const late = assert.rejects(rig.client.call('read', {}, often), {
+  const late = assert.rejects(rig.client.call('lead.read', { with_live: false }, often), {
     code: 'no-quorum',
     message: 'no leader answered within 10 s (no leader is known)',
   });
@@ -70,7 +71,7 @@ test('whoever does not lead (any more) or is busy is asked again, or the next on
     return 'answer';
   });
   rig.elect(1);
-  const waits = rig.client.call('propose', {}, once);
+  const waits = rig.client.call('lead.propose', proposal, once);
   await rig.env.advance(5_000);
   assert.equal(await waits, 'answer');
   assert.equal(rig.asked.length, 5);
@@ -85,11 +86,11 @@ test('an unknown outcome is repeated only where that is safe', async () => {
       return 'answer';
     });
     rig.elect(1);
-    const waits = rig.client.call('read', {}, often);
+    const waits = rig.client.call('lead.read', { with_live: false }, often);
     await rig.env.advance(1_000);
     assert.equal(await waits, 'answer');
     answers.push(new RpcError(code, code));
-    await assert.rejects(rig.client.call('propose', {}, once), { code: 'unknown-outcome' });
+    await assert.rejects(rig.client.call('lead.propose', proposal, once), { code: 'unknown-outcome' });
     assert.equal(rig.asked.length, 3);
   }
 });
@@ -99,14 +100,19 @@ test("the handler's own error is passed on at once", async () => {
     throw new RpcError('exists', 'it is there');
   });
   rig.elect(1);
-  await assert.rejects(rig.client.call('propose', {}, often), { code: 'exists', message: 'it is there' });
+  await assert.rejects(rig.client.call('lead.propose', proposal, often), {
+    code: 'exists',
+    message: 'it is there',
+  });
 });
 
 test('a frozen leader is left for the new one; what must not be asked twice ends as unknown', async () => {
   const rig = createRig((member, signal) => (member === 1 ? frozen(member, signal) : Promise.resolve('new')));
   rig.elect(1);
-  const read = rig.client.call('read', {}, often);
-  const propose = assert.rejects(rig.client.call('propose', {}, once), { code: 'unknown-outcome' });
+  const read = rig.client.call('lead.read', { with_live: false }, often);
+  const propose = assert.rejects(rig.client.call('lead.propose', proposal, once), {
+    code: 'unknown-outcome',
+  });
   await rig.env.advance(500);
   rig.elect(0);
   await rig.env.advance(500);
@@ -123,7 +129,7 @@ test('an old leader that answers in time is believed', async () => {
   const gate = Promise.withResolvers<string>();
   const rig = createRig(() => gate.promise);
   rig.elect(1);
-  const propose = rig.client.call('propose', {}, once);
+  const propose = rig.client.call('lead.propose', proposal, once);
   rig.elect(2);
   await rig.env.advance(1_000);
   gate.resolve('done');
@@ -133,18 +139,27 @@ test('an old leader that answers in time is believed', async () => {
 test('the caller may give up, also while nobody leads, also before it began', async () => {
   const rig = createRig(frozen);
   const abort = new AbortController();
-  const waits = assert.rejects(rig.client.call('read', {}, { ...often, signal: abort.signal }), {
-    code: 'canceled',
-  });
+  const waits = assert.rejects(
+    rig.client.call('lead.read', { with_live: false }, { ...often, signal: abort.signal }),
+    {
+      code: 'canceled',
+    },
+  );
   await rig.env.advance(100);
   abort.abort();
   await waits;
-  await assert.rejects(rig.client.call('read', {}, { ...often, signal: abort.signal }), { code: 'canceled' });
+  await assert.rejects(
+    rig.client.call('lead.read', { with_live: false }, { ...often, signal: abort.signal }),
+    { code: 'canceled' },
+  );
   rig.elect(1);
   const second = new AbortController();
-  const asks = assert.rejects(rig.client.call('read', {}, { ...often, signal: second.signal }), {
-    code: 'canceled',
-  });
+  const asks = assert.rejects(
+    rig.client.call('lead.read', { with_live: false }, { ...often, signal: second.signal }),
+    {
+      code: 'canceled',
+    },
+  );
   await rig.env.advance(10);
   second.abort();
   await asks;

@@ -6,19 +6,24 @@
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { RpcError } from '../mesh/mesh-types.ts';
+import type { PeerMethod, PeerNote, PeerParams, PeerResult } from '../mesh/methods.ts';
 
 export interface LeaderClient {
   /**
    * @param repeat whether a lost answer may be asked for again (the method is idempotent).
    * Rejects with RpcError `no-quorum` when no leader answered before the deadline, or with the handler's own error.
    */
-  call(method: string, params: unknown, options: LeaderCallOptions): Promise<unknown>;
+  call<M extends PeerMethod>(
+    method: M,
+    params: PeerParams<M>,
+    options: LeaderCallOptions<M>,
+  ): Promise<PeerResult<M>>;
 }
 
-export interface LeaderCallOptions {
+export interface LeaderCallOptions<M extends PeerMethod = PeerMethod> {
   readonly timeout_ms: number;
   readonly repeat: boolean;
-  readonly onNote?: (note: unknown) => void;
+  readonly onNote?: (note: PeerNote<M>) => void;
   readonly signal?: AbortSignal;
 }
 
@@ -61,13 +66,13 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
    * One call to `leader`. When another member turns out to lead meanwhile, the old one may be frozen and never answer:
    * what may be repeated is asked of the new one at once, anything else gets a last chance to be answered.
    */
-  async function ask(
+  async function ask<M extends PeerMethod>(
     leader: number,
-    method: string,
-    params: unknown,
-    options: LeaderCallOptions,
+    method: M,
+    params: PeerParams<M>,
+    options: LeaderCallOptions<M>,
     left_ms: number,
-  ): Promise<unknown> {
+  ): Promise<PeerResult<M>> {
     const deposed = new AbortController();
     let cancel: () => void = () => undefined;
     const off = deps.replica.on('role', (status) => {

@@ -120,7 +120,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
           { key, term: deps.term, index, verb, args },
           {
             timeout_ms: attempt_timeout_ms[verb] ?? default_attempt_timeout_ms,
-            onNote: (note) => onProgress(note as Progress),
+            onNote: onProgress,
             // The act itself belongs to its step in the log (actions/index.ts): this ends the wait for it.
             signal: AbortSignal.any([signal, found_lost.signal]),
           },

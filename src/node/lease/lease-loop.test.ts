@@ -60,7 +60,7 @@ function createRig() {
                 index,
                 lease_ms: 10_000,
                 guard_slack_ms: 2_000,
-              } satisfies LeaseGrant),
+              } satisfies LeaseGrant as never),
             refuse: () => reject(new Error('no')),
           });
         }),

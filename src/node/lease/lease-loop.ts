@@ -122,14 +122,14 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   }
 
   /** Whom to ask: the leader; when that path is in doubt, some peers that are up, others each time, to pass it on. */
-  function targets(): readonly { member: number; method: string }[] {
+  function targets(): readonly { member: number; method: 'lead.renew' | 'relay.renew' }[] {
     const { leader } = replica.status();
-    const direct = leader === 0 ? [] : [{ member: leader, method: 'lead.renew' }];
+    const direct = leader === 0 ? [] : [{ member: leader, method: 'lead.renew' as const }];
     if (stage() === 'ok' && leader !== 0 && (leader === deps.self_member || mesh.isUp(leader))) return direct;
     const up = deps.peers().filter((peer) => peer !== deps.self_member && peer !== leader && mesh.isUp(peer));
     const first = up.length === 0 ? 0 : (sequence * max_relays) % up.length;
     const relays = [...up.slice(first), ...up.slice(0, first)].slice(0, max_relays);
-    return [...direct, ...relays.map((member) => ({ member, method: 'relay.renew' }))];
+    return [...direct, ...relays.map((member) => ({ member, method: 'relay.renew' as const }))];
   }
 
   /**
@@ -170,7 +170,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
           { renewal: sent },
           { timeout_ms: Math.max(lease_ms, renew_ms), signal: abort.signal },
         )
-        .then((grant) => take(grant as LeaseGrant, sent))
+        .then((grant) => take(grant, sent))
         .catch((error: Error) => env.log('debug', 'lease renewal', { member, method, error: error.message }))
         .finally(() => answered(member, abort));
     }

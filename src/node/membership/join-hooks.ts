@@ -61,11 +61,12 @@ export async function askJoinHooks(
   };
   const request = {
     request_id: hash('sha256', JSON.stringify([token.id, peer_id, name, primary_ip])),
-    jobs: [{ ops: [op], priority: 0, depends: [], reason: [['skein', `node ${name} asks to join`, 0]] }],
+    jobs: [
+      { ops: [op], priority: 0, depends: [], reason: [['skein', `node ${name} asks to join`, 0] as const] },
+    ],
   };
-  const [id] = (await deps.leader.call('lead.submit', request, { timeout_ms: wait_ms, repeat: true })) as [
-    number,
-  ];
+  const ids = await deps.leader.call('lead.submit', request, { timeout_ms: wait_ms, repeat: true });
+  const id = ids[0]!;
   const job = await endOf(deps, id);
   if (job === null)
     throw Object.assign(new Error(`job ${id}, of the hooks for a new node, has not ended`), { code: 'busy' });

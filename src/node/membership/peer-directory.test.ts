@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StateView } from '../../config/api.ts';
 import { accept, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import type { MeshPeer, RpcHandler } from '../mesh/mesh-types.ts';
+import type { RpcHandler } from '../mesh/mesh-types.ts';
+import type { MeshPeer } from '../mesh/methods.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { type AcquaintanceDeps, createAcquaintance } from './peer-directory.ts';
 
@@ -27,7 +28,7 @@ function fakes(state: StateView = stateWith(...three_nodes)) {
     env,
     mesh: {
       peer_id: 'peer-3',
-      handle: (method, handler) => void handlers.set(method, handler),
+      handle: (method, handler) => void handlers.set(method, handler as RpcHandler),
       call: (member, _method, params) => {
         asked.push({ member, params });
         return Promise.resolve(answer);

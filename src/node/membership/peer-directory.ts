@@ -15,7 +15,8 @@ import type { StateView } from '../../config/api.ts';
 import type { Node } from '../../config/model.ts';
 import type { ReplicaStatus } from '../../consensus/api.ts';
 import type { Env } from '../host/env.ts';
-import type { Mesh, MeshPeer } from '../mesh/mesh-types.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+import type { MeshPeer } from '../mesh/methods.ts';
 
 export interface AcquaintanceDeps {
   readonly env: Pick<Env, 'after' | 'log'>;

@@ -15,7 +15,7 @@ import type { ReplicaStatus } from '../../consensus/api.ts';
 import { bootstrapLog } from '../../consensus/index.ts';
 import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
-import type { MeshPeer } from '../mesh/mesh-types.ts';
+import type { MeshPeer } from '../mesh/methods.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 
 /** Before the replica is opened: resolves with the file to go on with. */

@@ -12,7 +12,7 @@ import { joinFrames } from './frame-reader.ts';
 import { createLibp2pCarrier } from './libp2p-carrier.ts';
 import { createMesh } from './libp2p-mesh.ts';
 import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
-import type { Mesh } from './mesh-types.ts';
+import type { RawMesh } from './mesh-types.ts';
 import { encodeRpcFrame, first_generation } from './rpc-frame.ts';
 import { connectAll, peerOf, testEnv, until } from './testing/env.ts';
 
@@ -27,7 +27,7 @@ async function make(
   key: Ed25519PrivateKey,
   listen = any_port,
   generation = 1,
-): Promise<Mesh> {
+): Promise<RawMesh> {
   const mesh = await createMesh({
     private_key: key,
     self_member: member,
@@ -56,7 +56,7 @@ async function hostile(key: Ed25519PrivateKey): Promise<Carrier> {
 
 async function openBoth(
   from: Carrier,
-  to: Mesh,
+  to: RawMesh,
 ): Promise<{ connection: CarrierConnection; raft: CarrierStream; rpc: CarrierStream }> {
   const signal = AbortSignal.timeout(5000);
   const connection = await from.dial(to.peer_id, to.addresses[0]!, signal);
@@ -281,7 +281,7 @@ describe('libp2p mesh under faults', () => {
 });
 
 /** Connections to the port of a mesh that the system holds, whether the mesh knows of them or not. */
-function connectionsTo(mesh: Mesh): number {
+function connectionsTo(mesh: RawMesh): number {
   const port = Number(mesh.addresses[0]!.split('/').at(-1));
   const report = process.report.getReport() as unknown as {
     readonly libuv: readonly {

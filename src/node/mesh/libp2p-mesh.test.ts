@@ -1,11 +1,11 @@
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { createMesh } from './libp2p-mesh.ts';
-import type { Mesh } from './mesh-types.ts';
+import type { RawMesh } from './mesh-types.ts';
 import { testMeshCompliance } from './testing/compliance.ts';
 import { testEnv } from './testing/env.ts';
 
 testMeshCompliance('libp2p', () => {
-  const made: Mesh[] = [];
+  const made: RawMesh[] = [];
   return {
     make: async (member) => {
       const mesh = await createMesh({

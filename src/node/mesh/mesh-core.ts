@@ -16,16 +16,10 @@ import {
   rpc_protocol,
   stream_protocol,
 } from './limits.ts';
-import {
-  type ByteStream,
-  type Mesh,
-  type MeshCluster,
-  type MeshPeer,
-  RpcError,
-  type RpcHandler,
-} from './mesh-types.ts';
+import type { CallOptions } from './mesh-types.ts';
+import { type ByteStream, type MeshCluster, type RawMesh, RpcError, type RpcHandler } from './mesh-types.ts';
+import type { MeshPeer } from './methods.ts';
 import { PeerLink } from './peer-link.ts';
-import type { CallOptions } from './rpc-calls.ts';
 import { first_generation } from './rpc-frame.ts';
 import { loopbackSession, type RpcSession } from './rpc-session.ts';
 import { errorText } from './wire.ts';
@@ -42,7 +36,7 @@ export interface MeshCoreOptions {
 
 const never_recovered: MeshCluster = { own: () => first_generation, other: () => undefined };
 
-export class MeshCore implements Mesh, CarrierEvents {
+export class MeshCore implements RawMesh, CarrierEvents {
   readonly raft: Transport;
   readonly #env: MeshEnv;
   readonly #generation: number;

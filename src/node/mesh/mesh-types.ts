@@ -3,12 +3,7 @@
  * purpose, and a request/answer layer. Implemented over libp2p, and in memory for sim/ and tests.
  */
 import type { Transport } from '../../consensus/types.ts';
-
-export interface MeshPeer {
-  readonly member: number;
-  readonly peer_id: string;
-  readonly addresses: readonly string[];
-}
+import type { MeshPeer, PeerMethod, PeerNote, PeerParams, PeerResult } from './methods.ts';
 
 /** Which life of its cluster a host is a member of: `cluster recover` begins a new one (docs/recover.md). */
 export interface ClusterGeneration {
@@ -25,7 +20,33 @@ export interface MeshCluster {
   other(member: number, theirs: ClusterGeneration): void;
 }
 
-export interface Mesh {
+/** The mesh as agents use it: calls are typed by methods.ts. */
+export interface Mesh extends Omit<RawMesh, 'call' | 'handle'> {
+  /** See {@link RawMesh.call}. */
+  call<M extends PeerMethod>(
+    member: number,
+    method: M,
+    params: PeerParams<M>,
+    options: CallOptions<PeerNote<M>>,
+  ): Promise<PeerResult<M>>;
+  /** See {@link RawMesh.handle}. */
+  handle<M extends PeerMethod>(
+    method: M,
+    handler: RpcHandler<PeerParams<M>, PeerResult<M>, PeerNote<M>>,
+  ): void;
+}
+
+/** The one place where payloads get their types. Only authenticated members can send them. */
+export const typedMesh = (mesh: RawMesh): Mesh => mesh as Mesh;
+
+export interface CallOptions<Note = unknown> {
+  readonly timeout_ms: number;
+  readonly onNote?: (note: Note) => void;
+  readonly signal?: AbortSignal;
+}
+
+/** The transport, which carries any method and payload. */
+export interface RawMesh {
   readonly peer_id: string;
   /** Multiaddrs it listens on, without the peer id. */
   readonly addresses: readonly string[];
@@ -39,16 +60,7 @@ export interface Mesh {
    * Calls `method` on a member (itself too, without the network). Rejects with {@link RpcError}. `onNote` gets what the
    * handler sends before its answer. Every call has a timeout; notes extend nothing.
    */
-  call(
-    member: number,
-    method: string,
-    params: unknown,
-    options: {
-      readonly timeout_ms: number;
-      readonly onNote?: (note: unknown) => void;
-      readonly signal?: AbortSignal;
-    },
-  ): Promise<unknown>;
+  call(member: number, method: string, params: unknown, options: CallOptions): Promise<unknown>;
   /** One handler a method. A thrown error with a `code` arrives with that code. */
   handle(method: string, handler: RpcHandler): void;
   /** A raw duplex byte stream to `purpose` on a member (console). */
@@ -66,11 +78,11 @@ export interface Mesh {
   close(): Promise<void>;
 }
 
-export type RpcHandler = (
+export type RpcHandler<Params = unknown, Result = unknown, Note = unknown> = (
   from: number,
-  params: unknown,
-  ctx: { readonly note: (note: unknown) => void; readonly signal: AbortSignal },
-) => Promise<unknown>;
+  params: Params,
+  ctx: { readonly note: (note: Note) => void; readonly signal: AbortSignal },
+) => Promise<Result>;
 
 export interface ByteStream {
   write(bytes: Uint8Array): void;

@@ -16,7 +16,8 @@ import {
 import { deadlineSignal } from './deadline.ts';
 import { mesh_limits, raft_protocol, rpc_protocol } from './limits.ts';
 import { LinkSession } from './link-session.ts';
-import type { MeshCluster, MeshPeer, RpcHandler } from './mesh-types.ts';
+import type { MeshCluster, RpcHandler } from './mesh-types.ts';
+import type { MeshPeer } from './methods.ts';
 import { errorText } from './wire.ts';
 
 export interface PeerLinkParts {

@@ -5,15 +5,10 @@
 
 import type { MeshEnv } from './carrier.ts';
 import { mesh_limits } from './limits.ts';
+import type { CallOptions } from './mesh-types.ts';
 import { RpcError } from './mesh-types.ts';
 import { encodeRpcFrame } from './rpc-frame.ts';
 import { errorText } from './wire.ts';
-
-export interface CallOptions {
-  readonly timeout_ms: number;
-  readonly onNote?: (note: unknown) => void;
-  readonly signal?: AbortSignal;
-}
 
 interface Pending {
   readonly method: string;

@@ -4,8 +4,8 @@
  */
 
 import type { MeshEnv } from './carrier.ts';
-import type { ClusterGeneration, RpcHandler } from './mesh-types.ts';
-import { type CallOptions, RpcCalls } from './rpc-calls.ts';
+import type { CallOptions, ClusterGeneration, RpcHandler } from './mesh-types.ts';
+import { RpcCalls } from './rpc-calls.ts';
 import { decodeRpcFrame, encodeRpcFrame, first_generation, RpcFrameError } from './rpc-frame.ts';
 import { RpcServe } from './rpc-serve.ts';
 

@@ -7,6 +7,7 @@ import type { StateView } from '../../config/api.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import type { HashAsk } from '../mesh/methods.ts';
 import { mirroredDisks } from './disks.ts';
 
 export const hash_method = 'mirror.hash';
@@ -14,12 +15,6 @@ export const hash_method = 'mirror.hash';
 export interface Range {
   readonly offset: number;
   readonly length: number;
-}
-
-export interface HashAsk extends Range {
-  readonly disk: string;
-  /** One hash for each so many bytes. */
-  readonly block_bytes: number;
 }
 
 export interface Comparison {
@@ -130,8 +125,7 @@ export function serveHashes(deps: {
   readonly node_uuid: string;
 }): void {
   const { state, drivers, mesh, node_uuid } = deps;
-  mesh.handle(hash_method, async (_from, params): Promise<readonly string[]> => {
-    const { disk: uuid, offset, length, block_bytes: each } = params as HashAsk;
+  mesh.handle(hash_method, async (_from, { disk: uuid, offset, length, block_bytes: each }) => {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     const found = instance && mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
     if (!found?.mirror.nodes.includes(node_uuid)) throw new Error(`disk ${uuid} has no copy here`);

@@ -5,22 +5,13 @@
  */
 import type { StateView } from '../../config/api.ts';
 import { contestedCopy } from '../../config/ha/good-replica.ts';
-import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import type { FollowAsk } from '../mesh/methods.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec } from './disks.ts';
 
 export const follow_method = 'mirror.follow';
-
-export interface FollowAsk {
-  readonly disk: string;
-  readonly epoch: number;
-  /** Of the primary's gate. */
-  readonly fingerprint: string;
-  /** The copy answered writes with errors before. */
-  readonly failed?: true;
-}
 
 const ready_timeout_ms = 2_000;
 const poll_ms = 20;
@@ -73,8 +64,7 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
     }
   }
 
-  mesh.handle(follow_method, async (from, params): Promise<MirrorPeer> => {
-    const ask = params as FollowAsk;
+  mesh.handle(follow_method, async (from, ask) => {
     const mirrored = await ready(from, ask);
     const { instance, spec } = mirrored;
     const storage = storageOf(drivers, mirrored.disk.dev_type);

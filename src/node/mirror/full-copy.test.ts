@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
+import type { FollowAsk } from '../mesh/methods.ts';
 import { createTestEnv } from '../testing/env.ts';
-import type { FollowAsk } from './follow.ts';
 import { createMirrorLoop, type MirrorLoopDeps } from './loop.ts';
 import { writeProblem } from './write-problem.ts';
 

@@ -20,10 +20,11 @@ import { copyPatienceMs } from '../ha/secondary-replicas.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
+import type { AskNode, FollowAsk } from '../mesh/methods.ts';
 import { decideMirror, type MirrorAct, type MirrorView } from './decide.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode, resyncRate } from './disks.ts';
 import { type Failing, failedAgain, keepsFailing } from './failing.ts';
-import { type FollowAsk, follow_method } from './follow.ts';
+import { follow_method } from './follow.ts';
 import { type BehindInstance, whoseTurn } from './turns.ts';
 import { followProblem, writeProblem } from './write-problem.ts';
 
@@ -35,7 +36,7 @@ export interface MirrorLoopDeps {
   readonly boot: number;
   /** null: a live lease whose index is applied here. */
   mayStart(): string | null;
-  ask(node_uuid: string, method: string, params: unknown): Promise<unknown>;
+  readonly ask: AskNode;
   /** Resolves when it is applied here; rejects when it was refused, or its outcome is not known. */
   propose(command: Command): Promise<void>;
 }
@@ -424,7 +425,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     const { fingerprint } = await drivers.mirror.identity();
     const failed = memory.problem === '' ? {} : ({ failed: true } as const);
     const params: FollowAsk = { disk: disk.uuid, epoch: mirror.epoch, fingerprint, ...failed };
-    const at = (await deps.ask(otherNode(mirrored, deps.node_uuid), follow_method, params)) as MirrorPeer;
+    const at = await deps.ask(otherNode(mirrored, deps.node_uuid), follow_method, params);
     const before = memory.peer;
     const same = before !== null && JSON.stringify(before.at) === JSON.stringify(at);
     memory.peer = { epoch: mirror.epoch, at: same ? before.at : at };

@@ -4,13 +4,13 @@
  * guest that is started, with this host's copies alone (prepare.ts).
  */
 import type { GuestMirror } from '../../drivers/hypervisor/types.ts';
-import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { storageOf } from '../host/drivers.ts';
 import { within } from '../host/within.ts';
+import type { FollowAsk } from '../mesh/methods.ts';
 import { mirror_patience_ms } from './decide.ts';
 import { type MirroredDisk, mirroredDisks, mirrorSpec, otherNode } from './disks.ts';
-import { type FollowAsk, follow_method } from './follow.ts';
+import { follow_method } from './follow.ts';
 import type { MirrorSockets } from './prepare.ts';
 
 /** null: the other host does not follow in time, or its copies do not count. */
@@ -33,7 +33,7 @@ export async function leadTogether(world: ActionWorld, uuid: string): Promise<Mi
       mirror.close(disk.uuid, epoch),
     ]);
     const spec = mirrorSpec(world.state, one, path);
-    await mirror.lead(spec, at as MirrorPeer);
+    await mirror.lead(spec, at);
     await mirror.relay(disk.uuid, epoch);
     const socket = mirror.socketOf(disk.uuid);
     sockets.set(disk.uuid, { socket, size_bytes: spec.size_bytes, epoch, even: true });

@@ -17,7 +17,7 @@ export async function surveyOs(
     asked.map(async ({ uuid, name, member }) => {
       try {
         const found = await mesh.call(member, 'os.list', {}, { timeout_ms: ask_timeout_ms });
-        return [[uuid, found as readonly OsDefinition[]] as const];
+        return [[uuid, found] as const];
       } catch (error) {
         env.log('info', 'a node did not tell its OS definitions', { name, error: (error as Error).message });
         return [];

@@ -23,7 +23,7 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
   const authority = createAuthority({
     published,
     publish: async (cert) => {
-      const command = { type: 'cluster-set', time: env.wall_s(), changes: { rapi_authority: cert } };
+      const command = { type: 'cluster-set', time: env.wall_s(), changes: { rapi_authority: cert } } as const;
       await member.leader.call('lead.propose', { command }, { timeout_ms: ask_timeout_ms, repeat: false });
     },
     leads: () => {
@@ -42,8 +42,7 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
         .list('nodes')
         .filter((node) => node.member !== member.file.member)
         .map((node) => node.member),
-    ask: async (of) =>
-      (await mesh.call(of, 'rapi.authority', {}, { timeout_ms: ask_timeout_ms })) as PemPair | null,
+    ask: (of) => mesh.call(of, 'rapi.authority', {}, { timeout_ms: ask_timeout_ms }),
     endOf,
     now_ms: env.now_ms,
     wall_s: env.wall_s,

@@ -196,7 +196,7 @@ export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHan
     const member = running();
     const node = member.state.list('nodes').find((one) => one.name === name);
     if (!node) throw new ApiFailure('not-found', `there is no node ${name}`, 'skein node list');
-    const command = { type: 'node-word', time: env.wall_s(), uuid: node.uuid };
+    const command = { type: 'node-word', time: env.wall_s(), uuid: node.uuid } as const;
     await member.leader.call('lead.propose', { command }, { timeout_ms: word_timeout_ms, repeat: true });
     return null;
   };

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { configurationOf } from '../../consensus/index.ts';
 import type { Configuration } from '../../consensus/types.ts';
-import { isAhead, judgeRecovery, type RecoverAnswer, type RecoverPeer } from './recover-assessment.ts';
+import type { RecoverAnswer } from '../mesh/methods.ts';
+import { isAhead, judgeRecovery, type RecoverPeer } from './recover-assessment.ts';
 
 const answer = (last_index: number, last_term = 3, more: Partial<RecoverAnswer> = {}): RecoverAnswer => ({
   leader: 0,

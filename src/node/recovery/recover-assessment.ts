@@ -6,19 +6,7 @@
 import { isJoint } from '../../consensus/core/configuration.ts';
 import { quorumVote } from '../../consensus/core/quorum.ts';
 import type { Configuration } from '../../consensus/types.ts';
-
-/** What a host says of its own replica. */
-export interface RecoverAnswer {
-  /** Whom it follows, or itself; 0: nobody. */
-  readonly leader: number;
-  readonly term: number;
-  readonly last_index: number;
-  readonly last_term: number;
-  /** Wall clock of its last command, in Unix seconds; null: not in its log any more. */
-  readonly last_time: number | null;
-  /** Its storage is damaged: it has no vote and its log may lack anything. */
-  readonly faulty: boolean;
-}
+import type { RecoverAnswer } from '../mesh/methods.ts';
 
 export interface RecoverPeer {
   readonly name: string;

@@ -3,15 +3,15 @@ import { test } from 'node:test';
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { createMesh } from '../mesh/libp2p-mesh.ts';
-import type { ClusterGeneration, Mesh, MeshCluster } from '../mesh/mesh-types.ts';
+import type { ClusterGeneration, MeshCluster, RawMesh } from '../mesh/mesh-types.ts';
 import { peerOf, testEnv, until } from '../mesh/testing/env.ts';
 import { createMemoryNetwork } from '../mesh/testing/memory-mesh.ts';
 
 /** A host's mesh in one of its lives. */
-type MakeMesh = (member: number, life: number, cluster: MeshCluster) => Mesh | Promise<Mesh>;
+type MakeMesh = (member: number, life: number, cluster: MeshCluster) => RawMesh | Promise<RawMesh>;
 
 interface Side {
-  readonly mesh: Mesh;
+  readonly mesh: RawMesh;
   readonly heard: [number, ClusterGeneration][];
   readonly ups: number[];
   readonly raft: number[];

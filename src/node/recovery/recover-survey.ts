@@ -11,7 +11,8 @@ import type { RecoverLook } from '../api/api-types.ts';
 import type { Env } from '../host/env.ts';
 import type { MemberFile } from '../membership/member-file.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
-import { judgeRecovery, type RecoverAnswer, type RecoverPeer, votersOf } from './recover-assessment.ts';
+import type { RecoverAnswer } from '../mesh/methods.ts';
+import { judgeRecovery, type RecoverPeer, votersOf } from './recover-assessment.ts';
 import { type LastEntry, watchSilence } from './recover-watch.ts';
 
 const ask_timeout_ms = 3_000;

@@ -38,7 +38,7 @@ function threeHosts(t: TestContext, limits: Parameters<typeof setUp>[1] = {}) {
   const asked: number[] = [];
   const meshOf = (member: number): Pick<Mesh, 'call' | 'handle' | 'isUp'> => ({
     isUp: () => true,
-    handle: (_method, handler) => void handlers.set(member, handler),
+    handle: (_method, handler) => void handlers.set(member, handler as RpcHandler),
     async call(to, _method, params) {
       asked.push(to);
       if (to === 1) throw new RpcError('timeout', 'no answer');

@@ -8,6 +8,7 @@ import type { Job } from '../../config/model.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import type { Env } from '../host/env.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';
+import type { PeerParams, PeerResult } from '../mesh/methods.ts';
 import { compileFilter } from '../query/filter.ts';
 import { job_fields } from '../query/job-fields.ts';
 import type { QueryFilter } from '../query/types.ts';
@@ -17,17 +18,6 @@ import type { JobArchive } from './job-archive.ts';
 export interface SharedArchive {
   /** A host that does not answer is a warning in the log. @param ids null: any. @throws when they are too many */
   read(ids: readonly number[] | null, filter: QueryFilter | null): Promise<readonly Job[]>;
-}
-
-interface Ask {
-  readonly ids: readonly number[];
-  readonly filter: QueryFilter | null;
-}
-
-interface Page {
-  readonly jobs: readonly Job[];
-  /** Numbers of those that it had no room for. */
-  readonly more: readonly number[];
 }
 
 interface Deps {
@@ -53,7 +43,7 @@ function matcher(filter: QueryFilter | null): (job: Job) => boolean {
   return (job) => holds({ ...job, archived: true });
 }
 
-function firstPage(found: readonly Job[]): Page {
+function firstPage(found: readonly Job[]): PeerResult<typeof method> {
   let count = 0;
   for (let bytes = 0; count < found.length; count++) {
     bytes += Buffer.byteLength(JSON.stringify(found[count]));
@@ -67,10 +57,7 @@ export function shareArchive(
   own: Pick<JobArchive, 'read'>,
   { state, mesh, env, member }: Deps,
 ): SharedArchive {
-  mesh.handle(method, async (_from, params) => {
-    const { ids, filter } = params as Ask;
-    return firstPage(await own.read(ids, matcher(filter)));
-  });
+  mesh.handle(method, async (_from, { ids, filter }) => firstPage(await own.read(ids, matcher(filter))));
 
   /** Who has been a member longest has most. */
   const others = (): readonly number[] =>
@@ -81,11 +68,11 @@ export function shareArchive(
       .sort((a, b) => a - b)
       .slice(0, most_hosts);
 
-  async function ask(other: number, { ids, filter }: Ask): Promise<readonly Job[]> {
+  async function ask(other: number, { ids, filter }: PeerParams<typeof method>): Promise<readonly Job[]> {
     const found: Job[] = [];
     try {
       for (let rest = ids; rest.length > 0; ) {
-        const page = (await mesh.call(other, method, { ids: rest, filter }, { timeout_ms })) as Page;
+        const page = await mesh.call(other, method, { ids: rest, filter }, { timeout_ms });
         found.push(...page.jobs);
         rest = page.more;
       }

@@ -1,5 +1,5 @@
 /**
- * What every implementation of {@link Mesh} must do, as tests. A file per implementation calls
+ * What every implementation of {@link RawMesh} must do, as tests. A file per implementation calls
  * {@link testMeshCompliance} with a way to make meshes of it. Waits are for conditions, never for time.
  */
 import assert from 'node:assert/strict';
@@ -7,12 +7,12 @@ import { afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FlowByteStream } from '../byte-stream.ts';
 import { mesh_limits } from '../limits.ts';
-import { type ByteStream, type Mesh, RpcError } from '../mesh-types.ts';
+import { type ByteStream, type RawMesh, RpcError } from '../mesh-types.ts';
 import { connectAll, peerOf, until } from './env.ts';
 
 export interface ComplianceWorld {
   /** A mesh that has heard of nobody; `member` is its number. */
-  make(member: number): Promise<Mesh>;
+  make(member: number): Promise<RawMesh>;
   /** Everything made is closed. */
   end(): Promise<void>;
 }
@@ -30,19 +30,19 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
       await world.end();
       world = makeWorld();
     });
-    const make = async (count: number): Promise<Mesh[]> => {
-      const meshes: Mesh[] = [];
+    const make = async (count: number): Promise<RawMesh[]> => {
+      const meshes: RawMesh[] = [];
       for (let member = 1; member <= count; member++) meshes.push(await world.make(member));
       return meshes;
     };
-    const pair = async (): Promise<[Mesh, Mesh]> => {
-      const [a, b] = (await make(2)) as [Mesh, Mesh];
+    const pair = async (): Promise<[RawMesh, RawMesh]> => {
+      const [a, b] = (await make(2)) as [RawMesh, RawMesh];
       await connectAll([a, b]);
       return [a, b];
     };
 
     it('carries raft messages in order both ways', async () => {
-      const [a, b] = (await make(2)) as [Mesh, Mesh];
+      const [a, b] = (await make(2)) as [RawMesh, RawMesh];
       const got: number[] = [];
       const back: number[] = [];
       b.raft.onMessage((from, bytes) => {
@@ -101,7 +101,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
     });
 
     it('reports up and down on both interfaces', async () => {
-      const [a, b] = (await make(2)) as [Mesh, Mesh];
+      const [a, b] = (await make(2)) as [RawMesh, RawMesh];
       const events: string[] = [];
       const off = a.onPeer((member, up) => events.push(`mesh ${member} ${up}`));
       a.raft.onPeer((member, up) => events.push(`raft ${member} ${up}`));
@@ -284,7 +284,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
     });
 
     it('closes the connection of a peer that is no longer a member', async () => {
-      const meshes = (await make(3)) as [Mesh, Mesh, Mesh];
+      const meshes = (await make(3)) as [RawMesh, RawMesh, RawMesh];
       const [a, b, c] = meshes;
       await connectAll(meshes);
       a.setPeers([peerOf(1, a), peerOf(2, b)]);
@@ -299,7 +299,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
     });
 
     it('does not let a stranger in', async () => {
-      const meshes = (await make(3)) as [Mesh, Mesh, Mesh];
+      const meshes = (await make(3)) as [RawMesh, RawMesh, RawMesh];
       const [a, b, c] = meshes;
       await connectAll([a, b]);
       c.setPeers([peerOf(1, a), peerOf(2, b)]);
@@ -395,7 +395,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
     });
 
     it('joins while open, and refuses when not', async () => {
-      const [a, b] = (await make(2)) as [Mesh, Mesh];
+      const [a, b] = (await make(2)) as [RawMesh, RawMesh];
       let open = true;
       const seen: unknown[] = [];
       a.serveJoin(
@@ -445,7 +445,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
     });
 
     it('gives a joiner nothing but the join protocol', async () => {
-      const [a, b] = (await make(2)) as [Mesh, Mesh];
+      const [a, b] = (await make(2)) as [RawMesh, RawMesh];
       a.serveJoin(
         () => true,
         async () => 'ok',
@@ -463,7 +463,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
     });
 
     it('notices the wrong peer at the address when joining', async () => {
-      const [a, b, c] = (await make(3)) as [Mesh, Mesh, Mesh];
+      const [a, b, c] = (await make(3)) as [RawMesh, RawMesh, RawMesh];
       a.serveJoin(
         () => true,
         async () => 'ok',
@@ -475,7 +475,7 @@ export function testMeshCompliance(name: string, makeWorld: () => ComplianceWorl
     });
 
     it('bounds join requests: size, number at a time, number a minute', async () => {
-      const [a, b] = (await make(2)) as [Mesh, Mesh];
+      const [a, b] = (await make(2)) as [RawMesh, RawMesh];
       const waiting: (() => void)[] = [];
       a.serveJoin(
         () => true,

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeshEnv } from '../carrier.ts';
-import type { Mesh, MeshPeer } from '../mesh-types.ts';
+import type { RawMesh } from '../mesh-types.ts';
+import type { MeshPeer } from '../methods.ts';
 
 /** `logs` collects what is said at warn and error. */
 export function testEnv(logs: string[] = []): MeshEnv {
@@ -29,12 +30,12 @@ export async function until(what: string, check: () => boolean): Promise<void> {
   }
 }
 
-export function peerOf(member: number, mesh: Mesh): MeshPeer {
+export function peerOf(member: number, mesh: RawMesh): MeshPeer {
   return { member, peer_id: mesh.peer_id, addresses: mesh.addresses };
 }
 
 /** Tells all of them about all of them, and waits until everyone sees everyone. */
-export async function connectAll(meshes: readonly Mesh[]): Promise<void> {
+export async function connectAll(meshes: readonly RawMesh[]): Promise<void> {
   const peers = meshes.map((mesh, at) => peerOf(at + 1, mesh));
   for (const mesh of meshes) mesh.setPeers(peers);
   for (const [at, mesh] of meshes.entries()) {

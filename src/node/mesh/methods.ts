@@ -1,0 +1,181 @@
+/**
+ * Every call between agents, with its parameters, its result and the notes that it sends before the result.
+ *
+ * The peer may run an older release, so names and payloads never change, and a field that was added later is optional.
+ * These types describe what a member sends. They validate nothing: a handler that needs a check makes it itself.
+ */
+import type { Command } from '../../config/commands.ts';
+import type { Job } from '../../config/model.ts';
+import type { FilePart } from '../../drivers/commands/types.ts';
+import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
+import type { MigrationDoor } from '../../drivers/hypervisor/types.ts';
+import type { MirrorPeer } from '../../drivers/mirror/types.ts';
+import type { OsDefinition } from '../../drivers/os/types.ts';
+import type { NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
+import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
+import type { RaftStatus } from '../api/api-types.ts';
+import type { LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
+import type { QueryFilter } from '../query/types.ts';
+import type { PemPair } from '../rapi/make-certificate.ts';
+
+type None = Record<string, never>;
+/** `instance` is a UUID. */
+type OfInstance = { instance: string };
+
+export interface PeerMethods {
+  // Only the leader answers these; any other member rejects with the code `not-leader`.
+  /** Confirms a read index with a quorum. `lags` and `held` are missing if the leader runs an older release. */
+  'lead.read': {
+    params: { with_live: boolean };
+    result: { index: number; live: [string, LiveNode][] | null; lags?: [number, number][]; held?: string };
+  };
+  'lead.propose': { params: { command: Command }; result: { index: number; value: unknown } };
+  /** Returns the job IDs. The request ID makes it safe to repeat. */
+  'lead.submit': {
+    params: Pick<Extract<Command, { type: 'job-submit' }>, 'request_id' | 'jobs'>;
+    result: readonly number[];
+  };
+  'lead.renew': { params: { renewal: LeaseRenewal }; result: LeaseGrant };
+  /** Returns the nodes that are now declared down, or null if mass-failure protection was not active. */
+  'lead.lift-brake': { params: None; result: readonly string[] | null };
+  /** Records a manual fence confirmation. */
+  'lead.vouch': { params: { uuid: string; boot: number; by: string; text: string }; result: null };
+  /** `doing` is missing if the leader runs an older release. */
+  'lead.why': { params: { job: number }; result: { why: string | null; doing?: string | null } };
+  /** Sends notes until the caller cancels or the leader changes. */
+  'lead.progress': { params: { job: number }; note: Progress & { op: number; step: string }; result: null };
+  'lead.standings': { params: None; result: RaftStatus };
+  'lead.transfer': { params: { to: number | null }; result: null };
+
+  // Membership.
+  /** Forwards a lease renewal for a node that cannot reach the leader. */
+  'relay.renew': PeerMethods['lead.renew'];
+  /** `peers` is null unless the answering member's state is newer than `index`. */
+  'member.peers': { params: { index: number }; result: { index: number; peers: MeshPeer[] | null } };
+  'member.removed': { params: None; result: null };
+  'recover.ask': { params: None; result: RecoverAnswer };
+
+  // Job steps, and what one node needs from another during a step.
+  /** The result is that of the verb in `NodeVerbs`. */
+  'node.call': { params: StepCall; note: Progress; result: unknown };
+  'node.verify': { params: None; result: NodeVerifyReport };
+  'storage.has-marker': { params: { name: string }; result: boolean };
+  /** Both return null if the range matches the caller's hash. */
+  'disk.read': { params: ReadAsk; result: Uint8Array | null };
+  'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
+  'mirror.hash': { params: HashAsk; result: readonly string[] };
+  'mirror.follow': { params: FollowAsk; result: MirrorPeer };
+  /** Returns the migration endpoint on the target node. */
+  'migration.door': { params: OfInstance; result: MigrationDoor };
+  /** Returns the port on which an interrupted post-copy migration can resume. */
+  'migration.listen': { params: OfInstance; result: number };
+
+  // Requests that the local API forwards to another node.
+  'instance.dry-start': { params: OfInstance; result: DryStart };
+  /** An older release returns null. */
+  'console.check': { params: OfInstance; result: ConsoleCheck | null };
+  /** Returns base64. */
+  'console.log': { params: OfInstance; result: string };
+  'os.list': { params: None; result: readonly OsDefinition[] };
+  'log.read': { params: { lines: number; cursor?: LogCursor | undefined }; result: LogPage };
+  'command.run': {
+    params: { command: string; timeout_ms: number };
+    result: { code: number; output: string };
+  };
+  'file.put': { params: FilePart; result: null };
+  /** `more` lists the jobs that did not fit into this answer. */
+  'archive.read': {
+    params: { ids: readonly number[]; filter: QueryFilter | null };
+    result: { jobs: readonly Job[]; more: readonly number[] };
+  };
+
+  // The CA of the remote API.
+  'rapi.authority': { params: None; result: PemPair | null };
+  /** Asks the leader to create or renew the CA. */
+  'rapi.tend': { params: None; result: null };
+}
+
+export type PeerMethod = keyof PeerMethods;
+export type PeerParams<M extends PeerMethod> = PeerMethods[M]['params'];
+export type PeerResult<M extends PeerMethod> = PeerMethods[M]['result'];
+export type PeerNote<M extends PeerMethod> = PeerMethods[M] extends { note: infer Note } ? Note : never;
+
+/** Calls a method on the node with this UUID. Settles in bounded time. */
+export type AskNode = <M extends PeerMethod>(
+  node_uuid: string,
+  method: M,
+  params: PeerParams<M>,
+) => Promise<PeerResult<M>>;
+
+export interface MeshPeer {
+  readonly member: number;
+  readonly peer_id: string;
+  readonly addresses: readonly string[];
+}
+
+export interface StepCall {
+  readonly key: StepKey;
+  readonly term: number;
+  readonly index: number;
+  readonly verb: VerbName;
+  readonly args: unknown;
+}
+
+export interface ReadAsk {
+  readonly disk: string;
+  readonly offset: number;
+  readonly length: number;
+  /** Of what is here: the same is not sent. */
+  readonly hash: string;
+  /** The answer may be gzipped: it is if it is shorter than the range. */
+  readonly compress?: true;
+}
+
+export interface BackupReadAsk extends ReadAsk {
+  /** Of the backup. */
+  readonly name: string;
+  /** uuid of the image. */
+  readonly image: string;
+  readonly size_mib: number;
+}
+
+export interface HashAsk {
+  readonly disk: string;
+  readonly offset: number;
+  readonly length: number;
+  /** One hash for each so many bytes. */
+  readonly block_bytes: number;
+}
+
+export interface FollowAsk {
+  readonly disk: string;
+  readonly epoch: number;
+  /** Of the primary's gate. */
+  readonly fingerprint: string;
+  /** The copy answered writes with errors before. */
+  readonly failed?: true;
+}
+
+export interface DryStart {
+  /** Why the instance would not start; null if nothing was found. */
+  readonly problem: string | null;
+  /** What could not be checked, as sentences. */
+  readonly unchecked: readonly string[];
+}
+
+export interface ConsoleCheck {
+  readonly started_paused: boolean;
+}
+
+/** What a host says of its own replica. */
+export interface RecoverAnswer {
+  /** Whom it follows, or itself; 0: nobody. */
+  readonly leader: number;
+  readonly term: number;
+  readonly last_index: number;
+  readonly last_term: number;
+  /** Wall clock of its last command, in Unix seconds; null: not in its log any more. */
+  readonly last_time: number | null;
+  /** Its storage is damaged: it has no vote and its log may lack anything. */
+  readonly faulty: boolean;
+}
