@@ -25,7 +25,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/consensus/', may: [] },
   { folder: 'src/config/', may: [] },
   { folder: 'src/placement/', may: [typesOf('src/config/')] },
-  { folder: 'src/drivers/', may: [typesOf('src/config/')] },
+  { folder: 'src/drivers/', may: [all('src/config/hypervisors/'), typesOf('src/config/')] },
   {
     folder: 'src/ops/',
     may: [
@@ -37,13 +37,11 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/drivers/network/types.ts'),
       all('src/drivers/os/types.ts'),
       all('src/drivers/power/types.ts'),
-      all('src/drivers/cpu-mask.ts'),
       all('src/drivers/vlan.ts'),
-      all('src/drivers/hypervisor/kvm/kvm-parameters.ts'),
       typesOf('src/drivers/'),
     ],
   },
-  { folder: 'src/ganeti/', may: [all('src/config/'), all('src/drivers/hypervisor/kvm/kvm-parameters.ts')] },
+  { folder: 'src/ganeti/', may: [all('src/config/')] },
   { folder: 'src/node/', may: [all('src/')] },
   {
     folder: 'cli/htools/',
@@ -55,6 +53,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/node/api/api-types.ts'),
       all('src/placement/'),
       all('src/ganeti/'),
+      all('src/config/hypervisors/'),
       all('src/node/api/api-client.ts'),
       all('src/node/host/version.ts'),
       all('src/drivers/host/host-check.ts'),

@@ -5,11 +5,11 @@ import {
   type BeParams,
   default_beparams,
   default_diskparams,
-  default_hvparams,
   default_ndparams,
   default_nicparams,
   type NicParams,
 } from './defaults.ts';
+import { default_hvparams } from './hypervisors/index.ts';
 import type { Cluster, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
 
 /** `debian+minimal` is variant `minimal` of the OS `debian`. */

@@ -1,6 +1,7 @@
 /** What of a Ganeti cluster's own settings is to be set here: only what differs. */
 
 import { default_beparams, default_nicparams } from '../config/defaults.ts';
+import { hypervisor_names } from '../config/hypervisors/index.ts';
 import { checkIPolicy, checkIPolicyParts, fillIPolicy } from '../config/ipolicy.ts';
 import type { Cluster, GroupIPolicy, IPolicy, Params } from '../config/model.ts';
 import { fillHvParams } from '../config/params.ts';
@@ -8,7 +9,6 @@ import { templateHere } from './disks.ts';
 import type { GanetiDocument } from './document.ts';
 import type { Notes } from './notes.ts';
 import {
-  hypervisors_here,
   noteIdleSettings,
   takeBeParams,
   takeHvParams,
@@ -30,7 +30,7 @@ export function enabledToo(
   present: Cluster,
 ): Partial<Pick<Cluster, 'enabled_hypervisors' | 'enabled_disk_templates'>> {
   const all = Object.values(instances);
-  const used = all.map(({ hypervisor }) => hypervisor).filter((each) => hypervisors_here.includes(each));
+  const used = all.map(({ hypervisor }) => hypervisor).filter((each) => hypervisor_names.includes(each));
   const kinds = all.flatMap((each) =>
     each.disks.length === 0 ? 'diskless' : each.disks.map((uuid) => disks[uuid]!.dev_type),
   );
@@ -60,7 +60,7 @@ export function clusterParameters(
     if (Object.keys(value).length > 0) sets[key] = value;
   };
   const hvparams: Record<string, Params> = {};
-  for (const hypervisor of hypervisors_here) {
+  for (const hypervisor of hypervisor_names) {
     if (!cluster.enabled_hypervisors.includes(hypervisor)) continue;
     const given = takeHvParams(hypervisor, cluster.hvparams[hypervisor] ?? {}, about, notes);
     const filled = fillHvParams(present, { hypervisor, os: '', hvparams: {} });
@@ -70,7 +70,7 @@ export function clusterParameters(
   put('hvparams', hvparams);
   const os_hvp: Record<string, { [hypervisor: string]: Params }> = {};
   for (const [os, byHypervisor] of Object.entries(cluster.os_hvp)) {
-    const kept = hypervisors_here
+    const kept = hypervisor_names
       .filter((hypervisor) => byHypervisor[hypervisor] !== undefined)
       .map((hypervisor): [string, Params] => [
         hypervisor,

@@ -1,21 +1,16 @@
 /** Ganeti's parameter sets as Skein takes them: what it has no use for is left out, and said. */
-import {
-  default_beparams,
-  default_hvparams,
-  default_ndparams,
-  default_nicparams,
-} from '../config/defaults.ts';
+
+import { default_beparams, default_ndparams, default_nicparams } from '../config/defaults.ts';
+import { default_hvparams, hypervisorTraits } from '../config/hypervisors/index.ts';
+import { kvm_parameters } from '../config/hypervisors/kvm-parameters.ts';
 import { most_secret_bytes } from '../config/limits.ts';
 import type { Instance, Params } from '../config/model.ts';
 import { fillHvParams } from '../config/params.ts';
 import { redacted } from '../config/secrets.ts';
-import { kvm_rules, kvmConflicts } from '../drivers/hypervisor/kvm/kvm-parameters.ts';
 import type { GanetiCluster } from './document.ts';
 import type { Notes } from './notes.ts';
 
 type Scalar = Params[string];
-
-export const hypervisors_here: readonly string[] = ['kvm', 'fake'];
 
 function taken(given: Params, keep: (key: string, value: Scalar) => boolean): Params {
   return Object.fromEntries(Object.entries(given).filter(([key, value]) => keep(key, value)));
@@ -29,17 +24,16 @@ const shown = (value: Scalar): string => {
 /** Only those that would let a guest start here. */
 export function takeHvParams(hypervisor: string, given: Params, about: string, notes: Notes): Params {
   const known = default_hvparams[hypervisor] ?? {};
-  // Under Ganeti an empty type is QEMU's default model, which migrates between unlike processors. Here it is the host's.
-  const same_cpu = hypervisor === 'kvm' && given['cpu_type'] === '' ? { cpu_type: 'qemu64' } : {};
-  return taken({ ...given, ...same_cpu }, (key, value) => {
+  const traits = hypervisorTraits(hypervisor);
+  return taken(traits?.fromGaneti?.(given) ?? given, (key, value) => {
     if (value === null) return false;
     const what = `hypervisor parameter ${key}=${shown(value)}`;
     if (!Object.hasOwn(known, key)) {
       notes.add(about, `${what} is left out: there is none of that name under ${hypervisor}`);
       return false;
     }
-    const rule = hypervisor === 'kvm' && Object.hasOwn(kvm_rules, key) ? kvm_rules[key] : undefined;
-    if (rule === undefined || rule.accepts(key === 'serial_speed' ? String(value) : value)) return true;
+    const rule = traits?.params[key];
+    if (rule === undefined || rule.accepts(value)) return true;
     notes.add(about, `${what} is left out: possible is ${rule.expected}`);
     return false;
   });
@@ -55,7 +49,7 @@ export function sameCdromType(
   const boots = filled['boot_order'] === 'cdrom' && !filled['kernel_path'];
   const theirs = boots ? 'ide' : String(filled['cdrom_disk_type'] || filled['disk_type']);
   const differs = theirs !== (filled['cdrom_disk_type'] || 'ide');
-  return differs && kvm_rules['cdrom_disk_type']!.accepts(theirs) ? { cdrom_disk_type: theirs } : {};
+  return differs && kvm_parameters['cdrom_disk_type']!.accepts(theirs) ? { cdrom_disk_type: theirs } : {};
 }
 
 /** An instance's own, and the default for each that it has or inherits and could not be started with. */
@@ -65,11 +59,11 @@ export function withoutConflicts(
   about: string,
   notes: Notes,
 ): Params {
-  if (instance.hypervisor !== 'kvm') return instance.hvparams;
-  const [conflict] = kvmConflicts(fillHvParams(cluster, instance), instance.disk_template);
+  const traits = hypervisorTraits(instance.hypervisor);
+  const [conflict] = traits?.conflicts(fillHvParams(cluster, instance), instance.disk_template) ?? [];
   if (conflict === undefined) return instance.hvparams;
   notes.add(about, `${conflict.text}; it is switched off`);
-  const hvparams = { ...instance.hvparams, [conflict.name]: default_hvparams['kvm']![conflict.name]! };
+  const hvparams = { ...instance.hvparams, [conflict.name]: traits!.params[conflict.name]!.default };
   return withoutConflicts(cluster, { ...instance, hvparams }, about, notes);
 }
 

@@ -1,8 +1,9 @@
 /** Instances, in pieces of a bounded size, and what is to be done by hand for their guests. */
+import { hypervisor_names } from '../config/hypervisors/index.ts';
 import type { Node, Params } from '../config/model.ts';
 import { type TakenDisks, takeDisks } from './disks.ts';
 import type { GanetiDocument, GanetiInstance } from './document.ts';
-import { hypervisors_here, takePrivateParams } from './parameters.ts';
+import { takePrivateParams } from './parameters.ts';
 import type { Fate, Planning, WaitingGuest } from './planning.ts';
 import { takeInstance } from './take-instance.ts';
 import type { InstanceAddition } from './trial.ts';
@@ -92,7 +93,7 @@ function additionOf(
   disks: TakenDisks | string,
 ): InstanceAddition | string {
   if (given.primary_node == null) return 'it has no node';
-  if (!hypervisors_here.includes(given.hypervisor))
+  if (!hypervisor_names.includes(given.hypervisor))
     return `it runs under ${given.hypervisor}: expected kvm, the only hypervisor here`;
   if (node === undefined)
     return `its node ${document.nodes[given.primary_node]?.name ?? ''} is no member here yet`;

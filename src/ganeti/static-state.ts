@@ -1,8 +1,9 @@
 /** `hv_state` and `disk_state` of the cluster, a group or a node, on their way in and out. */
+
 import { disk_state_keys, hv_state_keys } from '../config/defaults.ts';
+import { hypervisor_names } from '../config/hypervisors/index.ts';
 import type { Params, StaticState } from '../config/model.ts';
 import type { Notes } from './notes.ts';
-import { hypervisors_here } from './parameters.ts';
 
 type Sets = Readonly<Record<string, Params>>;
 
@@ -25,7 +26,7 @@ export function takeState(
     return kept.length === 0 ? null : Object.fromEntries(kept);
   }
   const hv_state = taken('hv_state', hv_state_static, hv_state_keys, (name) =>
-    hypervisors_here.includes(name),
+    hypervisor_names.includes(name),
   );
   const plain = taken(
     'disk_state',

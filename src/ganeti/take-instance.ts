@@ -1,4 +1,5 @@
 /** An instance of Ganeti's as it is entered here: down, on the same node, with the same UUIDs, addresses and tags. */
+import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Nic, Node, Params } from '../config/model.ts';
 import type { TakenDisks } from './disks.ts';
 import type { GanetiDocument, GanetiInstance } from './document.ts';
@@ -25,8 +26,8 @@ export function kept(...objects: readonly Aged[]): NonNullable<Addition['kept']>
 
 /** Ganeti gives disks, then NICs, the PCI slots behind the reserved ones, but for disks on a SCSI bus. */
 function slotOf(document: GanetiDocument, given: GanetiInstance, index: number): Pick<Nic, 'slot'> {
-  if (given.hypervisor !== 'kvm') return {};
-  const params: Params = { ...document.cluster.hvparams['kvm'], ...given.hvparams };
+  if (hypervisorTraits(given.hypervisor)?.params['kvm_pci_reservations'] === undefined) return {};
+  const params: Params = { ...document.cluster.hvparams[given.hypervisor], ...given.hvparams };
   const disks = String(params['disk_type'] ?? '').startsWith('scsi-') ? 0 : given.disks.length;
   const slot = Number(params['kvm_pci_reservations'] ?? 12) + disks + index;
   return slot < 32 ? { slot } : {};

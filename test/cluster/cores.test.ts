@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import { parseCpuList, showCpuList } from '../../src/drivers/cpu-mask.ts';
+import { parseCpuList, showCpuList } from '../../src/config/hypervisors/cpu-mask.ts';
 import { readCpuTopology } from '../../src/drivers/process/cpu-topology.ts';
 import { cli, cliOk, type Lab, leaderOf, othersThan, suiteLab, waitUntil } from './support.ts';
 import { addGuest, guestProcesses, runsOnce } from './support-guest.ts';

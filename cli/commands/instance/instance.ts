@@ -1,4 +1,5 @@
 /** `skein instance`: its commands, each in a file of its own where it is more than a few lines. */
+
 import type { Command } from 'commander';
 import { addListOptions, type ListOptions, printList } from '../../output/list.ts';
 import type { Register, Wrap } from '../../runtime/register.ts';
@@ -8,6 +9,7 @@ import { registerBatchCreate } from './instance-batch.ts';
 import { registerInstanceChange } from './instance-change.ts';
 import { registerInstanceDisks } from './instance-disks.ts';
 import { registerGrowDisk } from './instance-grow-disk.ts';
+import { registerListParameters } from './instance-list-parameters.ts';
 import { registerInstanceRemake } from './instance-remake.ts';
 import { registerReplaceDisks } from './instance-replace-disks.ts';
 import { registerInstanceRun } from './instance-run.ts';
@@ -36,6 +38,7 @@ export const register: Register = (program, wrap, asked) => {
   registerInstanceAdd(instance, wrap);
   registerBatchCreate(instance, wrap);
   addList(instance, wrap, 'list');
+  registerListParameters(instance, wrap);
   registerInstanceShow(instance, wrap);
   registerInstanceRun(instance, wrap);
   registerGrowDisk(instance, wrap);

@@ -4,12 +4,8 @@
  * it was told once it goes on). Named `fake`, so that the configuration's defaults for it apply.
  */
 
-import {
-  type GuestInfo,
-  type GuestSpec,
-  type HypervisorDriver,
-  postcopy_capability,
-} from '../../../src/drivers/hypervisor/types.ts';
+import { postcopy_capability } from '../../../src/config/hypervisors/common-parameters.ts';
+import type { GuestInfo, GuestSpec, HypervisorDriver } from '../../../src/drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../../src/drivers/mirror/types.ts';
 import { createTurns } from '../../../src/drivers/process/turns.ts';
 import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';

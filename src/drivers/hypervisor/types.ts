@@ -126,9 +126,6 @@ export interface MigrationLimits {
   readonly capabilities: readonly string[];
 }
 
-/** Post-copy among these: the guest goes on elsewhere before all of its memory is there. */
-export const postcopy_capability = 'postcopy-ram';
-
 export interface SentSoFar {
   readonly what: 'disks' | 'memory';
   readonly sent_bytes: number;

@@ -3,7 +3,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type CpuSet, parseCpuList, showCpuList } from '../cpu-mask.ts';
+import { type CpuSet, parseCpuList, showCpuList } from '../../config/hypervisors/cpu-mask.ts';
 import { DriverError } from '../types.ts';
 
 export interface CpuCore {

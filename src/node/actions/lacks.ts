@@ -1,5 +1,7 @@
 /** What the configuration counts on and this host may lack: links of NICs, OS definitions, out-of-band programs. */
+
 import { default_nicparams } from '../../config/defaults.ts';
+import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
 import type { NicLink } from '../../drivers/network/types.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
@@ -10,8 +12,8 @@ import type { ActionWorld } from './types.ts';
 
 /** @throws DriverError when a NIC cannot be connected here */
 export async function checkLink({ drivers }: ActionWorld, hypervisor: string, nic: NicLink): Promise<void> {
-  // It connects nothing; Ganeti asks for its bridges all the same.
-  if (hypervisor === 'fake' && nic.mode !== 'bridged') return;
+  // Ganeti checks bridges even for a hypervisor that connects no NICs.
+  if (!hypervisorHas(hypervisor, 'network') && nic.mode !== 'bridged') return;
   const driver = drivers.network.get(nic.mode);
   if (driver !== undefined) return driver.check(nic);
   throw new DriverError(

@@ -1,7 +1,7 @@
 /** What Ganeti's `ssconf_*` files say, which scripts read on every node. Pure. */
 
 import type { StateView } from '../../config/api.ts';
-import { default_hvparams } from '../../config/defaults.ts';
+import { default_hvparams } from '../../config/hypervisors/index.ts';
 import type { Node } from '../../config/model.ts';
 import { fillNdParams } from '../../config/params.ts';
 import { rangeTexts } from '../../ops/opcodes/cluster/uid-pool.ts';

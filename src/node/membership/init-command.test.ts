@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
-import { default_ha, default_hvparams, scaled_ha } from '../../config/defaults.ts';
+import { default_ha, scaled_ha } from '../../config/defaults.ts';
+import { default_hvparams } from '../../config/hypervisors/index.ts';
 import { createState } from '../../config/state.ts';
 import { accept, nodeJoin, stateWith, tokenAdd } from '../../config/testing/fixtures.ts';
 import { ApiFailure } from '../api/api-server.ts';

@@ -2,6 +2,7 @@
  * An instance as queries see it: configuration joined with what the nodes reported last. What takes time is worked out
  * when a field needs it, once.
  */
+import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import type { Disk, Instance, Node, Params } from '../../config/model.ts';
 import { fillBeParams, fillNicParams } from '../../config/params.ts';
 import { consoleData } from '../../ops/opcodes/instance/console-data.ts';
@@ -110,7 +111,9 @@ export class InstanceRow {
     const { instance, node } = this;
     const data = (port?: number) => consoleData(instance, this.hvparams, node?.name ?? '', port);
     // That there is none can be said of one that does not run, too.
-    return instance.hypervisor === 'fake' ? data() : this.ofGuest(({ screen_port }) => data(screen_port));
+    return hypervisorHas(instance.hypervisor, 'console')
+      ? this.ofGuest(({ screen_port }) => data(screen_port))
+      : data();
   }
 }
 

@@ -1,10 +1,6 @@
 /** `/2/info`: what Ganeti tells of a cluster, from what Skein knows of it. Pure. */
-import {
-  default_beparams,
-  default_hvparams,
-  default_ndparams,
-  default_nicparams,
-} from '../../config/defaults.ts';
+import { default_beparams, default_ndparams, default_nicparams } from '../../config/defaults.ts';
+import { default_hvparams } from '../../config/hypervisors/index.ts';
 import { disk_templates, fillIPolicy } from '../../config/ipolicy.ts';
 import type { Cluster } from '../../config/model.ts';
 import { fillDiskParams, withoutMemoryAlias } from '../../config/params.ts';

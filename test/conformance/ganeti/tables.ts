@@ -5,12 +5,8 @@ import type { Command } from 'commander';
 import { createProgram, groups } from '../../../cli/command-line.ts';
 import { ganetiProgram } from '../../../cli/ganeti/program.ts';
 import { processTerminal } from '../../../cli/runtime/terminal.ts';
-import {
-  default_beparams,
-  default_hvparams,
-  default_ndparams,
-  default_nicparams,
-} from '../../../src/config/defaults.ts';
+import { default_beparams, default_ndparams, default_nicparams } from '../../../src/config/defaults.ts';
+import { default_hvparams } from '../../../src/config/hypervisors/index.ts';
 import type { Params } from '../../../src/config/model.ts';
 import { resources as queried } from '../../../src/node/query/resources.ts';
 import type { QueryKind } from '../../../src/node/query/types.ts';

@@ -1,6 +1,6 @@
 /** Binds the threads of a QEMU process to CPUs, with `taskset`, until the kernel says that all of them are. */
 import { readdir, readFile } from 'node:fs/promises';
-import { type CpuSet, showCpuList } from '../../cpu-mask.ts';
+import { type CpuSet, showCpuList } from '../../../config/hypervisors/cpu-mask.ts';
 import { allowedCpus } from '../../process/cpu-topology.ts';
 import { requireProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';

@@ -2,9 +2,11 @@
  * A QEMU that opens what it needs as root, and then gives up its view of the host's files (`use_chroot`), its user
  * (`security_model`), or both. What it must read later is put into its working directory, where it can write nothing as that user.
  */
+
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { changesUser, isConfined } from '../../../config/hypervisors/kvm-values.ts';
 import { runCommand } from '../../process/run-command.ts';
 import type { GuestSpec } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
@@ -14,13 +16,6 @@ type Params = GuestSpec['hvparams'];
 const help_timeout_ms = 10_000;
 /** Users of the pool need no account, and so have no group of their own. */
 const nogroup = 65_534;
-
-/** That clears its parent-death signal. */
-export const changesUser = (params: Params): boolean =>
-  params['security_model'] === 'user' || params['security_model'] === 'pool';
-
-/** It opens nothing of the host's once it has begun. */
-export const isConfined = (params: Params): boolean => changesUser(params) || params['use_chroot'] === true;
 
 /** Makes the directory that QEMU is to be started in, and answers its arguments. @param uid from the pool; null: none */
 export async function confine(

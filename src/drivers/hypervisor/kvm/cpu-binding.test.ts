@@ -4,7 +4,7 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { showCpuList } from '../../cpu-mask.ts';
+import { showCpuList } from '../../../config/hypervisors/cpu-mask.ts';
 import { readCpuTopology } from '../../process/cpu-topology.ts';
 import { findProgram } from '../../process/program-path.ts';
 import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';

@@ -3,7 +3,12 @@
  * (`cpu-plan.ts`). Nothing is written down: what an exclusive guest has is what its process is bound to, which outlives
  * the agent and ends with the guest. A guest is bound before its CPUs run, and others have left its cores by then.
  */
-import { type CpuSet, cpuMaskProblem, parseCpuMask, showCpuList } from '../../cpu-mask.ts';
+import {
+  type CpuSet,
+  cpuMaskProblem,
+  parseCpuMask,
+  showCpuList,
+} from '../../../config/hypervisors/cpu-mask.ts';
 import { type CpuTopology, numaMemory, readCpuTopology } from '../../process/cpu-topology.ts';
 import { requireProgram } from '../../process/program-path.ts';
 import { createTurns } from '../../process/turns.ts';

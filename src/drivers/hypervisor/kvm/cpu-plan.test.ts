@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import fc from 'fast-check';
-import { parseCpuList, showCpuList } from '../../cpu-mask.ts';
+import { parseCpuList, showCpuList } from '../../../config/hypervisors/cpu-mask.ts';
 import type { CpuTopology } from '../../process/cpu-topology.ts';
 import { type CpuGuest, planCpus } from './cpu-plan.ts';
 

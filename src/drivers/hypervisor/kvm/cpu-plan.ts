@@ -3,7 +3,7 @@
  * cores or whole NUMA nodes, all others share what is left. Who has cores keeps them, unless a guest needs the whole NUMA
  * node that they are in: so there is room whenever the sums of placement (`src/placement/rules/rule-capacity.ts`) say so.
  */
-import { type CpuSet, showCpuList } from '../../cpu-mask.ts';
+import { type CpuSet, showCpuList } from '../../../config/hypervisors/cpu-mask.ts';
 import type { CpuTopology } from '../../process/cpu-topology.ts';
 import { DriverError } from '../../types.ts';
 

@@ -6,6 +6,8 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { type ExtraOption, extraOptions, property, wordsOf } from '../../../config/hypervisors/kvm-extra.ts';
+import { usbDevices } from '../../../config/hypervisors/kvm-values.ts';
 import { outputTail, runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
@@ -13,11 +15,9 @@ import { str } from './guest-devices.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withHardware } from './hardware-revision.ts';
 import { kvmArguments } from './kvm-arguments.ts';
-import { type ExtraOption, extraOptions, property, wordsOf } from './kvm-extra.ts';
-import { validateKvmParameters } from './kvm-parameters.ts';
 import { withSlots } from './pci-slots.ts';
-import { usbDevices } from './peripherals.ts';
 import type { QemuChoice } from './qemu-choice.ts';
+import { validateKvmParameters } from './validate.ts';
 
 const timeout_ms = 20_000;
 const quit = '{"execute":"qmp_capabilities"}\n{"execute":"quit"}\n';

@@ -12,8 +12,8 @@ import { guestFiles } from './guest-directory.ts';
 import { firstContact } from './guest-monitor.ts';
 import { withHardware } from './hardware-revision.ts';
 import { kvmArguments } from './kvm-arguments.ts';
-import { validateKvmParameters } from './kvm-parameters.ts';
 import { withSlots } from './pci-slots.ts';
+import { validateKvmParameters } from './validate.ts';
 
 type Params = GuestSpec['hvparams'];
 

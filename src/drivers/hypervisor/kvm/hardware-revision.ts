@@ -6,9 +6,10 @@
  * devices that Ganeti gives a guest. A host that does not know a revision refuses the parameter before it starts QEMU,
  * and the guest stays where it is. Never change the devices of a revision: add another.
  */
+
+import { extraOptions, namedAccelerators } from '../../../config/hypervisors/kvm-extra.ts';
 import type { GuestSpec } from '../types.ts';
 import { flag, hardware_revision, str } from './guest-devices.ts';
-import { extraOptions, namedAccelerators } from './kvm-extra.ts';
 
 type Params = GuestSpec['hvparams'];
 

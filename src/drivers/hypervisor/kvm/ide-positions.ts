@@ -1,8 +1,9 @@
 /** Where IDE disks and CD-ROMs are attached. Left to itself, QEMU puts them all on one bus, which soon is full. Pure. */
+
+import { claimedIdePositions, extraOptions } from '../../../config/hypervisors/kvm-extra.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
 import { str } from './guest-devices.ts';
-import { claimedIdePositions, extraOptions } from './kvm-extra.ts';
 
 export interface IdePosition {
   readonly bus: string;

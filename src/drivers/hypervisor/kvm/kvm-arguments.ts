@@ -4,8 +4,16 @@
  * (hardware-revision.ts).
  */
 
+import {
+  type ExtraOption,
+  extraOptions,
+  property,
+  splitAtSpaces,
+  withAccelerator,
+  wordsOf,
+} from '../../../config/hypervisors/kvm-extra.ts';
+import { cdrom_images, isUrl } from '../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../types.ts';
-import { cdrom_images, imageSource } from './cdrom-image.ts';
 import {
   bootIndex,
   diskParts,
@@ -19,15 +27,11 @@ import {
 import type { GuestFiles } from './guest-directory.ts';
 import { helperDisk } from './helper-guest.ts';
 import { type IdePosition, idePositions } from './ide-positions.ts';
-import {
-  type ExtraOption,
-  extraOptions,
-  property,
-  splitAtSpaces,
-  withAccelerator,
-  wordsOf,
-} from './kvm-extra.ts';
 import { chipsetUsb, floppy, hostUsb, peripherals, separateAgents, sound } from './peripherals.ts';
+
+/** QEMU's block driver for a CD-ROM image, which is a file or a URL. */
+const imageSource = (image: string): object =>
+  isUrl(image) ? { driver: image.split(':')[0], url: image } : { driver: 'file', filename: image };
 
 export interface KvmArguments {
   readonly qemu: string;

@@ -8,6 +8,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { changesUser, isConfined, isUrl } from '../../../config/hypervisors/kvm-values.ts';
 import type { MirrorJob } from '../../mirror/types.ts';
 import type { NetworkDriver } from '../../network/types.ts';
 import { readCpuTopology } from '../../process/cpu-topology.ts';
@@ -19,8 +20,7 @@ import { filesFor, isHanging } from '../../storage/storage-files.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestInfo, GuestMirror, GuestSpec, HypervisorDriver } from '../types.ts';
 import { balloon, memoryOf } from './balloon.ts';
-import { isUrl } from './cdrom-image.ts';
-import { changesUser, confine, isConfined } from './confinement.ts';
+import { confine } from './confinement.ts';
 import { checkNamedCpus, createCpuBinding } from './cpu-binding.ts';
 import { dryStart } from './dry-start.ts';
 import { fullDisks, io_error } from './full-disks.ts';
@@ -48,7 +48,6 @@ import { withHardware } from './hardware-revision.ts';
 import { asBooted } from './helper-guest.ts';
 import { createHotplug } from './hotplug.ts';
 import { kvmArguments } from './kvm-arguments.ts';
-import { validateKvmParameters } from './kvm-parameters.ts';
 import { doorOf, forgetKey, openDoor, send, stay, type Talk } from './migration.ts';
 import { closeDisks } from './migration-disks.ts';
 import { hasEnded, query } from './migration-info.ts';
@@ -70,6 +69,7 @@ import {
 import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
 import { prepareScreen, screenAddress, screenPort } from './screen.ts';
+import { validateKvmParameters } from './validate.ts';
 
 export interface KvmDriverOptions {
   /** Sockets, console logs and records of the guests of this host; made if missing. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { extraOptions, extraWords, withAccelerator, wordsOf } from '../../../config/hypervisors/kvm-extra.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { withHardware } from './hardware-revision.ts';
-import { extraOptions, extraWords, withAccelerator, wordsOf } from './kvm-extra.ts';
 
 for (const [text, words] of [
   ['', []],

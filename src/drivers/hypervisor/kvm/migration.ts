@@ -6,19 +6,16 @@
  * (`postmigrate`): from there nothing but a `cont` of ours lets it go on. QEMU starts a guest again by itself when a
  * migration fails before that, which is why nobody else may be given it before.
  */
+
 import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
+import { send_capabilities } from '../../../config/hypervisors/kvm-values.ts';
 import { requireProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
-import {
-  type MigrationDoor,
-  type MigrationLimits,
-  postcopy_capability,
-  type Sent,
-  type SentSoFar,
-} from '../types.ts';
+import type { MigrationDoor, MigrationLimits, Sent, SentSoFar } from '../types.ts';
 import { handIn, takeBack } from './confinement.ts';
 import { dh_params } from './dh-params.ts';
 import type { GuestFiles } from './guest-directory.ts';
@@ -50,11 +47,6 @@ import type { QmpClient } from './qmp.ts';
 /** Talks to the guest's monitor once, in turn; each talk is short, so that a pause never waits for a migration. */
 export type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
 
-/** QEMU's, as they may be asked for. */
-export const send_capabilities: readonly string[] = [
-  ...['auto-converge', 'xbzrle', postcopy_capability, 'return-path', 'validate-uuid', 'events'],
-  ...['late-block-activate', 'zero-blocks', 'rdma-pin-all', 'multifd'],
-];
 const credentials = 'migration-tls';
 const user = 'skein';
 const key_pattern = /^[0-9a-f]{64}$/;

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { connect } from 'node:tls';
+import { send_capabilities, sound_cards } from '../../../config/hypervisors/kvm-values.ts';
 import { createBridgedNetworkDriver } from '../../network/bridged.ts';
 import { run } from '../../network/tap.ts';
 import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
@@ -21,8 +22,6 @@ import { dh_params } from './dh-params.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
 import { createKvmDriver } from './kvm-driver.ts';
-import { send_capabilities } from './migration.ts';
-import { sound_cards } from './sound-cards.ts';
 
 const name = 'web1';
 

@@ -5,10 +5,9 @@
  * come or go. Those that came from Ganeti stay where they were there. Pure.
  */
 
+import { claimedPciSlots, extraOptions } from '../../../config/hypervisors/kvm-extra.ts';
+import { isConfined, soundCards } from '../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec, PlugChange } from '../types.ts';
-import { isConfined } from './confinement.ts';
-import { claimedPciSlots, extraOptions } from './kvm-extra.ts';
-import { soundCards } from './sound-cards.ts';
 
 type Params = GuestSpec['hvparams'];
 type Devices = Pick<GuestSpec, 'disks' | 'nics'>;

@@ -1,27 +1,10 @@
 /** QEMU's arguments for a guest's floppy, USB devices, sound card, and the channels to agents in it. Pure. */
 
+import { sound_cards, soundCards, usbDevices } from '../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../types.ts';
 import { bootIndex, escaped, flag, str } from './guest-devices.ts';
-import { sound_cards, soundCards } from './sound-cards.ts';
 
 type Params = GuestSpec['hvparams'];
-
-const emulated_usb = new Map([
-  ['mouse', 'usb-mouse'],
-  ['tablet', 'usb-tablet'],
-  ['keyboard', 'usb-kbd'],
-  ['wacom-tablet', 'usb-wacom-tablet'],
-]);
-
-/** QEMU's device for each item of `usb_devices`; null for one that means nothing. */
-export function usbDevices(list: string): readonly (string | null)[] {
-  return (list.match(/[^ ,]+/g) ?? []).map((item) => {
-    const id = /^(?:host:)?([0-9a-f]{4}):([0-9a-f]{4})$/i.exec(item);
-    if (id) return `usb-host,vendorid=0x${id[1]},productid=0x${id[2]}`;
-    const place = /^host:0*([1-9]\d{0,2})\.0*([1-9]\d{0,2})$/.exec(item);
-    return place ? `usb-host,hostbus=${place[1]},hostaddr=${place[2]}` : (emulated_usb.get(item) ?? null);
-  });
-}
 
 const devices = (all: readonly (string | null)[]) =>
   all.flatMap((one) => (one === null ? [] : ['-device', one]));

@@ -5,12 +5,12 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { extraOptions } from '../../../config/hypervisors/kvm-extra.ts';
 import { outputTail, runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestPlatform, GuestSpec } from '../types.ts';
 import { str } from './guest-devices.ts';
 import { pause } from './guest-monitor.ts';
-import { extraOptions } from './kvm-extra.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 
 type Accel = GuestPlatform['accel'];

@@ -7,8 +7,9 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import { DriverError } from '../../types.ts';
-import { postcopy_capability, type SentSoFar } from '../types.ts';
+import type { SentSoFar } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
 import { pause } from './guest-monitor.ts';
 import { freePort, ports_tried } from './migration-disks.ts';

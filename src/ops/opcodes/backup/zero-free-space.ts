@@ -2,6 +2,7 @@
  * Before an export, the instance is booted once from the cluster's `zeroing_image`, which fills what is free on its disks with
  * zeros. That helper is the instance's guest, under its epoch and guard: for fencing and mirrors it is a start like any other.
  */
+import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, integer, nullable, optional, type Param, wrongInput } from '../../params.ts';
@@ -58,8 +59,10 @@ export async function planZeroing(
   const image = clusterOf(ctx.state).zeroing_image;
   if (!image)
     throw wrongInput('the cluster has no zeroing_image: expected gnt-cluster modify --zeroing-image first');
-  if (hypervisor !== 'kvm')
-    throw wrongInput(`instance ${name} has hypervisor ${hypervisor}: expected kvm for zero_free_space`);
+  if (!hypervisorHas(hypervisor, 'helper'))
+    throw wrongInput(
+      `instance ${name} has hypervisor ${hypervisor}: expected ${hypervisorsWith('helper')} for zero_free_space`,
+    );
   if (admin_state === 'offline')
     throw new OpError(
       'OpPrereqError',

@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
 import type { Command } from '../../../config/commands.ts';
 import { shrinking } from '../../../config/ha/failover-timeout.ts';
+import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { least_domain_secret_chars } from '../../../config/limits.ts';
 import type { Cluster, HaParams, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
@@ -41,7 +42,6 @@ import {
   checkHvParamSets,
   checkNdParams,
   checkNicParams,
-  known_hypervisors,
   mapValues,
   mergeByName,
   mergeParams,
@@ -96,7 +96,7 @@ const netdev: Param<string> = {
 
 const parse = parser({
   force: optional(flag, false),
-  enabled_hypervisors: nullable(listOf(oneOf(...known_hypervisors), 16)),
+  enabled_hypervisors: nullable(listOf(oneOf(...hypervisor_names), 16)),
   enabled_disk_templates: nullable(listOf(oneOf('diskless', 'file', 'sharedfile', 'mirror'), 16)),
   hvparams: nullable(paramsByName),
   os_hvp: nullable(osHvp),
@@ -214,9 +214,11 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     const warning = newViolators(violators(ctx.state, cluster), violators(ctx.state, after));
     // Before the change: afterwards another leader could not tell any more who kept to the policy of then.
     if (warning !== null) await ctx.log(warning, 'warning');
-    const kvm_defaults = fillHvParams(after, { hypervisor: 'kvm', os: '', hvparams: {} });
-    const open_screen = openScreenWarning(kvm_defaults, given.hvparams?.['kvm'] ?? {});
-    if (open_screen) await ctx.log(open_screen, 'warning');
+    for (const [hypervisor, changed] of Object.entries(given.hvparams ?? {})) {
+      const defaults = fillHvParams(after, { hypervisor, os: '', hvparams: {} });
+      const open_screen = openScreenWarning(defaults, changed);
+      if (open_screen) await ctx.log(open_screen, 'warning');
+    }
     if (given.ha?.['lease_ms'] === undefined && given.ha?.['guard_slack_ms'] === undefined) {
       await ctx.commit('set', [...before, { type: 'cluster-set', time: ctx.wall(), changes }]);
       return null;

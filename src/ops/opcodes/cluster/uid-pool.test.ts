@@ -21,7 +21,7 @@ test('ranges come and go; instances and the feature level hold them', async () =
     assert.match(await set({ uid_pool: [range] }), /a first and a last/);
   await set({ uid_pool: [[40, 49]], add_uids: [[7, 7]] });
   assert.match(await set({ remove_uids: [[41, 42]] }), /a range of the pool \(7, 40-49\)/);
-  assert.match(await add('sharedfile'), /"pool": expected disk template file/);
+  assert.match(await add('sharedfile'), /"pool" requires disk template file/);
   assert.equal(await add('file'), 'n1');
   assert.match(await set({ uid_pool: [] }), /instance web/);
   await run('INSTANCE_REMOVE', { instance_name: 'web' });

@@ -7,14 +7,14 @@
 import {
   default_beparams,
   default_diskparams,
-  default_hvparams,
   default_ndparams,
   default_nicparams,
 } from '../../../config/defaults.ts';
+import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
+import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
+import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
 import type { Cluster, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
-import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../drivers/cpu-mask.ts';
-import { kvmConflicts, kvmValueProblem } from '../../../drivers/hypervisor/kvm/kvm-parameters.ts';
 import { parseVlans, vlan_grammar } from '../../../drivers/vlan.ts';
 import { shorten, wrongInput } from '../../params.ts';
 
@@ -52,19 +52,13 @@ function readLike(model: Scalar, value: Scalar): Scalar | undefined {
   }
 }
 
-/** Those that begin like what was typed, if any do: a hypervisor has sixty. */
-function likely(typed: string, names: readonly string[]): string {
-  const alike = names.filter((name) => name.slice(0, 3) === typed.slice(0, 3));
-  return alike.length > 0 ? `${alike.join(', ')}, …` : names.join(', ');
-}
-
 function checkLike(what: string, model: Params, given: Params): Params {
   const checked: Record<string, Scalar> = {};
   for (const [key, value] of Object.entries(given)) {
     const like = Object.hasOwn(model, key) ? model[key] : undefined;
     if (like === undefined)
       throw wrongInput(
-        `unknown ${what} parameter ${JSON.stringify(key)}: expected one of ${likely(key, Object.keys(model))}`,
+        `unknown ${what} parameter ${JSON.stringify(key)}: expected one of ${Object.keys(model).join(', ')}`,
       );
     const read = value === 'default' || value === null ? 'default' : readLike(like, value);
     if (read === undefined)
@@ -74,15 +68,33 @@ function checkLike(what: string, model: Params, given: Params): Params {
   return checked;
 }
 
-/** Those that there are; which are enabled is the cluster's to say. */
-export const known_hypervisors: readonly string[] = Object.keys(default_hvparams);
+const most_suggestions = 5;
 
-/** For hypervisors that have a table of defaults. */
+/** The names that contain what was typed, or else those that share the longest beginning with it. */
+function similarNames(typed: string, names: readonly string[]): readonly string[] {
+  let found = names.filter((name) => typed.length >= 3 && name.includes(typed));
+  for (let length = Math.min(typed.length, 32); length >= 3 && found.length === 0; length--)
+    found = names.filter((name) => name.startsWith(typed.slice(0, length)));
+  return found.slice(0, most_suggestions);
+}
+
+/** A hypervisor has too many parameters to list them in an error, so this suggests the likely ones. */
+function unknownHvParam(hypervisor: string, table: ParameterTable, typed: string): Error {
+  const likely = similarNames(typed, Object.keys(table));
+  const suggestion = likely.length === 0 ? '' : ` (did you mean ${likely.join(' or ')}?)`;
+  return wrongInput(
+    `unknown ${hypervisor} hypervisor parameter ${JSON.stringify(typed)}${suggestion}; to see all parameters, run: skein instance list-parameters ${hypervisor}`,
+  );
+}
+
+/** Checks names and converts types. The parameters of an unknown hypervisor pass unchanged. */
 export function checkHvParams(hypervisor: string, given: Params): Params {
-  const model = default_hvparams[hypervisor];
-  if (model === undefined) return given;
-  // A migration reads it whatever the hypervisor, also where Ganeti has no default for it.
-  const checked = checkLike(`${hypervisor} hypervisor`, { ...model, migration_caps: '' }, given);
+  const table = hypervisorTraits(hypervisor)?.params;
+  if (table === undefined) return given;
+  const unknown = Object.keys(given).find((name) => !Object.hasOwn(table, name));
+  if (unknown !== undefined) throw unknownHvParam(hypervisor, table, unknown);
+  const model = mapValues(table, ({ type }) => ({ boolean: false, number: 0, string: '' })[type]);
+  const checked = checkLike(`${hypervisor} hypervisor`, model, given);
   const { cpu_mask = 'default' } = checked;
   if (cpu_mask !== 'default' && cpu_mask !== '' && parseCpuMask(String(cpu_mask)) === null)
     throw wrongInput(
@@ -93,16 +105,18 @@ export function checkHvParams(hypervisor: string, given: Params): Params {
 
 /** By hypervisor. @throws OpError `wrong_input`, also for one that there is none of */
 export function checkHvParamSets(given: ParamSets): ParamSets {
-  const unknown = Object.keys(given).find((name) => !known_hypervisors.includes(name));
+  const unknown = Object.keys(given).find((name) => !hypervisor_names.includes(name));
   if (unknown !== undefined)
     throw wrongInput(
-      `unknown hypervisor ${shorten(unknown)}: expected one of ${known_hypervisors.join(', ')}`,
+      `unknown hypervisor ${shorten(unknown)}: expected one of ${hypervisor_names.join(', ')}`,
     );
   const checked = mapValues(given, (set, hypervisor) => checkHvParams(hypervisor, set));
   // Those of an instance are judged by its node; these would be by nobody until guests fail to start.
-  for (const [key, value] of Object.entries(mergeParams({}, checked['kvm'] ?? {}))) {
-    const problem = kvmValueProblem(key, value);
-    if (problem !== null) throw wrongInput(`kvm ${problem}`);
+  for (const [hypervisor, set] of Object.entries(checked)) {
+    for (const [key, value] of Object.entries(mergeParams({}, set))) {
+      const problem = valueProblem(hypervisorTraits(hypervisor)!.params, key, value);
+      if (problem !== null) throw wrongInput(`${hypervisor} ${problem}`);
+    }
   }
   return checked;
 }
@@ -122,13 +136,12 @@ export function checkHvConflicts(
   cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'uid_pool'>,
   instance: Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
 ): void {
-  if (instance.hypervisor !== 'kvm') return;
   const filled = fillHvParams(cluster, instance);
   if (filled['security_model'] === 'pool' && !cluster.uid_pool?.length)
     throw wrongInput(
       `instance ${instance.name}: hypervisor parameter security_model="pool": expected users in the cluster's uid_pool: gnt-cluster modify --uid-pool FIRST-LAST`,
     );
-  const [conflict] = kvmConflicts(filled, instance.disk_template);
+  const [conflict] = hypervisorTraits(instance.hypervisor)?.conflicts(filled, instance.disk_template) ?? [];
   if (conflict !== undefined)
     throw wrongInput(`instance ${instance.name}: ${conflict.text}; give it another value with -H`);
 }

@@ -1,8 +1,10 @@
 /** The parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. `default` takes one setting back. */
+
 import { disk_state_keys, hv_state_keys } from '../../../config/defaults.ts';
+import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import type { Params, StaticState } from '../../../config/model.ts';
 import { isObject, nullable, type Param } from '../../params.ts';
-import { known_hypervisors, mapValues, mergeByName, type ParamSets, sizeMib } from './param-check.ts';
+import { mapValues, mergeByName, type ParamSets, sizeMib } from './param-check.ts';
 
 /** `plain` is the one that Ganeti has. */
 const templates = ['plain', 'file', 'sharedfile', 'mirror'];
@@ -24,9 +26,9 @@ function readAmount(value: unknown): Params[string] | undefined {
 }
 
 const hvState: Param<ParamSets> = {
-  expected: `by hypervisor (${known_hypervisors.join(', ')}) whole numbers for ${hv_state_keys.join(', ')}`,
+  expected: `by hypervisor (${hypervisor_names.join(', ')}) whole numbers for ${hv_state_keys.join(', ')}`,
   required: true,
-  read: (value) => readEach(value, known_hypervisors, (set) => readEach(set, hv_state_keys, readAmount)),
+  read: (value) => readEach(value, hypervisor_names, (set) => readEach(set, hv_state_keys, readAmount)),
 };
 
 const diskState: Param<Readonly<Record<string, ParamSets>>> = {

@@ -1,4 +1,5 @@
 /** How to get to the console of a guest that runs, in the form that Ganeti's clients act on. */
+import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 
 export type ConsoleData = { readonly instance: string } & (
@@ -28,7 +29,7 @@ export function consoleData(
   node_name: string,
   port: number | undefined,
 ): ConsoleData {
-  if (hypervisor !== 'kvm')
+  if (!hypervisorHas(hypervisor, 'console'))
     return { instance, kind: 'msg', message: `Console not available for ${hypervisor} hypervisor` };
   const { serial_console, vnc_bind_address: vnc, spice_bind: spice } = hvparams;
   const command = ['skein', 'instance', 'console', instance];

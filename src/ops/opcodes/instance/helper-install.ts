@@ -2,6 +2,7 @@
  * An OS definition that has `create_untrusted` is not run on the host: the new instance is booted once from the cluster's
  * `install_image`, which fetches the definition over the NIC of instance communication.
  */
+import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
 import type { Params } from '../../../config/model.ts';
 import { communication_link } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -44,7 +45,8 @@ export function planHelper(ctx: RunContext, { instance, nics, hvparams, reserved
   if (!image) throw lacks('gnt-cluster modify --install-image first');
   if (!instance_communication_network)
     throw lacks('gnt-cluster modify --instance-communication-network first');
-  if (instance.hypervisor !== 'kvm') throw lacks(`the hypervisor kvm, not ${instance.hypervisor}`);
+  if (!hypervisorHas(instance.hypervisor, 'helper'))
+    throw lacks(`the hypervisor ${hypervisorsWith('helper')}, not ${instance.hypervisor}`);
   const nic = instance.nics.find(
     (each, at) =>
       communicates(each) &&

@@ -5,6 +5,7 @@
  */
 
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import { checkInstanceName, checkTag } from '../../../config/validate.ts';
@@ -56,13 +57,7 @@ import {
   refuseBlacklisted,
 } from '../common/lookup.ts';
 import { checkName, type NameChecks, name_checks } from '../common/name-check.ts';
-import {
-  checkBeParams,
-  checkCpuMask,
-  checkHvConflicts,
-  checkHvParams,
-  known_hypervisors,
-} from '../common/param-check.ts';
+import { checkBeParams, checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
 import { waitForSync } from '../disk/secondary-replica.ts';
 import { sub_directory } from '../disk/sub-directory.ts';
 import { cannotTake, isRefusal, most_targets, noOtherNode, type PassedOver } from '../move/target-check.ts';
@@ -98,7 +93,7 @@ const parse = parser({
   disks: dicts(max_disks, disk_fields),
   nics: dicts(max_nics, nic_fields),
   disk_template: nullable(oneOf(...templates)),
-  hypervisor: nullable(oneOf(...known_hypervisors)),
+  hypervisor: nullable(oneOf(...hypervisor_names)),
   hvparams: optional(params, {}),
   beparams: optional(params, {}),
   osparams: optional(params, {}),

@@ -130,7 +130,7 @@ test('a QEMU that changes its user is for file disks only, whichever way it woul
     await run('INSTANCE_STARTUP', 'web', { hvparams }),
     await cluster({ hvparams: { kvm: hvparams } }),
   ])
-    assert.match(said, /expected disk template file with it, not sharedfile/);
+    assert.match(said, /requires disk template file, not sharedfile/);
 });
 
 test('the cleanup of a failover moves nothing', async () => {

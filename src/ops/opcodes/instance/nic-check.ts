@@ -2,6 +2,7 @@
 
 import { parseRange } from '../../../config/addresses.ts';
 import type { StateView } from '../../../config/api.ts';
+import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Nic, NodeGroup } from '../../../config/model.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../../config/pool.ts';
@@ -39,7 +40,7 @@ function lacksRoute(
   hypervisor: string,
   nic: Nic,
 ): boolean {
-  const routed = hypervisor !== 'fake' && fillNicParams(cluster, nic, group).mode === 'routed';
+  const routed = hypervisorHas(hypervisor, 'network') && fillNicParams(cluster, nic, group).mode === 'routed';
   return routed && addressesOf(nic).length === 0;
 }
 

@@ -13,11 +13,11 @@
 
 import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
+import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import type { Migration, Owner, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import { heldNics } from '../../../config/pool.ts';
-import type { GuestSpec } from '../../../drivers/hypervisor/types.ts';
-import { type MigrationLimits, postcopy_capability } from '../../../drivers/hypervisor/types.ts';
+import type { GuestSpec, MigrationLimits } from '../../../drivers/hypervisor/types.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';

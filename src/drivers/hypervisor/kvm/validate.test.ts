@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
-import { validateKvmParameters } from './kvm-parameters.ts';
+import { validateKvmParameters } from './validate.ts';
 
 test("Ganeti's defaults pass, and so does nothing at all", () => {
   validateKvmParameters({});
@@ -71,22 +71,28 @@ const bad: readonly (readonly [GuestSpec['hvparams'], RegExp])[] = [
   [{ kvm_extra: '-m 5 -daemonize' }, /kvm_extra="-m 5 -daemonize": expected text without -daemonize/],
   [{ kvm_extra: '--runas nobody' }, /expected text without .*-runas/],
   [{ kvm_extra: '-run-with user=nobody' }, /expected text without .*-run-with/],
-  [{ use_chroot: true, usb_devices: 'host:1.2' }, /usb_devices="host:1.2": expected neither use_chroot/],
+  [
+    { use_chroot: true, usb_devices: 'host:1.2' },
+    /usb_devices="host:1.2" cannot be combined with use_chroot/,
+  ],
   [{ usb_devices: 'tablet,disk:/etc/shadow' }, /expected a list of host:VENDOR:PRODUCT/],
-  [{ spice_bind: '::1', vnc_bind_address: '::1' }, /spice_bind="::1": expected no vnc_bind_address/],
-  [{ spice_bind: '::1', spice_ip_version: 4 }, /expected a spice_bind of that version/],
-  [{ vnc_bind_address: '::1', vnc_x509_verify: true }, /expected vnc_tls and vnc_x509_path/],
-  [{ security_model: 'user' }, /expected security_domain/],
+  [
+    { spice_bind: '::1', vnc_bind_address: '::1' },
+    /spice_bind="::1" cannot be combined with vnc_bind_address/,
+  ],
+  [{ spice_bind: '::1', spice_ip_version: 4 }, /does not match the address in spice_bind/],
+  [{ vnc_bind_address: '::1', vnc_x509_verify: true }, /requires vnc_tls and vnc_x509_path/],
+  [{ security_model: 'user' }, /requires security_domain/],
   [{ cdrom_image_path: 'https://me:word@host/a.iso' }, /without user and password/],
-  [{ cdrom2_image_path: 'ftp://host/a.iso', use_chroot: true }, /expected no use_chroot/],
+  [{ cdrom2_image_path: 'ftp://host/a.iso', use_chroot: true }, /cannot be combined with use_chroot/],
   [{ soundhw: 'hda,constructor' }, /all, or a list of ac97/],
   [{ migration_caps: 'multifd:postcopy-ram' }, /only one of/],
-  [{ disk_aio: 'native' }, /disk_aio="native": expected disk_cache=none with it, not "default"/],
+  [{ disk_aio: 'native' }, /disk_aio="native" requires disk_cache=none, not "default"/],
   [{ kvm_extra: `"-daemon"'ize'` }, /expected text without -daemonize/],
-  [{ hardware_revision: 3 }, /revision 3, which this host does not know/],
+  [{ hardware_revision: 3 }, /revision 3, which this host does not support/],
   [{ machine_version: 'pc,accel=kvm' }, /machine_version/],
   [{ cpu_cores: -1 }, /cpu_cores=-1: expected a whole number from 0 to 256/],
-  [{ cpu_colour: 'red' }, /cpu_colour: unknown for kvm/],
+  [{ cpu_colour: 'red' }, /unknown kvm hypervisor parameter "cpu_colour"/],
 ];
 for (const [hvparams, message] of bad) {
   test(`refuses ${JSON.stringify(hvparams)}, naming value and expectation`, () => {

@@ -1,0 +1,17 @@
+/** Parameters that Skein itself reads, whatever the hypervisor. */
+import { bool, oneOf, parameter } from './parameter.ts';
+
+export const migration_mode = parameter(
+  oneOf('live', 'non-live'),
+  'live',
+  'Whether the guest keeps running while it migrates, or is paused',
+);
+
+export const user_shutdown = parameter(
+  bool,
+  false,
+  "Leave the instance stopped if the guest powers itself off; needs the cluster's enabled_user_shutdown",
+);
+
+/** The entry of `migration_caps` that lets a guest resume on the target before all of its memory has arrived. */
+export const postcopy_capability = 'postcopy-ram';

@@ -1,0 +1,36 @@
+/** The table of hypervisors. Code asks it what a hypervisor can do, and does not compare names. */
+import type { Params } from '../model.ts';
+import { fake } from './fake.ts';
+import { kvm } from './kvm.ts';
+import type { HypervisorFeature, HypervisorTraits } from './traits.ts';
+
+export const hypervisors = { kvm, fake } as const satisfies Record<string, HypervisorTraits>;
+
+export type HypervisorName = keyof typeof hypervisors;
+
+/** All that this release supports. Each cluster enables some of them. */
+export const hypervisor_names: readonly string[] = Object.keys(hypervisors);
+
+/** Undefined for a hypervisor that this release does not support. */
+export function hypervisorTraits(name: string): HypervisorTraits | undefined {
+  return Object.hasOwn(hypervisors, name) ? hypervisors[name as HypervisorName] : undefined;
+}
+
+export function hypervisorHas(name: string, feature: HypervisorFeature): boolean {
+  return hypervisorTraits(name)?.features.includes(feature) === true;
+}
+
+/** The hypervisors that have a feature, for an error that suggests them. */
+export function hypervisorsWith(feature: HypervisorFeature): string {
+  return hypervisor_names.filter((name) => hypervisorHas(name, feature)).join(' or ');
+}
+
+function defaultsOf({ params }: HypervisorTraits): Params {
+  const defaults = Object.entries(params).map(([name, parameter]) => [name, parameter.default] as const);
+  return Object.fromEntries(defaults.filter(([, value]) => value !== null));
+}
+
+/** By hypervisor: the lowest layer of parameter inheritance. */
+export const default_hvparams: { readonly [hypervisor: string]: Params } = Object.fromEntries(
+  Object.entries(hypervisors).map(([name, traits]) => [name, defaultsOf(traits)]),
+);

@@ -1,0 +1,282 @@
+/**
+ * The parameters of the hypervisor `kvm`. Names and defaults are Ganeti's, except that `kernel_path` is empty, so that
+ * a guest boots from its disk. A value that the driver would have to ignore is refused.
+ */
+import { isIP } from 'node:net';
+import { migration_mode, user_shutdown } from './common-parameters.ts';
+import { cpu_mask_grammar, parseCpuMask } from './cpu-mask.ts';
+import { extraWords, splitAtSpaces } from './kvm-extra.ts';
+import { isUrl, send_capabilities, sound_cards, soundCards, usbDevices } from './kvm-values.ts';
+import {
+  bool,
+  integer,
+  oneOf,
+  type ParameterTable,
+  parameter,
+  path,
+  text,
+  textRule,
+  type ValueRule,
+} from './parameter.ts';
+
+const boot_devices = ['disk', 'network', 'cdrom', 'floppy'];
+const boot_order = textRule(
+  `list of ${boot_devices.join(', ')}`,
+  `a comma-separated list of ${boot_devices.join(', ')}`,
+  (value) => value.split(',').every((item) => boot_devices.includes(item)),
+);
+
+const image = textRule(
+  'absolute path or URL',
+  'an absolute path, a URL (http, https, ftp, ftps) without user and password, or ""',
+  (value) => path.accepts(value) || isUrl(value),
+);
+
+const cpu_mask = textRule(
+  'all, or CPUs such as 1,3-5',
+  cpu_mask_grammar,
+  (value) => value === '' || parseCpuMask(value) !== null,
+);
+
+function diskType(...more: readonly string[]): ValueRule {
+  const rule = oneOf('paravirtual', 'ide', 'scsi', 'scsi-hd', 'scsi-cd', ...more);
+  return {
+    ...rule,
+    expected: `${rule.expected} (scsi-block, scsi-generic, sd, mtd and pflash are not supported)`,
+  };
+}
+
+const nic_type = oneOf(
+  'paravirtual',
+  'rtl8139',
+  'ne2k_isa',
+  'ne2k_pci',
+  'i82551',
+  'i82557b',
+  'i82559er',
+  'pcnet',
+  'e1000',
+);
+
+/** These options defeat fencing: QEMU would escape its keeper, or something other than the agent would decide when it runs. */
+const forbidden_extra = ['-daemonize', '-incoming', '-runas', '-run-with', '-qmp', '-preconfig'];
+const extra_options = textRule(
+  'text',
+  `text without ${forbidden_extra.join(', ')}`,
+  (value) =>
+    text.accepts(value) &&
+    // Split both ways, because a guest of hardware revision 1 is split at spaces.
+    ![...extraWords(value), ...splitAtSpaces(value)].some((word) =>
+      forbidden_extra.includes(word.replace(/^--/, '-')),
+    ),
+);
+
+const machine_type = textRule('text', 'a QEMU machine type', (value) => /^[A-Za-z0-9._-]*$/.test(value));
+const keymap = textRule('text', 'a keymap name', (value) => /^[a-z0-9-]*$/.test(value));
+const user = textRule('user name', 'a user name or ""', (value) => /^([a-z_][\w.-]{0,31})?$/i.test(value));
+
+const capabilities = textRule(
+  `list of ${send_capabilities.join(', ')}`,
+  `"" or a colon-separated list of ${send_capabilities.join(', ')}`,
+  (value) => value.split(':').every((item) => item === '' || send_capabilities.includes(item)),
+);
+
+const baud_rates = oneOf(
+  75,
+  110,
+  300,
+  600,
+  1200,
+  1800,
+  2400,
+  4800,
+  9600,
+  14400,
+  19200,
+  28800,
+  38400,
+  57600,
+  115200,
+  230400,
+  345600,
+  460800,
+);
+/** Ganeti also accepts the number as text. */
+const serial_speed: ValueRule = {
+  ...baud_rates,
+  accepts: (value) => baud_rates.choices!.some((rate) => String(rate) === String(value)),
+};
+
+const sound_card_names = Object.keys(sound_cards).join(', ');
+const sound = textRule(
+  `all, or list of ${sound_card_names}`,
+  `"", all, or a list of ${sound_card_names}`,
+  (value) => soundCards(value).every((card) => Object.hasOwn(sound_cards, card)),
+);
+
+const usb_syntax = 'list of host:VENDOR:PRODUCT, host:BUS.ADDRESS, mouse, tablet, keyboard, wacom-tablet';
+const usb = textRule(usb_syntax, `a ${usb_syntax}`, (value) => !usbDevices(value).includes(null));
+
+const address = textRule(
+  'IP address or interface',
+  'an IP address, an interface name, or ""',
+  (value) => isIP(value) !== 0 || /^([a-z][\w.-]{0,14})?$/i.test(value),
+);
+const vnc_address = textRule(
+  'IP address, interface or directory',
+  'an IP address, an interface name, the absolute path of a directory for the socket, or ""',
+  (value) => path.accepts(value) || address.accepts(value),
+);
+const wan_compression = oneOf('', 'auto', 'never', 'always');
+
+export const kvm_parameters: ParameterTable = {
+  acpi: parameter(bool, true, 'Enable ACPI, which the guest needs for a clean shutdown'),
+  boot_order: parameter(boot_order, 'disk', 'Boot devices in order, separated by commas'),
+  cdrom_image_path: parameter(image, '', 'ISO image for the first CD-ROM drive'),
+  cdrom2_image_path: parameter(image, '', 'ISO image for the second CD-ROM drive'),
+  floppy_image_path: parameter(path, '', 'Image for the floppy drive, which is read-only'),
+  cdrom_disk_type: parameter(diskType(''), '', 'Bus of the CD-ROM drives; empty means ide'),
+  cpu_cores: parameter(integer(0, 256), 0, 'CPU cores per socket; 0 lets QEMU choose'),
+  cpu_sockets: parameter(integer(0, 256), 0, 'CPU sockets; 0 lets QEMU choose'),
+  cpu_threads: parameter(integer(0, 256), 0, 'Threads per CPU core; 0 lets QEMU choose'),
+  cpu_mask: parameter(cpu_mask, 'all', 'Host CPUs to pin the guest to; 0-1:2:all pins each vCPU separately'),
+  cpu_type: parameter(text, '', "CPU model, as for QEMU's -cpu; empty means the host's CPU"),
+  disk_aio: parameter(
+    oneOf('threads', 'native', 'io_uring'),
+    'threads',
+    'Asynchronous I/O method for disks; native needs disk_cache=none',
+  ),
+  disk_cache: parameter(
+    oneOf('default', 'none', 'writethrough', 'writeback'),
+    'default',
+    "Disk cache mode; shared disks always bypass the host's page cache",
+  ),
+  disk_discard: parameter(
+    oneOf('default', 'ignore', 'unmap'),
+    'ignore',
+    'Whether discard (TRIM) requests free space in the disk image',
+  ),
+  disk_type: parameter(diskType(), 'paravirtual', 'Bus of the disks; paravirtual is virtio'),
+  scsi_controller_type: parameter(
+    oneOf('lsi', 'virtio-scsi-pci', 'megasas'),
+    'lsi',
+    'Model of the controller for SCSI disks',
+  ),
+  nic_type: parameter(nic_type, 'paravirtual', 'Model of the NICs; paravirtual is virtio'),
+  vhost_net: parameter(bool, true, "Speed up paravirtual NICs with the host kernel's vhost-net"),
+  virtio_net_queues: parameter(integer(1, 32), 1, 'Queues per paravirtual NIC'),
+  vnet_hdr: parameter(bool, true, 'Enable checksum and segmentation offloading for paravirtual NICs'),
+  kernel_path: parameter(path, '', 'Kernel on the host to boot directly; empty boots by boot_order'),
+  initrd_path: parameter(path, '', 'Initial RAM disk on the host, used with kernel_path'),
+  kernel_args: parameter(text, 'ro', 'Kernel command line, used with kernel_path'),
+  root_path: parameter(text, '/dev/vda1', 'Root device in the guest, used with kernel_path'),
+  kvm_path: parameter(path, '/usr/bin/kvm', 'QEMU executable'),
+  kvm_extra: parameter(extra_options, '', 'Extra QEMU options, quoted as in a shell'),
+  kvm_flag: parameter(
+    oneOf('', 'enabled', 'disabled'),
+    '',
+    'enabled requires KVM, disabled emulates the CPU, empty uses KVM if it works',
+  ),
+  machine_version: parameter(machine_type, '', 'QEMU machine type, such as q35; empty means pc'),
+  keymap: parameter(keymap, '', 'Keyboard layout of the graphical console, such as de'),
+  kvm_pci_reservations: parameter(
+    integer(0, 32),
+    12,
+    'PCI slots reserved for devices other than disks and NICs',
+  ),
+  mem_path: parameter(path, '', 'Directory that backs guest memory, such as /dev/hugepages'),
+  migration_bandwidth: parameter(
+    integer(0, 1_000_000),
+    32,
+    'Migration speed limit in MiB/s; 0 means no limit',
+  ),
+  migration_downtime: parameter(
+    integer(0, 2_000_000),
+    30,
+    'Longest pause at the end of a live migration, in milliseconds',
+  ),
+  migration_port: parameter(
+    integer(0, 65_535),
+    8102,
+    'First of 128 TCP ports for incoming migrations; 0 means any port',
+  ),
+  migration_mode,
+  migration_caps: parameter(capabilities, '', 'QEMU migration capabilities, separated by colons'),
+  reboot_behavior: parameter(
+    oneOf('reboot', 'exit'),
+    'reboot',
+    'Whether QEMU keeps running or exits when the guest reboots',
+  ),
+  security_model: parameter(
+    oneOf('none', 'user', 'pool'),
+    'none',
+    "Run QEMU as root, as the user security_domain, or as a user from the cluster's UID pool",
+  ),
+  security_domain: parameter(user, '', 'User that runs QEMU with security_model=user'),
+  serial_console: parameter(bool, true, 'Give the guest a serial console'),
+  serial_speed: parameter(serial_speed, 38400, 'Baud rate of the serial console, used with kernel_path'),
+  soundhw: parameter(sound, '', 'Sound cards; only SPICE clients can play the sound'),
+  vga: parameter(
+    oneOf('', 'std', 'cirrus', 'vmware', 'qxl', 'virtio', 'none'),
+    '',
+    'Model of the graphics card; empty chooses one automatically',
+  ),
+  usb_mouse: parameter(
+    oneOf('', 'mouse', 'tablet'),
+    '',
+    'USB pointing device; empty means a tablet if VNC is enabled',
+  ),
+  usb_devices: parameter(usb, '', 'USB devices to pass through or emulate, separated by spaces'),
+  spice_bind: parameter(address, '', 'Address on which SPICE listens; empty disables SPICE'),
+  spice_ip_version: parameter(
+    oneOf(0, 4, 6),
+    0,
+    'IP version to use if spice_bind is an interface; 0 means either',
+  ),
+  spice_password_file: parameter(
+    path,
+    '',
+    'File whose first line is the SPICE password; empty means no password',
+  ),
+  spice_image_compression: parameter(
+    oneOf('', 'auto_glz', 'auto_lz', 'quic', 'glz', 'lz', 'off'),
+    '',
+    'Lossless image compression for SPICE',
+  ),
+  spice_jpeg_wan_compression: parameter(wan_compression, '', 'JPEG compression for SPICE on slow links'),
+  spice_zlib_glz_wan_compression: parameter(
+    wan_compression,
+    '',
+    'Extra zlib compression for SPICE on slow links',
+  ),
+  spice_streaming_video: parameter(oneOf('', 'off', 'all', 'filter'), '', 'Video stream detection for SPICE'),
+  spice_playback_compression: parameter(bool, true, 'Compress SPICE audio'),
+  spice_use_vdagent: parameter(bool, true, 'Add a channel for the SPICE agent in the guest'),
+  spice_use_tls: parameter(
+    bool,
+    false,
+    "Require TLS for SPICE; needs spice.pem and spice-ca.pem in each host's data directory",
+  ),
+  spice_tls_ciphers: parameter(text, 'HIGH:-DES:-3DES:-EXPORT:-DH', 'OpenSSL cipher list for SPICE'),
+  vnc_bind_address: parameter(
+    vnc_address,
+    '',
+    'Address on which VNC listens, or a directory for its socket; empty disables VNC',
+  ),
+  vnc_password_file: parameter(
+    path,
+    '',
+    'File whose first line is the VNC password; empty means no password',
+  ),
+  vnc_tls: parameter(bool, false, 'Require TLS for VNC'),
+  vnc_x509_path: parameter(
+    path,
+    '',
+    'Directory with ca-cert.pem, server-cert.pem and server-key.pem for vnc_tls',
+  ),
+  vnc_x509_verify: parameter(bool, false, 'Require a certificate from VNC clients'),
+  use_chroot: parameter(bool, false, 'Confine QEMU to an empty directory'),
+  use_guest_agent: parameter(bool, false, 'Add a channel for qemu-guest-agent'),
+  use_localtime: parameter(bool, false, "Set the guest's hardware clock to local time instead of UTC"),
+  user_shutdown,
+};

@@ -1,0 +1,63 @@
+/** The hypervisor `kvm`: its features, and which parameters cannot be combined. */
+import { isIP } from 'node:net';
+import type { Params } from '../model.ts';
+import { extraOptions } from './kvm-extra.ts';
+import { kvm_parameters } from './kvm-parameters.ts';
+import { cdrom_images, changesUser, isConfined, isUrl, usbDevices } from './kvm-values.ts';
+import type { Conflict, HypervisorTraits } from './traits.ts';
+
+function conflict(params: Params, name: string, problem: string): Conflict {
+  return { name, text: `hypervisor parameter ${name}=${JSON.stringify(params[name])} ${problem}` };
+}
+
+/** The first parameter that cannot take effect because of the others; null if there is none. */
+export function kvmParameterConflict(params: Params): Conflict | null {
+  const { spice_bind, spice_ip_version, vnc_bind_address: vnc, vnc_tls, vnc_x509_path } = params;
+  if (spice_bind && vnc) return conflict(params, 'spice_bind', 'cannot be combined with vnc_bind_address');
+  if (spice_ip_version && ![0, spice_ip_version].includes(isIP(String(spice_bind))))
+    return conflict(params, 'spice_ip_version', 'does not match the address in spice_bind');
+  if (vnc && params['vnc_x509_verify'] && !(vnc_tls && vnc_x509_path))
+    return conflict(params, 'vnc_x509_verify', 'requires vnc_tls and vnc_x509_path');
+  if (params['security_model'] === 'user' && !params['security_domain'])
+    return conflict(params, 'security_model', 'requires security_domain');
+  if (['multifd', 'postcopy-ram'].every((each) => String(params['migration_caps']).includes(each)))
+    return conflict(params, 'migration_caps', 'may contain only one of multifd and postcopy-ram');
+  // Each new connection needs the host's resolver and CA certificates.
+  const remote = cdrom_images.find((name) => isUrl(params[name]));
+  if (remote && params['use_chroot'] === true)
+    return conflict(params, remote, 'is a URL, which cannot be combined with use_chroot');
+  // QEMU opens host USB devices whenever they are plugged in.
+  const usb = usbDevices(String(params['usb_devices'] ?? ''));
+  if (isConfined(params) && usb.some((device) => device?.startsWith('usb-host')))
+    return conflict(params, 'usb_devices', 'cannot be combined with use_chroot or security_model');
+  return null;
+}
+
+function diskConflicts(params: Params, disk_template: string): readonly Conflict[] {
+  const found: Conflict[] = [];
+  // This ignores whether the instance is HA-managed now, because a tag or a third host changes that.
+  if (changesUser(params) && disk_template !== 'file') {
+    const why = 'a QEMU that changes its user survives its keeper and could keep running after a failover';
+    found.push(
+      conflict(params, 'security_model', `requires disk template file, not ${disk_template}: ${why}`),
+    );
+  }
+  if (disk_template !== 'mirror') return found;
+  const no_replica = 'cannot be used with disk template mirror: QEMU could not reach the secondary replica';
+  if (params['use_chroot'] === true) found.push(conflict(params, 'use_chroot', no_replica));
+  if (extraOptions(String(params['kvm_extra'] ?? '')).some(({ name }) => name === '-chroot'))
+    found.push({ name: 'kvm_extra', text: `-chroot in hypervisor parameter kvm_extra ${no_replica}` });
+  return found;
+}
+
+export const kvm: HypervisorTraits = {
+  help: 'QEMU with KVM, or with CPU emulation where KVM is not available',
+  params: kvm_parameters,
+  features: ['migration', 'helper', 'console', 'network'],
+  conflicts(params, disk_template) {
+    const among = kvmParameterConflict(params);
+    return [...diskConflicts(params, disk_template), ...(among === null ? [] : [among])];
+  },
+  // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the host's.
+  fromGaneti: (params) => (params['cpu_type'] === '' ? { ...params, cpu_type: 'qemu64' } : params),
+};

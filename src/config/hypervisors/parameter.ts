@@ -1,0 +1,81 @@
+/** Describes one hypervisor parameter. Validation, defaults, help and the reference manual all come from this. */
+import type { Params } from '../model.ts';
+
+export type Value = Params[string];
+
+/** The values that a parameter accepts. */
+export interface ValueRule {
+  readonly type: 'boolean' | 'number' | 'string';
+  /** The accepted values, worded to follow "expected" in an error. */
+  readonly expected: string;
+  /** A short form of `expected`, for tables. */
+  readonly syntax: string;
+  /** All accepted values, if they can be listed. */
+  readonly choices?: readonly Value[];
+  readonly accepts: (value: Value) => boolean;
+}
+
+export interface HypervisorParameter extends ValueRule {
+  /** null: the parameter is absent unless it is set. */
+  readonly default: Value;
+  /** One line of plain English, with units. */
+  readonly help: string;
+}
+
+export type ParameterTable = Readonly<Record<string, HypervisorParameter>>;
+
+export function parameter(rule: ValueRule, default_value: Value, help: string): HypervisorParameter {
+  return { ...rule, default: default_value, help };
+}
+
+/** A rule for text that `accepts` approves. */
+export function textRule(syntax: string, expected: string, accepts: (text: string) => boolean): ValueRule {
+  return {
+    type: 'string',
+    syntax,
+    expected,
+    accepts: (value) => typeof value === 'string' && accepts(value),
+  };
+}
+
+export function oneOf(...choices: readonly string[] | readonly number[]): ValueRule {
+  const shown = choices.map((choice) => (choice === '' ? '""' : choice));
+  return {
+    type: typeof choices[0] === 'number' ? 'number' : 'string',
+    syntax: shown.join(' | '),
+    expected: `one of ${shown.join(', ')}`,
+    choices,
+    accepts: (value) => choices.some((choice) => choice === value),
+  };
+}
+
+export function integer(min: number, max: number): ValueRule {
+  return {
+    type: 'number',
+    syntax: `${min} to ${max}`,
+    expected: `a whole number from ${min} to ${max}`,
+    accepts: (value) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max,
+  };
+}
+
+export const bool: ValueRule = {
+  type: 'boolean',
+  syntax: 'true | false',
+  expected: 'true or false',
+  accepts: (value) => typeof value === 'boolean',
+};
+
+export const text = textRule('text', 'text on one line', (value) => !/[\n\r\0]/.test(value));
+
+export const path = textRule(
+  'absolute path',
+  'an absolute path or ""',
+  (value) => value === '' || (text.accepts(value) && value.startsWith('/')),
+);
+
+/** Why `value` is not valid, regardless of other parameters; null if it is valid or the name is not in the table. */
+export function valueProblem(table: ParameterTable, name: string, value: Value): string | null {
+  const rule = Object.hasOwn(table, name) ? table[name] : undefined;
+  if (rule === undefined || value === null || rule.accepts(value)) return null;
+  return `hypervisor parameter ${name}=${JSON.stringify(value)}: expected ${rule.expected}`;
+}

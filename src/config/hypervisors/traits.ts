@@ -1,0 +1,31 @@
+/** What the rest of Skein needs to know about a hypervisor, without its driver. */
+import type { Params } from '../model.ts';
+import type { ParameterTable } from './parameter.ts';
+
+export type HypervisorFeature =
+  /** Running guests can move to another node. */
+  | 'migration'
+  /** It can boot a helper image, to install an OS or to zero free space. */
+  | 'helper'
+  /** Guests have a serial or graphical console. */
+  | 'console'
+  /** It really connects NICs, so their links must exist and routed NICs need an address. */
+  | 'network';
+
+/** A parameter whose value cannot be combined with the other settings of an instance. */
+export interface Conflict {
+  readonly name: string;
+  /** The error message. */
+  readonly text: string;
+}
+
+export interface HypervisorTraits {
+  /** One line of plain English. */
+  readonly help: string;
+  readonly params: ParameterTable;
+  readonly features: readonly HypervisorFeature[];
+  /** @param params with defaults filled in */
+  conflicts(params: Params, disk_template: string): readonly Conflict[];
+  /** Rewrites values that mean something else in Ganeti, when a cluster is imported. */
+  fromGaneti?(params: Params): Params;
+}
