@@ -17,6 +17,7 @@ interface Allowed {
 
 const all = (path: string): Allowed => ({ path, types: false });
 const typesOf = (path: string): Allowed => ({ path, types: true });
+const disk_templates = all('src/config/disk-templates.ts');
 const everything: readonly Allowed[] = [all('')];
 
 /** The table of docs/architecture.md; a folder may always import itself. */
@@ -24,8 +25,8 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/text/', may: [] },
   { folder: 'src/consensus/', may: [] },
   { folder: 'src/config/', may: [] },
-  { folder: 'src/placement/', may: [typesOf('src/config/')] },
-  { folder: 'src/drivers/', may: [all('src/config/hypervisors/'), typesOf('src/config/')] },
+  { folder: 'src/placement/', may: [typesOf('src/config/'), disk_templates] },
+  { folder: 'src/drivers/', may: [all('src/config/hypervisors/'), typesOf('src/config/'), disk_templates] },
   {
     folder: 'src/ops/',
     may: [
@@ -58,6 +59,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/node/host/version.ts'),
       all('src/drivers/host/host-check.ts'),
       typesOf('src/config/'),
+      disk_templates,
       all('sim/history/'),
     ],
   },

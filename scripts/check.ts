@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkBoundaries, type Violation } from './boundaries.ts';
+import { checkTemplateNames } from './template-names.ts';
 
 const root = join(import.meta.dirname, '..');
 const source_folders = ['src', 'cli', 'sim', 'scripts', 'bench', 'test'];
@@ -29,7 +30,8 @@ function boundaries(): boolean {
   let files = 0;
   for (const folder of source_folders) {
     for (const file of typescriptFiles(folder)) {
-      violations.push(...checkBoundaries(file, readFileSync(join(root, file), 'utf8')));
+      const source = readFileSync(join(root, file), 'utf8');
+      violations.push(...checkBoundaries(file, source), ...checkTemplateNames(file, source));
       files += 1;
     }
   }

@@ -1,5 +1,7 @@
 /** `skein backup`, as gnt-backup: images of an instance's disks, and what it is, kept on a node. */
+
 import type { Command } from 'commander';
+import { hasDisks, listTemplates } from '../../src/config/disk-templates.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { collect } from '../options/collect.ts';
 import { parseIndexed } from '../options/key-values.ts';
@@ -109,7 +111,7 @@ function addCommands(backup: Command, wrap: Wrap): void {
     .option('--src-dir <name>', 'whose backup; left out: that of the same name')
     .option('-n, --node <node>', 'where it is to be; left out: the cluster chooses')
     .option('-g, --node-group <group>', 'choose within this group')
-    .option('-t, --disk-template <template>', 'file, sharedfile or mirror')
+    .option('-t, --disk-template <template>', listTemplates(hasDisks))
     .option(
       '--net <index:params>',
       'other NICs than it had, e.g. 0:network=net1,ip=pool; repeat for more',

@@ -3,11 +3,12 @@
  * cluster are sizes, counts and settings: never a name, an address, a parameter of an OS, or a tag of people's own.
  */
 
+import { isReplicated, templatesWhere } from '../../src/config/disk-templates.ts';
 import type { Row } from '../output/fields.ts';
 import { CliError, exit_status } from '../runtime/exit-status.ts';
 import type { Session } from '../runtime/session.ts';
 
-const templates: readonly unknown[] = ['diskless', 'file', 'sharedfile'];
+const templates: readonly unknown[] = templatesWhere((template) => !isReplicated(template));
 const known_tag = /^(skein:priority:-?\d+|ganeti:watcher:autorepair:[a-z-]+)$/;
 /** A longer lease than this is nearer to the default ones than to the scaled. */
 const most_scaled_lease_ms = 5_000;

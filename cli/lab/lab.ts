@@ -2,8 +2,10 @@
  * A lab: a cluster of several agents on this one machine, to try and to hurt. As root each host is a network
  * namespace; otherwise a loopback address. The library form of `skein lab`, for tests, benchmarks and demonstrations.
  */
+
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { default_enabled_templates, isReplicated } from '../../src/config/disk-templates.ts';
 import type { SpecRange } from '../../src/config/model.ts';
 import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/api-client.ts';
 import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';
@@ -208,9 +210,9 @@ export function initParams(record: LabRecord): ClusterInitParams {
     master_netmask: record.master_ip.includes(':') ? 64 : 24,
     enabled_hypervisors: [record.hypervisor],
     enabled_disk_templates: [
-      ...['sharedfile', 'file', 'diskless'],
+      ...default_enabled_templates.filter((template) => !isReplicated(template)),
       // Two copies on one file system would be one.
-      ...(record.namespaces ? ['mirror'] : []),
+      ...(record.namespaces ? default_enabled_templates.filter(isReplicated) : []),
     ],
     file_storage_dir: fileDir(record.dir),
     shared_file_storage_dir: join(record.dir, 'shared'),

@@ -1,6 +1,7 @@
 /**
  * What parameters are when nobody has set them: the lowest layer of inheritance. Ganeti's values, except where noted.
  */
+import { template_names, templateOf } from './disk-templates.ts';
 import type { Balancing, HaParams, Params } from './model.ts';
 
 export interface BeParams {
@@ -44,13 +45,13 @@ export const default_ndparams: Params = {
   cpu_speed: 1.0,
 };
 
-/** By disk template. Ganeti has them for `drbd`. */
-export const default_diskparams: { readonly [template: string]: Params } = {
-  mirror: {
-    /** KiB a second, at which a second copy is brought up to date; 0: no limit. */
-    'resync-rate': 61_440,
-  },
-};
+/** By disk template, for those that have parameters. */
+export const default_diskparams: { readonly [template: string]: Params } = Object.fromEntries(
+  template_names.flatMap((name) => {
+    const { params } = templateOf(name);
+    return params === undefined ? [] : [[name, params]];
+  }),
+);
 
 /** Of a cluster that is told to balance itself, and nothing else. */
 export const default_balancing: Balancing = {

@@ -1,4 +1,5 @@
 /** What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands for one. */
+import { isShared } from './disk-templates.ts';
 import { isFinal } from './job-status.ts';
 import type { Disk, Instance, Tables } from './model.ts';
 import { addressesOf, heldNics } from './pool.ts';
@@ -42,7 +43,7 @@ function diskTerms({ name, dev_type, logical_id, mirror, detached }: Disk): read
   if (name !== null) terms.push(`name ${name}`);
   if (detached?.node != null) terms.push(`detached ${detached.node}`);
   if (mirror !== undefined && mirror.in_sync.length < mirror.nodes.length) terms.push('behind');
-  if (dev_type === 'sharedfile') terms.push(`place ${JSON.stringify(logical_id)}`);
+  if (isShared(dev_type)) terms.push(`place ${JSON.stringify(logical_id)}`);
   for (const node of mirror?.nodes ?? []) terms.push(`copy ${node}`);
   for (const node of mirror?.stale ?? []) terms.push(`stale ${node}`);
   return terms;

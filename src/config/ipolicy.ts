@@ -7,6 +7,7 @@
  */
 
 import { shown } from './apply/refused.ts';
+import { policy_template_names } from './disk-templates.ts';
 import { limits } from './limits.ts';
 import type { Cluster, InstanceSpec, IPolicy, NodeGroup, SpecRange } from './model.ts';
 import type { Verdict } from './validate.ts';
@@ -22,20 +23,6 @@ export const spec_names: readonly (keyof InstanceSpec)[] = [
 ];
 
 const ratio_names = ['vcpu-ratio', 'spindle-ratio', 'memory-ratio'] as const;
-
-/** Every disk template of Ganeti's, and our own; which of them can be used is for the cluster to say. */
-export const disk_templates: readonly string[] = [
-  'diskless',
-  'file',
-  'sharedfile',
-  'plain',
-  'blockdev',
-  'drbd',
-  'rbd',
-  'ext',
-  'gluster',
-  'mirror',
-];
 
 const { ipolicy_pairs: most_pairs, ipolicy_amount: most } = limits;
 
@@ -172,10 +159,10 @@ function checkSpec(what: string, value: unknown): Verdict {
 
 function checkTemplates(value: unknown): Verdict {
   if (!Array.isArray(value) || value.length === 0)
-    return `ipolicy disk-templates is ${shown(value)}: expected at least one of ${disk_templates.join(', ')}`;
+    return `ipolicy disk-templates is ${shown(value)}: expected at least one of ${policy_template_names.join(', ')}`;
   for (const [at, template] of (value as unknown[]).entries()) {
-    if (typeof template !== 'string' || !disk_templates.includes(template))
-      return `ipolicy disk-templates has ${shown(template)}: expected some of ${disk_templates.join(', ')}`;
+    if (typeof template !== 'string' || !policy_template_names.includes(template))
+      return `ipolicy disk-templates has ${shown(template)}: expected some of ${policy_template_names.join(', ')}`;
     if (value.indexOf(template) !== at)
       return `ipolicy disk-templates has ${shown(template)} twice: expected each once`;
   }

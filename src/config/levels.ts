@@ -10,7 +10,8 @@
 import type { Draft } from './apply/draft.ts';
 import { refuse } from './apply/refused.ts';
 import type { Command } from './commands.ts';
-import type { TableName } from './model.ts';
+import { templateOf } from './disk-templates.ts';
+import type { Cluster, TableName } from './model.ts';
 import { hasLinkLocalGateway } from './pool.ts';
 
 export interface KnownLevels {
@@ -101,6 +102,20 @@ export function checkLevel(type: Feature, level: number): void {
     'invalid',
     `${type} needs feature level ${needed}, and the cluster is at ${level}: skein cluster upgrade`,
   );
+}
+
+/** Refuses a cluster that has a disk template enabled which its feature level does not have. */
+export function checkTemplateLevels(
+  cluster: Pick<Cluster, 'enabled_disk_templates' | 'feature_level'>,
+): void {
+  for (const template of cluster.enabled_disk_templates) {
+    const { level } = templateOf(template);
+    if (level > cluster.feature_level)
+      refuse(
+        'invalid',
+        `disk template ${template} needs feature level ${level}, not ${cluster.feature_level}`,
+      );
+  }
 }
 
 /** Refuses a level below which something in the state does not exist. */

@@ -451,7 +451,8 @@ export interface DiskMirror {
 
 export interface Disk extends Item {
   readonly name: string | null;
-  readonly dev_type: 'file' | 'sharedfile' | 'diskless' | string;
+  /** The name of its disk template. */
+  readonly dev_type: string;
   /** MiB. */
   readonly size: number;
   readonly mode: 'rw' | 'ro';

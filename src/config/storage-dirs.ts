@@ -1,5 +1,7 @@
 /** The directories that a cluster keeps disks in. Pure. */
+
 import type { StateView } from './api.ts';
+import { isPoolEnabled, storage_pools, templateOf } from './disk-templates.ts';
 import { cluster_key } from './keys.ts';
 
 export interface StorageDir {
@@ -18,21 +20,21 @@ export function storageDirsOf(
 ): readonly StorageDir[] {
   const cluster = state.get('cluster', cluster_key);
   if (!cluster || !state.get('nodes', node_uuid)?.vm_capable) return [];
-  const { enabled_disk_templates: enabled, file_storage_dir, shared_file_storage_dir } = cluster;
+  const { file_storage_dir, shared_file_storage_dir } = cluster;
   const found: StorageDir[] = [];
-  if (file_storage_dir !== '' && (enabled.includes('file') || enabled.includes('mirror')))
+  if (file_storage_dir !== '' && isPoolEnabled(cluster, 'file-dir'))
     found.push({
       path: file_storage_dir,
       shared: false,
-      label: `file storage directory ${file_storage_dir}`,
+      label: `${storage_pools['file-dir'].label} ${file_storage_dir}`,
       needed: true,
     });
-  if (shared_file_storage_dir !== '' && enabled.includes('sharedfile'))
+  if (shared_file_storage_dir !== '' && isPoolEnabled(cluster, 'shared-dir'))
     found.push({
       path: shared_file_storage_dir,
       shared: true,
-      label: `shared storage directory ${shared_file_storage_dir}`,
-      needed: state.list('disks').some(({ dev_type }) => dev_type === 'sharedfile'),
+      label: `${storage_pools['shared-dir'].label} ${shared_file_storage_dir}`,
+      needed: state.list('disks').some(({ dev_type }) => templateOf(dev_type).pool === 'shared-dir'),
     });
   return found;
 }

@@ -1,4 +1,5 @@
 /** `skein cluster`: its founding, its parameters, its health and its end. */
+import { default_enabled_templates } from '../../../src/config/disk-templates.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
 import { type ClusterInitParams, default_host_settings } from '../../../src/node/api/api-types.ts';
@@ -261,7 +262,7 @@ export const register: Register = (program, wrap) => {
     .option('--master-netdev <device>', 'where it is put', 'br0')
     .option('--master-netmask <bits>', 'its prefix length', '32')
     .option('--enabled-hypervisors <list>', 'a,b', 'kvm')
-    .option('--enabled-disk-templates <list>', 'a,b', 'sharedfile,file,mirror,diskless')
+    .option('--enabled-disk-templates <list>', 'a,b', default_enabled_templates.join(','))
     .option('--file-storage-dir <dir>', 'for file and mirror disks', default_host_settings.file_storage_dir)
     .option(
       '--shared-file-storage-dir <dir>',

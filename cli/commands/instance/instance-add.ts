@@ -1,5 +1,7 @@
 /** `skein instance add`: from Ganeti's options to one OP_INSTANCE_CREATE. */
+
 import type { Command } from 'commander';
+import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { type KeyValues, parseHypervisorParams, parseIndexed } from '../../options/key-values.ts';
@@ -53,7 +55,7 @@ export function disksOf(
   const { disk = [], osSize, diskTemplate } = options;
   if (disk.length > 0 && osSize !== undefined)
     throw usageError('--disk and -s exclude each other', 'one of them');
-  if (diskTemplate === 'diskless') {
+  if (diskTemplate !== undefined && !hasDisks(diskTemplate)) {
     if (disk.length > 0 || osSize !== undefined) {
       throw usageError('an instance with -t diskless has no disks', 'without --disk and -s, or another -t');
     }
@@ -132,7 +134,7 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
   const command = addOsParameterOptions(parent.command('add'), 'for the OS definition', true)
     .description('create an instance, install it and start it')
     .argument('<new-name>')
-    .option('-t, --disk-template <template>', 'diskless, file, sharedfile or mirror')
+    .option('-t, --disk-template <template>', listTemplates())
     .option('-n, --node <node>', 'where it runs first; left out: the cluster chooses')
     .option('-g, --node-group <group>', 'choose within this group')
     .option('-o, --os-type <os>', 'OS definition, NAME or NAME+VARIANT')

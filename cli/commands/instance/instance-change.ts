@@ -1,5 +1,7 @@
 /** `skein instance modify|migrate|failover|remove`. */
+
 import type { Command } from 'commander';
+import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseDeviceChanges } from '../../options/device-changes.ts';
@@ -180,7 +182,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('-m, --runtime-memory <size>', 'memory of the running guest, from minmem to maxmem')
     .option('-o, --os-type <os>', 'another OS definition, without installing it')
     .option('--force-variant', 'take an OS variant that is not listed')
-    .option('-t, --disk-template <template>', 'convert its disks to file, sharedfile or mirror')
+    .option('-t, --disk-template <template>', `convert its disks to ${listTemplates(hasDisks)}`)
     .option('-n, --node <node>', 'with -t mirror: where the second copy goes; left out: the cluster chooses')
     .option('-I, --iallocator <name>', 'with -t mirror: hail chooses that node, the default')
     .option(

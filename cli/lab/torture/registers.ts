@@ -5,8 +5,10 @@
  *   NAME/os   the OS parameter `v`: set without a condition
  *   NAME/tag  the one tag `vN`: replacing a tag is refused when the old one is not there, which is compare-and-set
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Command } from '../../../src/config/commands.ts';
+import { template_without_disks } from '../../../src/config/disk-templates.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
 import type { ApiMethods } from '../../../src/node/api/api-types.ts';
@@ -73,7 +75,7 @@ export async function makeRegisters(lab: Lab, count: number): Promise<readonly R
     node,
     names.map((name, at) => ({
       OP_ID: 'OP_INSTANCE_CREATE',
-      ...{ instance_name: name, mode: 'create', disk_template: 'diskless', disks: [], nics: [] },
+      ...{ instance_name: name, mode: 'create', disk_template: template_without_disks, disks: [], nics: [] },
       ...{
         pnode: lab.nodes[at % lab.nodes.length]!.name,
         beparams: { maxmem: 64, minmem: 64 },

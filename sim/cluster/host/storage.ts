@@ -3,7 +3,7 @@
  * the real driver: done twice is done once, another size under that name is refused, and the answer may be lost after
  * the act.
  */
-import { join } from 'node:path';
+import { hasDisks, isShared, template_names, usesDiskGate } from '../../../src/config/disk-templates.ts';
 import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
 import type { DiskSpec, StorageDriver } from '../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
@@ -25,7 +25,8 @@ export function createSimStorage(
     return result;
   }
 
-  function images(template: 'file' | 'mirror' | 'sharedfile', files: Map<string, number>): StorageDriver {
+  function images(template: string): StorageDriver {
+    const files = isShared(template) ? shared_files : own_files;
     const pathOf = (disk: DiskSpec) => String(disk.logical_id[1]);
     const make = (disk: DiskSpec): void => {
       const present = files.get(pathOf(disk));
@@ -34,12 +35,7 @@ export function createSimStorage(
       files.set(pathOf(disk), disk.size);
     };
     return {
-      template,
       capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
-      plan: (base_dir, { uuid, instance_name, index }) => [
-        'loop',
-        join(base_dir, instance_name, `${uuid}.${template}.disk${index}`),
-      ],
       create: (disk) => act(() => make(disk)),
       copy: async (disk, source, { signal }) => {
         // It has its name only when it is complete.
@@ -66,7 +62,7 @@ export function createSimStorage(
       remove: (disk) =>
         act(() => {
           files.delete(pathOf(disk));
-          if (template === 'mirror') onCopyRemoved(disk.uuid);
+          if (usesDiskGate(template)) onCopyRemoved(disk.uuid);
         }),
       info: (disk) =>
         proc.answer(knobs.range(0.2, 3), () => ({
@@ -77,11 +73,6 @@ export function createSimStorage(
     };
   }
   return new Map(
-    [
-      createDisklessDriver(),
-      images('file', own_files),
-      images('mirror', own_files),
-      images('sharedfile', shared_files),
-    ].map((driver) => [driver.template, driver]),
+    template_names.map((name) => [name, hasDisks(name) ? images(name) : createDisklessDriver()]),
   );
 }

@@ -6,7 +6,7 @@ import { checkShape } from '../command-schemas.ts';
 import type { Command } from '../commands.ts';
 import { checkIPolicy, fillIPolicy } from '../ipolicy.ts';
 import { cluster_key, meta_key } from '../keys.ts';
-import { checkLevel, checkLowerLevel, forgetAbove } from '../levels.ts';
+import { checkLevel, checkLowerLevel, checkTemplateLevels, forgetAbove } from '../levels.ts';
 import type { Cluster, NodeGroup } from '../model.ts';
 import { cluster as clusterShape } from '../object-schemas.ts';
 import { withoutMemoryAlias } from '../params.ts';
@@ -27,6 +27,7 @@ export function applyClusterInit(draft: Draft, command: Of<'cluster-init'>): str
   if (node.member < meta.next_member) {
     refuse('invalid', `member number ${node.member} was given before: expected ${meta.next_member} or more`);
   }
+  checkTemplateLevels(cluster);
   refuseBadPolicies(cluster, [group]);
   const born = { serial_no: 1, ctime: time, mtime: time };
   draft.put('cluster', cluster_key, { ...cluster, ...born, beparams: withoutMemoryAlias(cluster.beparams) });
@@ -94,6 +95,7 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
       );
     }
   }
+  checkTemplateLevels(after);
   refuseBadPolicies(after, draft.values('groups'));
   draft.put('cluster', cluster_key, { ...after, beparams: withoutMemoryAlias(after.beparams) });
   return null;

@@ -7,9 +7,9 @@
  */
 
 import type { Command } from '../commands.ts';
+import { detachedTemplate, isShared } from '../disk-templates.ts';
 import { checkLevel } from '../levels.ts';
 import type { Disk, Instance } from '../model.ts';
-import { mirror_template } from './apply-mirror.ts';
 import { unseenNodes } from './apply-recover.ts';
 import { type Draft, touched } from './draft.ts';
 import { refuse } from './refused.ts';
@@ -40,14 +40,14 @@ export function detachDisk(
   if (disk?.instance !== instance.uuid)
     refuse('invalid', `instance ${instance.name} has no disk ${uuid} to be detached`);
   checkCopy(draft, instance, copy?.uuid);
-  const detached = { node: disk.dev_type === 'sharedfile' ? null : instance.owner.node, from: instance.uuid };
+  const detached = { node: isShared(disk.dev_type) ? null : instance.owner.node, from: instance.uuid };
   const { mirror: _ends, ...kept } = { ...disk, name, mode, instance: '', iv_name: '', detached };
   if (copy === undefined) draft.put('disks', uuid, touched(kept, time));
   else
     draft.put('disks', copy.uuid, {
       ...kept,
       ...copy,
-      dev_type: 'file',
+      dev_type: detachedTemplate(disk.dev_type),
       serial_no: 1,
       ctime: time,
       mtime: time,
@@ -57,7 +57,7 @@ export function detachDisk(
 /** Refuses unless just a mirrored instance has a `copy`, and there can be nothing newer or better than what its owner has. */
 function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): void {
   const { name, disk_template } = instance;
-  if ((copy !== undefined) !== (disk_template === mirror_template))
+  if ((copy !== undefined) !== (detachedTemplate(disk_template) !== disk_template))
     refuse(
       'invalid',
       `instance ${name} has disk template ${disk_template}: expected the disk to be copied with mirror, and with no other`,
@@ -86,7 +86,7 @@ type Seen = Pick<Extract<Command, { type: 'disk-remove' }>, 'uuid' | 'if_serial'
 export function attachDisk(draft: Draft, instance: Instance, seen: Attached): void {
   const { detached, ...disk } = unusedDisk(draft, seen);
   checkCopy(draft, instance, seen.copy);
-  if (disk.dev_type !== (seen.copy === undefined ? instance.disk_template : 'file'))
+  if (disk.dev_type !== detachedTemplate(instance.disk_template))
     refuse(
       'invalid',
       `disk ${diskLabel(disk)} is of template ${disk.dev_type}: expected ${instance.disk_template}, as all of instance ${instance.name}; convert those first: skein instance modify -t ${disk.dev_type} ${instance.name}`,

@@ -1,10 +1,11 @@
 /** Which disks an instance has. A disk belongs to one instance at most, and is entered before anything of it is made. */
 
 import type { Command } from '../commands.ts';
+import { hasDisks, isReplicated } from '../disk-templates.ts';
 import type { Disk } from '../model.ts';
 import { attachDisk, detachDisk } from './apply-detached.ts';
 import { checkEpoch, checkNewDisks } from './apply-instance.ts';
-import { keepSoundCopy, mirror_template } from './apply-mirror.ts';
+import { keepSoundCopy } from './apply-mirror.ts';
 import { type Draft, touched } from './draft.ts';
 import { refuse } from './refused.ts';
 
@@ -15,7 +16,7 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
   const { name, disk_template } = instance;
   checkEpoch(instance, if_epoch);
   if (instance.migration !== undefined) refuse('in-use', `instance ${name} is being moved`);
-  if (disks.length === 0 && disk_template !== 'diskless')
+  if (disks.length === 0 && hasDisks(disk_template))
     refuse('invalid', `instance ${name} is to have no disks: expected at least one with ${disk_template}`);
   const uuids = disks.map((disk) => disk.uuid);
   if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same uuid`);
@@ -54,7 +55,7 @@ function changeDisk(
 ): void {
   if (had.name === name && had.mode === mode && had.size === size && had.iv_name === iv_name) return;
   // Both hosts would have to agree on it, which growing sees to.
-  if (had.dev_type === mirror_template && had.size !== size)
+  if (isReplicated(had.dev_type) && had.size !== size)
     refuse('invalid', `disk ${had.uuid} is mirrored: expected its size to stay ${had.size} MiB`);
   draft.put('disks', had.uuid, touched({ ...had, name, mode, size, iv_name }, time));
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Command, OwnerResult } from '../commands.ts';
+import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
 import { isToBeGuarded } from '../ha/protected.ts';
 import { isActive } from '../job-status.ts';
 import { jobKey } from '../keys.ts';
@@ -19,9 +20,6 @@ import { born, type Draft, touched } from './draft.ts';
 import { refuse, shown } from './refused.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-
-/** Templates whose data stays where it was made: the owner changes only with a copy of the data, which a migration sends. */
-const local_templates: ReadonlySet<string> = new Set(['file', 'plain']);
 
 /** Creates instance and disks, owned under epoch 1. Value: the {@link Owner}. */
 export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): OwnerResult {
@@ -110,7 +108,7 @@ export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>):
   }
   const node = ownerNode(draft, command.node, command.boot, before);
   const { kind } = command.evidence;
-  if (node.uuid !== before.owner.node && kind !== 'migrated' && local_templates.has(before.disk_template)) {
+  if (node.uuid !== before.owner.node && kind !== 'migrated' && isLocal(before.disk_template)) {
     refuse(
       'invalid',
       `instance ${before.name} cannot change its node: its ${before.disk_template} disks are where they are`,
@@ -322,7 +320,7 @@ export function checkNewDisks(
   }
   if (new Set(listed).size !== listed.length)
     refuse('exists', `two disks of ${instance.name} have the same uuid`);
-  if (instance.disk_template === 'diskless' && disks.length > 0) {
+  if (!hasDisks(instance.disk_template) && disks.length > 0) {
     refuse(
       'invalid',
       `instance ${instance.name} has ${disks.length} disks: expected none with the template diskless`,
@@ -347,7 +345,7 @@ export function checkNewDisks(
   if (places.size !== disks.length)
     refuse('exists', `two disks of ${instance.name} have the same logical_id`);
   // A file on two nodes' own file systems may well have one path; shared ones may not.
-  if (instance.disk_template !== 'sharedfile') return;
+  if (!isShared(instance.disk_template)) return;
   for (const place of places) {
     const other = draft.holder('disks', `place ${place}`);
     if (other !== undefined)

@@ -4,7 +4,9 @@
  * refused; a copy comes into the set under the epoch in which it was brought up to date, and under no other; none
  * leaves it in favour of one that has failed.
  */
+
 import type { Command } from '../commands.ts';
+import { isReplicated } from '../disk-templates.ts';
 import { contestedCopy, openChoice, soundNodeIn } from '../ha/good-replica.ts';
 import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from '../model.ts';
@@ -14,7 +16,6 @@ import { refuse, shown } from './refused.ts';
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 type MirroredDisk = Disk & { readonly mirror: DiskMirror };
 
-export const mirror_template = 'mirror';
 /** More than a disk, or an instance, can have had since the last entry that a recovered host knows. */
 export const epochs_per_generation = 1_000_000;
 
@@ -170,7 +171,7 @@ export function checkNewMirror(
   primary_node: string,
 ): void {
   const { mirror } = disk;
-  if ((mirror !== undefined) !== (disk.dev_type === mirror_template))
+  if ((mirror !== undefined) !== isReplicated(disk.dev_type))
     refuse(
       'invalid',
       `disk ${disk.uuid} of type ${shown(disk.dev_type)}: expected nodes with type mirror, and with no other`,

@@ -4,10 +4,10 @@
  */
 
 import type { Command } from '../commands.ts';
+import { isShared, usesDiskGate } from '../disk-templates.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
 import { checkEpoch } from './apply-instance.ts';
-import { mirror_template } from './apply-mirror.ts';
 import { type Draft, touched } from './draft.ts';
 import { refuse } from './refused.ts';
 
@@ -19,7 +19,7 @@ export function applyDevicesRetire(
   const instance = draft.instance(command.uuid);
   const { name, retired } = instance;
   checkEpoch(instance, command.if_epoch);
-  if (command.disks.length > 0 && instance.disk_template === mirror_template)
+  if (command.disks.length > 0 && usesDiskGate(instance.disk_template))
     refuse('invalid', `instance ${name} is mirrored: expected it to be down before it loses a disk`);
   const foreign =
     command.disks.find(({ uuid }) => !instance.disks.includes(uuid))?.uuid ??
@@ -54,6 +54,6 @@ export function applyDevicesRelease(
 
 export function detachRetired(draft: Draft, instance: Instance, uuid: string, time: number): void {
   const disk = draft.get('disks', uuid)!;
-  const detached = { node: disk.dev_type === 'sharedfile' ? null : instance.owner.node, from: instance.uuid };
+  const detached = { node: isShared(disk.dev_type) ? null : instance.owner.node, from: instance.uuid };
   draft.put('disks', uuid, touched({ ...disk, instance: '', iv_name: '', detached }, time));
 }

@@ -2,6 +2,7 @@
  * Which instances may be started elsewhere without a person, and so are paused, killed and fenced when their host is
  * cut off (docs/ha.md). Every replica, agent and keeper must come to the same answer: pure, and time comes in.
  */
+import { isReplicated, runsOnAnyNode } from '../disk-templates.ts';
 import type { Cluster, Disk, HaParams, Instance, Node, NodeGroup } from '../model.ts';
 
 export type AutorepairPolicy = HaParams['autorepair'];
@@ -17,9 +18,6 @@ const autorepair_order: readonly AutorepairPolicy[] = [
 const tag_prefix = 'ganeti:watcher:autorepair:';
 /** Alone, or with `:` and the time until which it holds. */
 export const suspend_tag = `${tag_prefix}suspend`;
-
-/** Templates whose data any node reaches, or that have none. */
-const reachable_templates: ReadonlySet<string> = new Set(['sharedfile', 'diskless']);
 
 /** What one object's tags say; null when they say nothing. A suspension beats an enabling tag beside it. */
 export function policyOfTags(tags: readonly string[], time: number): AutorepairPolicy | null {
@@ -119,10 +117,7 @@ export function isReachableEverywhere(
   instance: Pick<Instance, 'disk_template'>,
   disks: readonly Pick<Disk, 'dev_type'>[],
 ): boolean {
-  return (
-    reachable_templates.has(instance.disk_template) &&
-    disks.every((disk) => reachable_templates.has(disk.dev_type))
-  );
+  return runsOnAnyNode(instance.disk_template) && disks.every((disk) => runsOnAnyNode(disk.dev_type));
 }
 
 /** Whether its disks can be used elsewhere once its host is lost: from any node, or from the one that has the other copy. */
@@ -130,9 +125,7 @@ export function outlivesItsHost(
   instance: Pick<Instance, 'disk_template'>,
   disks: readonly Pick<Disk, 'dev_type'>[],
 ): boolean {
-  const mirrored = [instance.disk_template, ...disks.map((disk) => disk.dev_type)].every(
-    (template) => template === 'mirror',
-  );
+  const mirrored = [instance.disk_template, ...disks.map((disk) => disk.dev_type)].every(isReplicated);
   return mirrored || isReachableEverywhere(instance, disks);
 }
 

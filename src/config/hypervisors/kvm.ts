@@ -1,5 +1,7 @@
 /** The hypervisor `kvm`: its features, and which parameters cannot be combined. */
+
 import { isIP } from 'node:net';
+import { isLocal, usesDiskGate } from '../disk-templates.ts';
 import type { Params } from '../model.ts';
 import { extraOptions } from './kvm-extra.ts';
 import { kvm_parameters } from './kvm-parameters.ts';
@@ -36,13 +38,13 @@ export function kvmParameterConflict(params: Params): Conflict | null {
 function diskConflicts(params: Params, disk_template: string): readonly Conflict[] {
   const found: Conflict[] = [];
   // This ignores whether the instance is HA-managed now, because a tag or a third host changes that.
-  if (changesUser(params) && disk_template !== 'file') {
+  if (changesUser(params) && !isLocal(disk_template)) {
     const why = 'a QEMU that changes its user survives its keeper and could keep running after a failover';
     found.push(
       conflict(params, 'security_model', `requires disk template file, not ${disk_template}: ${why}`),
     );
   }
-  if (disk_template !== 'mirror') return found;
+  if (!usesDiskGate(disk_template)) return found;
   const no_replica = 'cannot be used with disk template mirror: QEMU could not reach the secondary replica';
   if (params['use_chroot'] === true) found.push(conflict(params, 'use_chroot', no_replica));
   if (extraOptions(String(params['kvm_extra'] ?? '')).some(({ name }) => name === '-chroot'))

@@ -3,7 +3,7 @@
  * being written is in DIR/.NAME.new; complete, it takes the place of the former one, which is there until then.
  */
 import { join } from 'node:path';
-import { createFileStorageDriver } from '../storage/file.ts';
+import { createImageStore } from '../storage/file/image-file.ts';
 import { filesIn } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 import type { BackupDriver } from './types.ts';
@@ -57,7 +57,7 @@ export function createBackupDriver(dir: string): BackupDriver {
   let listed: { readonly changed_ms: number; readonly names: readonly string[] } | null = null;
 
   return {
-    images: createFileStorageDriver({ allowedDirs: () => [dir] }),
+    images: createImageStore(dir),
 
     imageOf(name, disk_uuid, complete) {
       const { path, fresh } = placeOf(name);

@@ -14,7 +14,7 @@ import {
   createLocalProcessKeeper,
   type LocalProcessKeeper,
 } from '../process/testing/local-process-keeper.ts';
-import { createSharedFileStorageDriver } from '../storage/sharedfile.ts';
+import { createImageFileDriver } from '../storage/file/image-file.ts';
 import type { DiskSpec } from '../storage/types.ts';
 import { guestSpec, nicSpec } from '../testing/guest-spec.ts';
 import { waitFor } from '../testing/wait-for.ts';
@@ -62,7 +62,7 @@ async function setUp(t: TestContext): Promise<Rig> {
   });
   const base = join(dir, 'shared');
   await mkdir(base);
-  const storage = createSharedFileStorageDriver({ allowedDirs: () => [base] });
+  const storage = createImageFileDriver('sharedfile', { allowedDirs: () => [base] });
   const plain = {
     uuid: '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c01',
     instance_name: 'web1',
@@ -70,7 +70,7 @@ async function setUp(t: TestContext): Promise<Rig> {
     size: 48,
     mode: 'rw',
   } as const;
-  const disk: DiskSpec = { ...plain, logical_id: storage.plan(base, plain) };
+  const disk: DiskSpec = { ...plain, logical_id: ['loop', `${base}/${plain.instance_name}/${plain.uuid}`] };
   await storage.create(disk);
   const guest = guestSpec({
     name: 'web1',

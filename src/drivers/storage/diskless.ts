@@ -10,11 +10,7 @@ function refuse(disk: Pick<DiskSpec, 'uuid'>): DriverError {
 /** Creates the driver of template `diskless`. */
 export function createDisklessDriver(): StorageDriver {
   return {
-    template: 'diskless',
     capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
-    plan(_base_dir, disk) {
-      throw refuse(disk);
-    },
     create: (disk) => Promise.reject(refuse(disk)),
     copy: (disk) => Promise.reject(refuse(disk)),
     grow: (disk) => Promise.reject(refuse(disk)),

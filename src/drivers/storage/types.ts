@@ -26,13 +26,7 @@ export interface StorageDriver {
     pack(bytes: Uint8Array): Promise<Uint8Array>;
     unpack(packed: Uint8Array, most_bytes: number): Promise<Uint8Array>;
   };
-  readonly template: string;
   capabilities(): Promise<Capabilities>;
-  /** The path a new disk gets: known before it exists, so that undo can name it. */
-  plan(
-    base_dir: string,
-    disk: { readonly uuid: string; readonly instance_name: string; readonly index: number },
-  ): readonly (string | number)[];
   /** Exists already with this uuid and size: fine. Exists otherwise: `exists`. ENOSPC leaves nothing behind. */
   create(disk: DiskSpec): Promise<void>;
   /** The same, with what is in the file `source`, which nobody writes meanwhile. There already: it is complete. */

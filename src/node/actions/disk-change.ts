@@ -2,6 +2,7 @@
  * Verbs for disks that are to take the place of others: they are made before any instance has them, and the log decides which
  * of the two go (docs/disk-templates.md).
  */
+import { isShared } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import type { PlacedDisk } from '../../ops/node-verbs.ts';
 import { storageOf } from '../host/drivers.ts';
@@ -9,8 +10,6 @@ import { removeDisk } from './disk.ts';
 import { needNoGuest } from './instance.ts';
 import { isKnownDisk } from './leftovers.ts';
 import { type Actions, type ActionWorld, instanceOf } from './types.ts';
-
-const shared_template = 'sharedfile';
 
 export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, disk, from }, ctx) => {
   const storage = storageOf(world.drivers, disk.template);
@@ -26,7 +25,7 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
     throw new Error(`disk ${from.spec.index} of ${instance.name} is missing: ${source.path}`);
   const total = disk.spec.size * (1 << 20);
   await storage.copy(disk.spec, source.path, {
-    may_share: disk.template !== shared_template && from.template !== shared_template,
+    may_share: !isShared(disk.template) && !isShared(from.template),
     signal: ctx.signal,
     progress: (done) => ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null }),
   });

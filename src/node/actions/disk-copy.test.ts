@@ -6,7 +6,7 @@ import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { createFileStorageDriver } from '../../drivers/storage/file.ts';
+import { createImageFileDriver } from '../../drivers/storage/file/image-file.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { type CopyOptions, chunk_bytes, copyDiskHere, readRange } from './disk-copy.ts';
 
@@ -23,8 +23,8 @@ async function side(t: TestContext): Promise<Side> {
   t.after(() => rm(top, { recursive: true }));
   const base = join(top, 'base');
   await mkdir(base);
-  const storage = createFileStorageDriver({ allowedDirs: () => [base] });
-  const logical_id = storage.plan(base, { uuid, instance_name: 'web1', index: 0 });
+  const storage = createImageFileDriver('file', { allowedDirs: () => [base] });
+  const logical_id = ['loop', `${base}/web1/${uuid}`];
   const disk: DiskSpec = { uuid, instance_name: 'web1', index: 0, size, mode: 'rw', logical_id };
   await storage.create(disk);
   return { storage, disk };

@@ -2,7 +2,7 @@
  * Disk verbs. Both are idempotent in their drivers.
  */
 
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
@@ -122,7 +122,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
 };
 
 export const removeDisk: Actions['disk.remove'] = async (world, args) => {
-  if (args.template === mirror_template) await world.drivers.mirror.forget(args.disk.uuid);
+  if (usesDiskGate(args.template)) await world.drivers.mirror.forget(args.disk.uuid);
   await storageOf(world.drivers, args.template).remove(args.disk);
   return null;
 };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { createSharedFileStorageDriver } from '../../drivers/storage/sharedfile.ts';
+import { createImageFileDriver } from '../../drivers/storage/file/image-file.ts';
 import type { TransferDisk } from '../../drivers/transfer/types.ts';
 import { bootTimeMs } from '../keeper/boot-clock.ts';
 import { KeeperHarness, until } from '../keeper/testing/keeper-harness.ts';
@@ -19,9 +19,14 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
   const harness = await KeeperHarness.start();
   t.after(() => harness.close());
   const { client } = await harness.agent();
-  const storage = createSharedFileStorageDriver({ allowedDirs: () => [harness.dir] });
+  const storage = createImageFileDriver('sharedfile', { allowedDirs: () => [harness.dir] });
   const named = { uuid: randomUUID(), instance_name: 'web', index: 0 };
-  const spec = { ...named, size: 3, mode: 'rw', logical_id: storage.plan(harness.dir, named) } as const;
+  const spec = {
+    ...named,
+    size: 3,
+    mode: 'rw',
+    logical_id: ['loop', `${harness.dir}/${named.instance_name}/${named.uuid}`],
+  } as const;
   await storage.create(spec);
   const rows = {
     disks: { ...spec, dev_type: 'sharedfile', instance: 'web' },

@@ -3,7 +3,7 @@
  * state says that it has. One that does not run here under the epoch of the call has nothing to get or to lose: whoever starts it
  * looks at the log.
  */
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import { guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { prepareMirrors } from '../mirror/prepare.ts';
@@ -23,7 +23,7 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
   if (instance === null) return null;
   const wanted = (device: { readonly uuid: string }): boolean => devices.includes(device.uuid);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
-  const mirrored = instance.disk_template === mirror_template;
+  const mirrored = usesDiskGate(instance.disk_template);
   // Those of which its guest writes both copies already are not touched: only they are in step with the log.
   const has = new Set(mirrored ? (await driver.mirrors(instance.name)).map(({ disk }) => disk) : []);
   const disks = instance.disks.filter((disk) => wanted({ uuid: disk }) && !has.has(disk));

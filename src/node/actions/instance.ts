@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { isLocal, usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance, Params } from '../../config/model.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import type { GuestDisk, Helper, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
@@ -61,7 +61,7 @@ async function mirrorsForStart(
   driver: HypervisorDriver,
   check: () => void,
 ): Promise<MirrorSockets | null> {
-  if (instance.disk_template !== mirror_template) return new Map();
+  if (!usesDiskGate(instance.disk_template)) return new Map();
   const { uuid } = instance;
   // One that has powered off is only waiting to be ended.
   const here = (await driver.list()).find((guest) => guest.uuid === uuid);
@@ -277,8 +277,8 @@ async function runOs(
   const instance = instanceOf(world, args.instance);
   await needNoGuest(world, instance);
   const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
-  // No other host can be given a `file` disk: that is not worth a reset.
-  const is_fenced = disks.length > 0 && instance.disk_template !== 'file';
+  // No other host can be given a local disk: that is not worth a reset.
+  const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);
   let lines = 0;
   await act(
     {

@@ -13,9 +13,10 @@
  * state, as it is now, gives the instance to another node; a state that is still being replayed may be of a time before
  * the instance came here.
  */
+
 import { z } from 'zod';
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import { cluster_key, jobKey, meta_key } from '../../config/keys.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
@@ -118,7 +119,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
         disk: disk.uuid,
         path: disk.logical_id[1],
       });
-    if (template === mirror_template) await drivers.mirror.forget(disk.uuid);
+    if (usesDiskGate(template)) await drivers.mirror.forget(disk.uuid);
     // Also when there is none: its making may have ended halfway.
     await driver.remove(disk);
   }

@@ -4,7 +4,7 @@
  * the copy it goes on there; once the migration is over without that, it goes on here.
  */
 
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance, Migration } from '../../config/model.ts';
 import type { HypervisorDriver, MigrationDoor } from '../../drivers/hypervisor/types.ts';
 import type { NicSpec } from '../../drivers/network/types.ts';
@@ -217,7 +217,7 @@ async function mirrorsForArrival(
   driver: HypervisorDriver,
   check: () => void,
 ): Promise<MirrorSockets> {
-  if (disk_template !== mirror_template) return new Map();
+  if (!usesDiskGate(disk_template)) return new Map();
   const jobs = await driver.mirrors(name);
   // An agent that died had begun.
   if (jobs.length > 0 && jobs.every(({ state }) => state !== 'none')) return new Map();

@@ -1,5 +1,7 @@
 /** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
+
 import { basename } from 'node:path';
+import { templateOf } from '../../config/disk-templates.ts';
 import { storageDirsOf } from '../../config/storage-dirs.ts';
 import { probe_file_prefix } from '../../drivers/health/types.ts';
 import type { NodeVerifyReport, StorageReport } from '../../ops/node-verbs.ts';
@@ -52,7 +54,7 @@ async function unseenInstances(world: ActionWorld, files: readonly string[]): Pr
   const unseen: string[] = [];
   for (const instance of state.list('instances')) {
     const { disk_template, owner, forthcoming } = instance;
-    if (disk_template !== 'sharedfile' || forthcoming || owner.node === node_uuid) continue;
+    if (templateOf(disk_template).pool !== 'shared-dir' || forthcoming || owner.node === node_uuid) continue;
     if (state.get('nodes', owner.node)?.group !== group) continue;
     for (const spec of diskSpecs(state, instance)) {
       // The listing may be older than the disk.

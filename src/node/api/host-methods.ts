@@ -1,5 +1,7 @@
 /** `host.check`: whether this host is ready, with the cluster's settings where it is a member. */
+
 import { z } from 'zod';
+import { isPoolEnabled } from '../../config/disk-templates.ts';
 import type { Cluster } from '../../config/model.ts';
 import type { HostCheckSettings } from '../../drivers/host/host-check.ts';
 import type { AgentOptions } from '../agent-options.ts';
@@ -23,12 +25,10 @@ const settings_schema = z.object({
 
 function settingsOf(cluster: Cluster): HostCheckSettings {
   const { mode = 'bridged', link = default_host_settings.bridge } = cluster.nicparams;
-  const enabled = (...templates: string[]): boolean =>
-    cluster.enabled_disk_templates.some((template) => templates.includes(template));
   return {
     bridge: mode === 'bridged' ? String(link) : null,
-    file_storage_dir: enabled('file', 'mirror') ? cluster.file_storage_dir : null,
-    shared_file_storage_dir: enabled('sharedfile') ? cluster.shared_file_storage_dir : null,
+    file_storage_dir: isPoolEnabled(cluster, 'file-dir') ? cluster.file_storage_dir : null,
+    shared_file_storage_dir: isPoolEnabled(cluster, 'shared-dir') ? cluster.shared_file_storage_dir : null,
     qemu: cluster.enabled_hypervisors.includes('kvm'),
   };
 }

@@ -2,7 +2,9 @@
  * API methods that answer with a report on the whole cluster: as the leader's jobs see it, after a read that the leader
  * confirmed, worked out on a thread of this agent.
  */
+
 import { z } from 'zod';
+import { template_without_disks } from '../../config/disk-templates.ts';
 import { findNamed } from '../../ops/engine/full-names.ts';
 import { needGroup, nodesToReboot } from '../../ops/opcodes/common/lookup.ts';
 import { recordedChoices } from '../../ops/planning/choices.ts';
@@ -75,7 +77,7 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
 
   on('cluster.capacity', capacity_schema, async ({ disk_template, lost }) => {
     const enabled = state.get('cluster', 'cluster')?.enabled_disk_templates ?? [];
-    const template = disk_template ?? enabled[0] ?? 'diskless';
+    const template = disk_template ?? enabled[0] ?? template_without_disks;
     if (!enabled.includes(template)) {
       const text = `disk template ${JSON.stringify(template)} is not enabled: expected one of ${enabled.join(', ')}`;
       throw new ApiFailure('invalid', text, 'skein cluster info');

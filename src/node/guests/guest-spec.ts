@@ -1,7 +1,9 @@
 /**
  * From the configuration's objects to what drivers take: parameters filled, disks and NICs in order. Pure.
  */
+
 import type { StateView } from '../../config/api.ts';
+import { isShared } from '../../config/disk-templates.ts';
 import type { Instance, Network } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
 import type { GuestMirror, GuestSpec } from '../../drivers/hypervisor/types.ts';
@@ -82,7 +84,7 @@ export function guestSpec(
     disks: diskSpecs(state, instance).map((disk, index) => {
       const mirror = mirrors.get(disk.uuid);
       const own = { path: disk_paths[index]!, mode: disk.mode, uuid: disk.uuid };
-      if (instance.disk_template === 'sharedfile') return { ...own, shared: true };
+      if (isShared(instance.disk_template)) return { ...own, shared: true };
       return mirror === undefined ? own : { ...own, mirror };
     }),
     nics: nicSpecs(state, instance, instance.owner.node),

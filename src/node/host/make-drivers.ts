@@ -21,11 +21,7 @@ import { createUserNetworkDriver } from '../../drivers/network/user.ts';
 import { default_os_paths } from '../../drivers/os/os-definition.ts';
 import { createOsDriver } from '../../drivers/os/os-driver.ts';
 import { createPowerDriver } from '../../drivers/power/power-driver.ts';
-import { createDisklessDriver } from '../../drivers/storage/diskless.ts';
-import { createFileStorageDriver } from '../../drivers/storage/file.ts';
-import { createMirrorStorageDriver } from '../../drivers/storage/mirror.ts';
-import { createSharedFileStorageDriver } from '../../drivers/storage/sharedfile.ts';
-import type { StorageDriver } from '../../drivers/storage/types.ts';
+import { createStorageDrivers } from '../../drivers/storage/registry.ts';
 import { createTransferDriver } from '../../drivers/transfer/transfer-driver.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { ssconfDir } from '../hooks/ssconf-files.ts';
@@ -60,10 +56,6 @@ export function createDrivers(
   const warm = new Set<string>();
   let refusal: (tag: string) => string | null = () => 'this host is in no cluster';
   const cluster = () => state?.get('cluster', 'cluster');
-  const directory = (field: 'file_storage_dir' | 'shared_file_storage_dir') => () => {
-    const path = cluster()?.[field] ?? '';
-    return path === '' ? [] : [path];
-  };
   const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
   const network = new Map<string, NetworkDriver>(
     [
@@ -86,14 +78,7 @@ export function createDrivers(
       createFakeDriver({ dir: options.fake_dir, boot_id: keeper.boot_id }),
     ].map((driver) => [driver.name, driver]),
   );
-  const storage = new Map<string, StorageDriver>(
-    [
-      createDisklessDriver(),
-      createFileStorageDriver({ allowedDirs: directory('file_storage_dir') }),
-      createMirrorStorageDriver({ allowedDirs: directory('file_storage_dir') }),
-      createSharedFileStorageDriver({ allowedDirs: directory('shared_file_storage_dir') }),
-    ].map((driver) => [driver.template, driver]),
-  );
+  const storage = createStorageDrivers({ cluster });
   return {
     hypervisors,
     storage,

@@ -13,8 +13,9 @@
  * asks, and the keeper serves in order: the first look of a stage finds it. A start that takes effect in another way
  * ends in a step, which tells.
  */
+
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import { isFinal } from '../../config/job-status.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
@@ -134,7 +135,7 @@ export function createGuard(deps: GuardDeps): Guard {
    * it is; its disks are safe, since whoever takes it over closes the door of the other copy first.
    */
   const isMirrored = (guest: GuestInfo): boolean =>
-    state.get('instances', guest.uuid)?.disk_template === mirror_template;
+    usesDiskGate(state.get('instances', guest.uuid)?.disk_template ?? '');
   const isMigrating = (guest: GuestInfo): boolean =>
     state.get('instances', guest.uuid)?.migration !== undefined;
   /** It has gone on elsewhere, and part of its memory is still in this process, which cannot run it any more. */

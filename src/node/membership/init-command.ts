@@ -5,6 +5,7 @@
 import { isIP } from 'node:net';
 import type { Command } from '../../config/commands.ts';
 import { default_ha, scaled_ha } from '../../config/defaults.ts';
+import { template_names } from '../../config/disk-templates.ts';
 import { hypervisor_names } from '../../config/hypervisors/index.ts';
 import { known_levels } from '../../config/levels.ts';
 import type { HaParams } from '../../config/model.ts';
@@ -24,8 +25,6 @@ export interface InitFacts {
 
 /** With the address chosen. */
 export type InitParams = ClusterInitParams & { readonly primary_ip: string };
-
-const known_templates = ['diskless', 'file', 'sharedfile', 'mirror'];
 
 function refuse(message: string): never {
   throw new ApiFailure('invalid', message, 'skein cluster init --help');
@@ -82,7 +81,7 @@ export function initCommand(params: InitParams, facts: InitFacts): Command {
     }
   }
   known('enabled_hypervisors', params.enabled_hypervisors, hypervisor_names);
-  known('enabled_disk_templates', params.enabled_disk_templates, known_templates);
+  known('enabled_disk_templates', params.enabled_disk_templates, template_names);
   absolute('file_storage_dir', params.file_storage_dir);
   absolute('shared_file_storage_dir', params.shared_file_storage_dir);
   const settings = { ...params.settings, hvparams: params.hvparams, nicparams: params.nicparams };

@@ -1,8 +1,9 @@
 /**
  * Which mirrored disks this host has to do with, and how its driver is told of them. Pure reads of the applied state.
  */
+
 import type { StateView } from '../../config/api.ts';
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { templatesWhere, usesDiskGate } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
 import { fillDiskParams } from '../../config/params.ts';
@@ -77,6 +78,7 @@ export function mirrorSpec(
 export function resyncRate(state: Pick<StateView, 'get'>, node_uuid: string): number {
   const cluster = state.get('cluster', cluster_key);
   const group = state.get('groups', state.get('nodes', node_uuid)?.group ?? '');
-  const kib_s = cluster === undefined ? 0 : fillDiskParams(cluster, group, mirror_template)['resync-rate'];
+  const [template = ''] = templatesWhere(usesDiskGate);
+  const kib_s = cluster === undefined ? 0 : fillDiskParams(cluster, group, template)['resync-rate'];
   return Number(kib_s) * 1024;
 }

@@ -1,6 +1,8 @@
 /** Fields of node groups. */
+
 import { default_diskparams } from '../../config/defaults.ts';
-import { disk_templates, fillIPolicy } from '../../config/ipolicy.ts';
+import { policy_template_names } from '../../config/disk-templates.ts';
+import { fillIPolicy } from '../../config/ipolicy.ts';
 import type { NodeGroup } from '../../config/model.ts';
 import { fillNdParams } from '../../config/params.ts';
 import type { QueryContext } from './context.ts';
@@ -23,7 +25,7 @@ const sorted = (items: readonly { readonly name: string }[]) =>
 
 /** Of every disk template that there is. */
 function diskparams({ context, group }: GroupRow): unknown {
-  const templates = new Set([...disk_templates, ...context.cluster.enabled_disk_templates]);
+  const templates = new Set([...policy_template_names, ...context.cluster.enabled_disk_templates]);
   return Object.fromEntries(
     [...templates].map((template) => [
       template,

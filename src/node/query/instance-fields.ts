@@ -1,9 +1,9 @@
 /** Fields of instances. */
 
+import { toGanetiTemplate } from '../../config/disk-templates.ts';
 import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import { addressesOf } from '../../config/pool.ts';
 import { redactedParams } from '../../config/secrets.ts';
-import { templateForClients } from '../rapi/field-sets.ts';
 import { silentSince } from './condition.ts';
 import { device_fields } from './device-fields.ts';
 import { alias, type Field, field, itemFields } from './field.ts';
@@ -175,7 +175,7 @@ const storage: readonly Field<InstanceRow>[] = [
     'text',
     'Instance disk template',
     ({ context, instance: { disk_template } }) =>
-      context.ganeti === true ? templateForClients(disk_template) : disk_template,
+      context.ganeti === true ? toGanetiTemplate(disk_template) : disk_template,
   ),
   field(
     'disk_usage',

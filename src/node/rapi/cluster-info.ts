@@ -1,11 +1,13 @@
 /** `/2/info`: what Ganeti tells of a cluster, from what Skein knows of it. Pure. */
+
 import { default_beparams, default_ndparams, default_nicparams } from '../../config/defaults.ts';
+import { policy_template_names, toGanetiTemplate } from '../../config/disk-templates.ts';
 import { default_hvparams } from '../../config/hypervisors/index.ts';
-import { disk_templates, fillIPolicy } from '../../config/ipolicy.ts';
+import { fillIPolicy } from '../../config/ipolicy.ts';
 import type { Cluster } from '../../config/model.ts';
 import { fillDiskParams, withoutMemoryAlias } from '../../config/params.ts';
 import { ganeti_version } from '../api/api-types.ts';
-import { policyForClients, templateForClients } from './field-sets.ts';
+import { policyForClients } from './field-sets.ts';
 
 const ganeti = { version: ganeti_version, config_version: 3_000_000, os_api: 20 } as const;
 
@@ -21,7 +23,7 @@ const fixed = {
 /** @param master name of the node that leads */
 export function clusterInfo(cluster: Cluster, master: string | null, version: string) {
   const hypervisors = new Set([...Object.keys(default_hvparams), ...Object.keys(cluster.hvparams)]);
-  const templates = new Set([...disk_templates, ...cluster.enabled_disk_templates]);
+  const templates = new Set([...policy_template_names, ...cluster.enabled_disk_templates]);
   const named = <T>(names: Iterable<string>, value: (name: string) => T) =>
     Object.fromEntries([...names].map((name) => [name, value(name)]));
   return {
@@ -47,7 +49,7 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     nicparams: { default: { ...default_nicparams, ...cluster.nicparams } },
     ndparams: { ...default_ndparams, ...cluster.ndparams },
     diskparams: Object.fromEntries(
-      [...templates].map((name) => [templateForClients(name), fillDiskParams(cluster, undefined, name)]),
+      [...templates].map((name) => [toGanetiTemplate(name), fillDiskParams(cluster, undefined, name)]),
     ),
     candidate_pool_size: cluster.candidate_pool_size,
     max_running_jobs: cluster.max_running_jobs,
@@ -63,7 +65,7 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     uuid: cluster.uuid,
     tags: cluster.tags,
     primary_ip_version: cluster.primary_ip_family === 2 ? 4 : 6,
-    enabled_disk_templates: cluster.enabled_disk_templates.map(templateForClients),
+    enabled_disk_templates: cluster.enabled_disk_templates.map(toGanetiTemplate),
     install_image: cluster.install_image ?? '',
     zeroing_image: cluster.zeroing_image ?? '',
     uid_pool: cluster.uid_pool ?? [],

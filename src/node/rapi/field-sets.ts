@@ -1,4 +1,5 @@
 /** What `bulk=1` and single objects answer, by Ganeti's names (its field sets), and what it adds to them. */
+import { fromGanetiTemplate, toGanetiTemplate } from '../../config/disk-templates.ts';
 import type { QueryKind } from '../query/types.ts';
 import { type Dict, isDict } from './request.ts';
 
@@ -36,20 +37,14 @@ export const job_fields = [
   ...['id', 'ops', 'status', 'summary', 'opstatus', 'received_ts', 'start_ts', 'end_ts'],
 ] as const;
 
-/**
- * Ganeti's clients know its disk templates and refuse every other word. Its name for disks that are mirrored between two
- * nodes is `drbd`.
- */
-export const templateForClients = (template: unknown) => (template === 'mirror' ? 'drbd' : template);
-
-/** The other way: what clients were told they may send back, whichever parameter it is in. */
+/** Translates Ganeti's template names in whichever parameter a client sends them. */
 export function templatesFromClients(parameter: string, value: unknown): unknown {
-  const own = (template: unknown) => (template === 'drbd' ? 'mirror' : template);
-  if (parameter === 'disk_template') return own(value);
-  if (parameter === 'enabled_disk_templates') return Array.isArray(value) ? value.map(own) : value;
+  if (parameter === 'disk_template') return fromGanetiTemplate(value);
+  if (parameter === 'enabled_disk_templates')
+    return Array.isArray(value) ? value.map(fromGanetiTemplate) : value;
   if (parameter !== 'ipolicy' || !isDict(value)) return value;
   const templates = value['disk-templates'];
-  return Array.isArray(templates) ? { ...value, 'disk-templates': templates.map(own) } : value;
+  return Array.isArray(templates) ? { ...value, 'disk-templates': templates.map(fromGanetiTemplate) } : value;
 }
 
 /** Ganeti's tools refuse a policy with a key that they do not know. */
@@ -57,7 +52,7 @@ export function policyForClients(policy: unknown): unknown {
   if (!isDict(policy)) return policy;
   const { 'memory-ratio': _ours, 'disk-templates': templates, ...rest } = policy;
   if (!Array.isArray(templates)) return rest;
-  return { ...rest, 'disk-templates': [...new Set(templates.map(templateForClients))] };
+  return { ...rest, 'disk-templates': [...new Set(templates.map(toGanetiTemplate))] };
 }
 
 /** What Ganeti's remote API adds to a row for clients of long ago. */

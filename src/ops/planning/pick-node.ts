@@ -2,7 +2,7 @@
  * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an instance may be
  * where somebody wants it.
  */
-import { mirror_template } from '../../config/apply/apply-mirror.ts';
+import { isReplicated } from '../../config/disk-templates.ts';
 import { nodesInSync } from '../../config/ha/protected.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
 import {
@@ -67,7 +67,7 @@ export async function pickNode(
   passed: PassedOver = [],
 ): Promise<PickedNew> {
   const cluster = clusterOf(ctx.state);
-  const mirrored = wanted.instance.disk_template === mirror_template;
+  const mirrored = isReplicated(wanted.instance.disk_template);
   const ask: AllocateAsk = {
     type: 'allocate',
     instance: rowOf(cluster, wanted),

@@ -11,6 +11,7 @@
  */
 
 import type { StateView } from '../../config/api.ts';
+import { usesNodeSpace } from '../../config/disk-templates.ts';
 import { ailingNodes } from '../../config/ha/degraded.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
@@ -38,9 +39,6 @@ export interface PlacementViewer {
   /** @param scope uuids of the only nodes whose instances are looked at; absent: all */
   parts(live: Live, choices: readonly Choice[], scope?: ReadonlySet<string>): ViewInParts;
 }
-
-/** Templates whose data is on the primary node, and of mirrored ones on the secondary as well. */
-const local_templates: ReadonlySet<string> = new Set(['file', 'plain', 'mirror']);
 
 /** What all rows depend on. */
 interface Frame {
@@ -262,7 +260,7 @@ function placed(
     row,
     promised_mib: status === 'running' ? Math.max(0, row.memory_mib - (used_mib ?? 0)) : 0,
     // Placement takes off what is reserved by itself.
-    promised_disk_mib: instance.forthcoming || !local_templates.has(instance.disk_template) ? 0 : unmade_mib,
+    promised_disk_mib: instance.forthcoming || !usesNodeSpace(instance.disk_template) ? 0 : unmade_mib,
   };
 }
 
@@ -391,7 +389,7 @@ export function wantedInstance(
     nic_count: nics.length,
     networks: nics.flatMap(({ network }) => network ?? []),
     utilisation: one_each,
-    local_disk: local_templates.has(disk_template),
+    local_disk: usesNodeSpace(disk_template),
     migratable: canMigrate(cluster, instance),
   };
 }

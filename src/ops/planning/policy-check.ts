@@ -6,8 +6,10 @@
  * As in Ganeti: of several min-max pairs, none of which fits, the one of which least is broken is told; a diskless
  * instance has no number of disks; the memory that counts is maxmem.
  */
+
 import type { StateView } from '../../config/api.ts';
 import type { BeParams } from '../../config/defaults.ts';
+import { hasDisks } from '../../config/disk-templates.ts';
 import { fillIPolicy, ownerText } from '../../config/ipolicy.ts';
 import type { Cluster, Instance, InstanceSpec, IPolicy, NodeGroup, SpecRange } from '../../config/model.ts';
 import { fillBeParams } from '../../config/params.ts';
@@ -64,7 +66,7 @@ function pairViolations(subject: PolicySubject, { min, max }: SpecRange, whose: 
   };
   look('memory-size', subject.memory_mib);
   look('cpu-count', subject.vcpus);
-  if (subject.disk_template !== 'diskless') look('disk-count', subject.disks_mib.length);
+  if (hasDisks(subject.disk_template)) look('disk-count', subject.disks_mib.length);
   for (const [at, size_mib] of subject.disks_mib.entries()) look('disk-size', size_mib, `/${at}`);
   look('nic-count', subject.nic_count);
   look('spindle-use', subject.spindle_use);

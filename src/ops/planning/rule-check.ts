@@ -1,6 +1,8 @@
 /** Whether placement rules in tags can still be read and kept together after a change of tags (docs/design/placement-rules.md). */
+
 import type { StateView } from '../../config/api.ts';
 import type { TagKind } from '../../config/commands.ts';
+import { template_without_disks } from '../../config/disk-templates.ts';
 import type { PlacementCluster } from '../../placement/model/cluster.ts';
 import { readRules } from '../../placement/rules/table-rules.ts';
 import { createPlacementViewer } from './placement-view.ts';
@@ -59,6 +61,13 @@ function changed(cluster: PlacementCluster, { kind, uuid, add, remove }: TagsCha
 /** Of which only the tags count. */
 const unborn: Omit<PlacementCluster['instances'][number], 'name' | 'uuid' | 'tags'> = {
   ...{ memory_mib: 0, disk_mib: 0, disks: [], vcpus: 0, status: 'ADMIN_down', auto_balance: true },
-  ...{ primary: -1, secondary: -1, template: 'diskless', spindle_use: 0, forthcoming: false, nic_count: 0 },
+  ...{
+    primary: -1,
+    secondary: -1,
+    template: template_without_disks,
+    spindle_use: 0,
+    forthcoming: false,
+    nic_count: 0,
+  },
   ...{ networks: [], utilisation: { cpu: 0, memory: 0, disk: 0, net: 0 } },
 };

@@ -1,5 +1,6 @@
 /** A request of the IAllocator protocol about the cluster as it is: the message, or what hail answers to it. */
 
+import { toGanetiTemplate } from '../../config/disk-templates.ts';
 import { formatAnswer } from '../formats/iallocator-answer.ts';
 import { readRequest } from '../formats/iallocator-format.ts';
 import { formatAllocatorInput, type MessageNames } from '../formats/iallocator-format-write.ts';
@@ -25,7 +26,6 @@ export function tryAllocator(cluster: PlacementCluster, trial: AllocatorTrial): 
 
 /** Other allocators know mirrored disks as `drbd`. */
 function forGaneti(key: string, value: unknown): unknown {
-  const theirs = (template: unknown) => (template === 'mirror' ? 'drbd' : template);
-  if (key === 'disk-templates' && Array.isArray(value)) return value.map(theirs);
-  return key === 'disk_template' ? theirs(value) : value;
+  if (key === 'disk-templates' && Array.isArray(value)) return value.map(toGanetiTemplate);
+  return key === 'disk_template' ? toGanetiTemplate(value) : value;
 }

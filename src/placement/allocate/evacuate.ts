@@ -12,12 +12,7 @@
 
 import type { MoveStep } from '../formats/iallocator-answer.ts';
 import type { EvacuationMode } from '../formats/iallocator-format.ts';
-import {
-  type DiskTemplate,
-  failureName,
-  type PlacementCluster,
-  type PlacementFailure,
-} from '../model/cluster.ts';
+import { failureName, mirrorKind, type PlacementCluster, type PlacementFailure } from '../model/cluster.ts';
 import { FAILOVER, FAILOVER_TO_ANY, nodesAfter, REPLACE_SECONDARY, tryMove } from '../model/moves.ts';
 import { leastIndex } from '../model/near-ties.ts';
 import { clusterScore, currentScore, enter, leave, openScore, type RunningScore } from '../model/score.ts';
@@ -171,21 +166,6 @@ function nodesToLeave(table: Table, instances: readonly number[], mode: Evacuati
   return nodes;
 }
 
-type Method = 'mirrored' | 'reachable' | 'stuck';
-
-const methods: { readonly [template in DiskTemplate]: Method } = {
-  drbd: 'mirrored',
-  mirror: 'mirrored',
-  diskless: 'reachable',
-  sharedfile: 'reachable',
-  blockdev: 'reachable',
-  rbd: 'reachable',
-  ext: 'reachable',
-  gluster: 'reachable',
-  plain: 'stuck',
-  file: 'stuck',
-};
-
 /**
  * Moves one instance to nodes of `targets`, which are in `group`; to one that is `allowed` if its primary moves. The steps; or why it cannot go, and then it has not.
  */
@@ -199,17 +179,17 @@ export function evacuateOne(
   allowed: (primary: number) => boolean = () => true,
 ): readonly MoveStep[] | string {
   const { template } = table.cluster.instances[instance]!;
-  switch (methods[template]) {
-    case 'stuck':
+  switch (mirrorKind[template]) {
+    case 'none':
       return `Instances of type ${template} cannot be relocated`;
-    case 'reachable': {
+    case 'external': {
       if (mode === 'secondary-only') {
         return `Instances with disk template '${template}' can't execute change secondary`;
       }
       const node = moveToBest(table, instance, FAILOVER_TO_ANY, group, targets.filter(allowed), force);
       return typeof node === 'string' ? node : [{ kind: 'take-over', node }];
     }
-    case 'mirrored': {
+    case 'internal': {
       if (mode === 'primary-only') {
         const secondary = table.secondary[instance]!;
         const primary = table.primary[instance]!;

@@ -2,7 +2,8 @@
  * Balancing a group of nodes: the best move, again and again, as long as it is worth it. Greedy, and stable: started
  * again from the middle of its own solution it goes on with the rest of it.
  */
-import type { DiskTemplate } from '../model/cluster.ts';
+import { hasDisks } from '../../config/disk-templates.ts';
+import { type DiskTemplate, mirrorKind } from '../model/cluster.ts';
 import { type MoveKind, tryMove } from '../model/moves.ts';
 import { clusterScore, leastScore } from '../model/score.ts';
 import { forget, type Table } from '../model/table.ts';
@@ -50,16 +51,8 @@ export interface Step {
   readonly score: number;
 }
 
-/** Of these, only the disks' template says whether an instance can move at all. */
-const movable: ReadonlySet<DiskTemplate> = new Set([
-  'drbd',
-  'mirror',
-  'blockdev',
-  'sharedfile',
-  'gluster',
-  'rbd',
-  'ext',
-]);
+/** Whether balancing may move an instance with this template. Like `hbal`, it leaves those without disks alone. */
+const isMovable = (template: DiskTemplate): boolean => mirrorKind[template] !== 'none' && hasDisks(template);
 
 /** Nodes of a group, ascending. */
 export function nodesOfGroup(table: Table, group: number): readonly number[] {
@@ -84,7 +77,7 @@ export function movableOn(
     const secondary = table.secondary[at]!;
     return (
       instance.auto_balance &&
-      movable.has(instance.template) &&
+      isMovable(instance.template) &&
       !options.fixed.has(at) &&
       (secondary < 0 || all[secondary]!.group === all[table.primary[at]!]!.group)
     );

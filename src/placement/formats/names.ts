@@ -1,18 +1,8 @@
 /** Ganeti's words for what {@link PlacementCluster} knows by name, checked as they are read. */
+import { policy_template_names } from '../../config/disk-templates.ts';
 import type { AllocPolicy, DiskTemplate, RunStatus } from '../model/cluster.ts';
 
-export const disk_templates: readonly DiskTemplate[] = [
-  'diskless',
-  'file',
-  'sharedfile',
-  'plain',
-  'blockdev',
-  'drbd',
-  'rbd',
-  'ext',
-  'gluster',
-  'mirror',
-];
+export const disk_templates = policy_template_names as readonly DiskTemplate[];
 
 export const run_statuses: readonly RunStatus[] = [
   'running',

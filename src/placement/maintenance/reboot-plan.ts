@@ -2,6 +2,7 @@
  * A rolling maintenance of a cluster that lives: which nodes go together, and what each group does, as far as this
  * version can carry it out. Pure; the input is not changed.
  */
+import { isLocal, templatesWhere } from '../../config/disk-templates.ts';
 import { mirrorKind, type PlacementCluster } from '../model/cluster.ts';
 import { buildTable, type Table } from '../model/table.ts';
 import type { PlacementView } from '../placement-ask.ts';
@@ -24,7 +25,7 @@ export type RebootPlanAnswer = MaintenancePlan | { readonly problem: string };
 
 /** What is assumed of a machine of our days; a plan's times are for the order of magnitude. */
 const assumed: Omit<MaintenanceOptions, 'rules' | 'offline'> = {
-  live_migration: new Set(['sharedfile', 'diskless', 'mirror']),
+  live_migration: new Set(templatesWhere((template) => !isLocal(template))),
   local_disks: 'stop',
   full_evacuation: false,
   // As the hypervisor's migration_bandwidth is if nobody sets it; no disk is copied.

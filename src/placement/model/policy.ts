@@ -5,6 +5,7 @@
  * tools name: memory, each disk, virtual CPUs, spindles, number of disks; least values before greatest ones; and of
  * several min-max pairs, none of which fits, the first.
  */
+import { hasDisks } from '../../config/disk-templates.ts';
 import type {
   InstancePolicy,
   MinMaxSpec,
@@ -74,7 +75,7 @@ function specBreach(
   return (
     check('cpu', 'virtual CPUs', subject.vcpus, spec.cpus) ??
     spindleBreach(subject, spec, exclusive, check) ??
-    (subject.template === 'diskless'
+    (!hasDisks(subject.template)
       ? null
       : check('disk-count', 'number of disks', subject.disks.length, spec.disk_count))
   );

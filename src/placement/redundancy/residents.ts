@@ -2,7 +2,7 @@
  * Who has its primary on which node, and what becomes of it when that node dies. Follows a {@link Table} whose primaries
  * and secondaries change; reservations are not in it, there is nothing of them to restart.
  */
-import type { DiskTemplate, PlacementInstance } from '../model/cluster.ts';
+import { type DiskTemplate, mirrorKind, type PlacementInstance } from '../model/cluster.ts';
 import { instanceBreach, policyAt } from '../model/policy.ts';
 import type { Demand, Table } from '../model/table.ts';
 
@@ -13,18 +13,11 @@ export const STARTS_ANYWHERE = 1;
 /** It has to be made anew on some node of its group. */
 export const MADE_ANEW = 2;
 
-const rescues: { readonly [template in DiskTemplate]: 0 | 1 | 2 } = {
-  drbd: TAKES_OVER,
-  mirror: TAKES_OVER,
-  diskless: STARTS_ANYWHERE,
-  sharedfile: STARTS_ANYWHERE,
-  rbd: STARTS_ANYWHERE,
-  ext: STARTS_ANYWHERE,
-  gluster: STARTS_ANYWHERE,
-  plain: MADE_ANEW,
-  file: MADE_ANEW,
-  blockdev: MADE_ANEW,
-};
+function rescueOf(template: DiskTemplate): 0 | 1 | 2 {
+  if (mirrorKind[template] === 'internal') return TAKES_OVER;
+  // The htools do not count on an adopted block device being there on other nodes.
+  return mirrorKind[template] === 'external' && template !== 'blockdev' ? STARTS_ANYWHERE : MADE_ANEW;
+}
 
 export interface Resident {
   readonly demand: Demand;
@@ -71,7 +64,7 @@ export function residentOf(
 ): Resident {
   const known = known_residents.get(instance);
   if (known?.demand === demand && known.secondary === secondary && known.index === index) return known;
-  const own = rescues[instance.template];
+  const own = rescueOf(instance.template);
   const rescue = own === TAKES_OVER && secondary < 0 ? MADE_ANEW : own;
   const resident: Resident = { demand, rescue, secondary, instance, index };
   known_residents.set(instance, resident);

@@ -1,6 +1,7 @@
 /** Records the sizes of disks whose files were made larger by hand. No disk shrinks: of a smaller file there is a warning. */
+
 import type { StateView } from '../../../config/api.ts';
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { isReplicated } from '../../../config/disk-templates.ts';
 import { jobKey } from '../../../config/keys.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, optional, parser } from '../../params.ts';
@@ -63,7 +64,7 @@ async function repair(ctx: RunContext, uuid: string): Promise<readonly Change[]>
     if (size === spec.size) continue;
     const differs = `${what} has ${size} MiB, not ${spec.size}`;
     // Copies that count as the same would not be in what one of them has more.
-    if (size < spec.size || template === mirror_template) {
+    if (size < spec.size || isReplicated(template)) {
       const why = size < spec.size ? 'it is filled up at its next start' : 'mirrored disks grow by grow-disk';
       await ctx.log(`${differs}: ${why}`, 'warning');
       continue;

@@ -3,6 +3,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
 import type { Command } from '../../../config/commands.ts';
+import { poolOf, template_names, templatesWhere } from '../../../config/disk-templates.ts';
 import { shrinking } from '../../../config/ha/failover-timeout.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { least_domain_secret_chars } from '../../../config/limits.ts';
@@ -97,7 +98,7 @@ const netdev: Param<string> = {
 const parse = parser({
   force: optional(flag, false),
   enabled_hypervisors: nullable(listOf(oneOf(...hypervisor_names), 16)),
-  enabled_disk_templates: nullable(listOf(oneOf('diskless', 'file', 'sharedfile', 'mirror'), 16)),
+  enabled_disk_templates: nullable(listOf(oneOf(...template_names), 16)),
   hvparams: nullable(paramsByName),
   os_hvp: nullable(osHvp),
   beparams: nullable(params),
@@ -320,14 +321,16 @@ function changedOsHvp(
   );
 }
 
-const disks_in = { file_storage_dir: ['file', 'mirror'], shared_file_storage_dir: ['sharedfile'] } as const;
-
 /** Nodes use no disk outside of the directory: instances with disks in the one of now could not be started any more. */
-function needNoDisksIn(state: StateView, field: keyof typeof disks_in, wanted: string): void {
+function needNoDisksIn(
+  state: StateView,
+  field: 'file_storage_dir' | 'shared_file_storage_dir',
+  wanted: string,
+): void {
   const { [field]: now } = clusterOf(state);
   // What is no directory is refused as that when it is recorded.
   if (wanted === now || checkDirectory(wanted) !== null) return;
-  const types: readonly string[] = disks_in[field];
+  const types: readonly string[] = templatesWhere((name) => poolOf(name)?.setting === field);
   const held = state
     .list('disks')
     .filter(

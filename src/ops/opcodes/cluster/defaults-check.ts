@@ -1,4 +1,5 @@
 /** Asks the nodes about new defaults of the cluster: a mistake in them would otherwise show at the next failover. */
+import { template_without_disks } from '../../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
 import { fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -10,7 +11,7 @@ import { clusterOf, isLost } from '../common/lookup.ts';
 type Defaults = Pick<Cluster, 'hvparams' | 'os_hvp' | 'nicparams' | 'enabled_hypervisors'>;
 type Question = NodeVerbs['node.check']['args'];
 
-const nothing = { disk_template: 'diskless', os: '', memory_mib: 0, hvparams: {}, nics: [] };
+const nothing = { disk_template: template_without_disks, os: '', memory_mib: 0, hvparams: {}, nics: [] };
 
 /** Each change once, however many OS definitions inherit it. */
 function questionsOf(before: Defaults, after: Defaults): readonly Question[] {

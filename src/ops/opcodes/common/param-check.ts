@@ -10,6 +10,7 @@ import {
   default_ndparams,
   default_nicparams,
 } from '../../../config/defaults.ts';
+import { fromGanetiTemplate, toGanetiTemplate } from '../../../config/disk-templates.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
@@ -212,10 +213,13 @@ export function checkDiskParams(template: string, given: Params): Params {
   return checked;
 }
 
-/** By disk template; Ganeti's clients say `drbd` for `mirror`. */
+/** By disk template. Values under Ganeti's name for a template are merged with those under its own name. */
 export function checkDiskParamSets(given: ParamSets): ParamSets {
-  const { drbd, ...own } = given;
-  const sets = drbd ? { ...own, mirror: { ...drbd, ...own['mirror'] } } : own;
+  const sets: Record<string, Params> = {};
+  for (const name of Object.keys(given)) {
+    const own = fromGanetiTemplate(name);
+    sets[own] = { ...given[toGanetiTemplate(own)], ...given[own] };
+  }
   return mapValues(sets, (set, template) => checkDiskParams(template, set));
 }
 

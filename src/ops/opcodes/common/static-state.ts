@@ -1,13 +1,11 @@
 /** The parameters `hv_state` and `disk_state` of the cluster, of groups and of nodes. `default` takes one setting back. */
 
 import { disk_state_keys, hv_state_keys } from '../../../config/defaults.ts';
+import { disk_state_templates } from '../../../config/disk-templates.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import type { Params, StaticState } from '../../../config/model.ts';
 import { isObject, nullable, type Param } from '../../params.ts';
 import { mapValues, mergeByName, type ParamSets, sizeMib } from './param-check.ts';
-
-/** `plain` is the one that Ganeti has. */
-const templates = ['plain', 'file', 'sharedfile', 'mirror'];
 
 /** undefined unless each of its values can be read. @param keys null: any */
 function readEach<T>(
@@ -32,10 +30,10 @@ const hvState: Param<ParamSets> = {
 };
 
 const diskState: Param<Readonly<Record<string, ParamSets>>> = {
-  expected: `by kind of storage (${templates.join(', ')}) and its name MiB for ${disk_state_keys.join(', ')}`,
+  expected: `by kind of storage (${disk_state_templates.join(', ')}) and its name MiB for ${disk_state_keys.join(', ')}`,
   required: true,
   read: (value) =>
-    readEach(value, templates, (named) =>
+    readEach(value, disk_state_templates, (named) =>
       readEach(named, null, (set) => readEach(set, disk_state_keys, readAmount)),
     ),
 };

@@ -1,6 +1,13 @@
 /** What an allocator would be asked about this cluster, or what hail answers. Nothing is changed, and no room is kept. */
+
 import type { StateView } from '../../../config/api.ts';
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import {
+  fromGanetiTemplate,
+  hasDisks,
+  isReplicated,
+  template_names,
+  toGanetiTemplate,
+} from '../../../config/disk-templates.ts';
 import { limits } from '../../../config/limits.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import { evacuation_modes, request_types } from '../../../placement/formats/iallocator-format.ts';
@@ -30,7 +37,7 @@ const parse = parser({
   name,
   nics: nullable(dicts(max_nics)),
   disks: nullable(dicts(max_disks)),
-  disk_template: nullable(oneOf('diskless', 'file', 'sharedfile', 'mirror', 'drbd')),
+  disk_template: nullable(oneOf(...new Set([...template_names, ...template_names.map(toGanetiTemplate)]))),
   tags: optional(listOf(name, 100), []),
   memory: nullable(amount),
   vcpus: nullable(amount),
@@ -105,16 +112,16 @@ function newInstance(state: StateView, given: Given, name: string): object {
     throw new OpError('OpPrereqError', `there is an instance ${name} already`, 'already_exists');
   const cluster = clusterOf(state);
   const { maxmem, vcpus } = fillBeParams(cluster, { beparams: {} });
-  const template = given.disk_template ?? cluster.enabled_disk_templates[0];
-  const mirrored = template === 'drbd' || template === mirror_template;
-  const disks = template === 'diskless' ? [] : (given.disks ?? []).map(readDisk);
+  const template = fromGanetiTemplate(given.disk_template ?? cluster.enabled_disk_templates[0]!);
+  const mirrored = isReplicated(template);
+  const disks = hasDisks(template) ? (given.disks ?? []).map(readDisk) : [];
   return {
     name,
     tags: given.tags,
     memory: given.memory ?? maxmem,
     vcpus: given.vcpus ?? vcpus,
     spindle_use: given.spindle_use,
-    disk_template: mirrored ? mirror_template : template,
+    disk_template: template,
     disks: disks.map(({ size_mib }) => ({ size: size_mib })),
     disk_space_total: disks.reduce((sum, { size_mib }) => sum + size_mib, 0),
     nics: (given.nics ?? [])

@@ -5,7 +5,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { hasDisks, isLocal, isReplicated, templatesWhere } from '../../../config/disk-templates.ts';
 import { openChoice, soundNodeIn } from '../../../config/ha/good-replica.ts';
 import type { Instance, LockRequest, Node } from '../../../config/model.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
@@ -36,7 +36,7 @@ import { announceRemoval, removeFormer } from './former-disks.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
 
 /** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
-export const convertible = ['file', 'sharedfile', mirror_template] as const;
+export const convertible = templatesWhere(hasDisks);
 
 export interface Conversion {
   readonly instance: string;
@@ -62,7 +62,7 @@ export function conversionLocks(
   state: StateView,
   { instance, disk_template, second }: Conversion,
 ): readonly LockRequest[] {
-  return disk_template === mirror_template ? moveLocks(state, instance, second) : diskLocks(state, instance);
+  return isReplicated(disk_template) ? moveLocks(state, instance, second) : diskLocks(state, instance);
 }
 
 export async function convertDisks(ctx: RunContext, given: Conversion): Promise<void> {
@@ -118,8 +118,8 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   const changed = { ...instance, disk_template };
   checkHvConflicts(clusterOf(state), changed);
   const ignored = checkPolicy(state, instance, changed, given.ignore_ipolicy);
-  const second = disk_template === mirror_template ? await secondFor(ctx, changed, wanted) : null;
-  const was_movable = facts.disk_template !== 'file';
+  const second = isReplicated(disk_template) ? await secondFor(ctx, changed, wanted) : null;
+  const was_movable = !isLocal(facts.disk_template);
   const warning = was_movable && second === null ? '' : await admit(ctx, changed, second);
   const disks = planNewDisks(
     ctx,

@@ -4,6 +4,7 @@
  */
 
 import { dirname } from 'node:path';
+import { templateOf, templatesWhere, usesNodeSpace } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
@@ -21,8 +22,6 @@ import {
   refOf,
 } from '../common/lookup.ts';
 import { waitForSync } from './secondary-replica.ts';
-
-const growing_templates: ReadonlySet<string> = new Set(['file', 'sharedfile', 'mirror']);
 
 const parse = parser({
   ...instance_ref,
@@ -80,10 +79,10 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
   const { state } = ctx;
   const facts = factsOfAny(state, given.instance);
   const { name, disk_template } = facts;
-  if (!growing_templates.has(disk_template))
+  if (!templateOf(disk_template).grow)
     throw new OpError(
       'OpPrereqError',
-      `instance ${name} has disk template ${disk_template}: expected one of ${[...growing_templates].join(', ')}`,
+      `instance ${name} has disk template ${disk_template}: expected one of ${templatesWhere((each) => templateOf(each).grow).join(', ')}`,
       'wrong_state',
     );
   const found = facts.disks[given.disk];
@@ -105,7 +104,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     .get('disks', found.spec.uuid)
     ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
-  if (disk_template !== 'sharedfile') checkRoom(ctx, nodes, size - before);
+  if (usesNodeSpace(disk_template)) checkRoom(ctx, nodes, size - before);
   const instance = needInstance(state, facts.uuid);
   if (facts.forthcoming) {
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -122,7 +121,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     as_it_is: size === before,
     nodes,
     shared:
-      disk_template === 'sharedfile' && !facts.forthcoming
+      templateOf(disk_template).pool === 'shared-dir' && !facts.forthcoming
         ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }
         : null,
     ignored: obeyPolicy(name, violations, given.ignore_ipolicy),

@@ -3,6 +3,7 @@
  * touched. Where the node is gone with them, and its data given up, they are made on another, and the instance is that one's.
  */
 
+import { isReplicated } from '../../../config/disk-templates.ts';
 import { isDataLost } from '../../../config/ha/protected.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
@@ -104,7 +105,7 @@ async function makeElsewhere(ctx: RunContext, ref: string, nodes: readonly strin
       throw refuse(
         `has its disks on node ${facts.node_name}, and they are not given up: expected every node that has any of them to be vouched off (skein node vouch-off) and marked offline`,
       );
-    const copies = instance.disk_template === 'mirror' ? 2 : 1;
+    const copies = isReplicated(instance.disk_template) ? 2 : 1;
     if (nodes.length > 0 && nodes.length !== copies)
       throw wrongInput(
         `${nodes.length} nodes are given for disk template ${instance.disk_template}: expected ${copies}`,
@@ -123,7 +124,7 @@ async function makeElsewhere(ctx: RunContext, ref: string, nodes: readonly strin
 function checked(ctx: RunContext, { instance, disks }: RecreateParams): InstanceFacts {
   const facts = instanceFacts(ctx.state, instance);
   refuseUnlessDown(facts);
-  if (facts.disk_template === 'mirror')
+  if (isReplicated(facts.disk_template))
     throw new OpError(
       'OpPrereqError',
       `instance ${facts.name} has disk template mirror: expected file or sharedfile; a copy that is lost is made anew from the other one: skein instance replace-disks`,

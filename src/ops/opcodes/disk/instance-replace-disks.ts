@@ -3,7 +3,7 @@
  * they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its host brings them up to date.
  */
 
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { isReplicated } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
@@ -200,7 +200,7 @@ async function makeCopies(ctx: RunContext, facts: InstanceFacts, node: string): 
 
 async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | null> {
   const facts = instanceFacts(ctx.state, given.instance);
-  if (facts.disks.length === 0 || facts.disk_template !== mirror_template)
+  if (facts.disks.length === 0 || !isReplicated(facts.disk_template))
     throw new OpError(
       'OpPrereqError',
       `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, which has second copies`,

@@ -3,8 +3,9 @@
  * to it. Each host that makes or has any is told of the former and the new ones, so that it removes by itself whichever no
  * instance has when the job is over.
  */
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+
 import type { Command } from '../../../config/commands.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Disk, Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { PlacedDisk } from '../../node-verbs.ts';
@@ -25,7 +26,7 @@ export function planNewDisks(
   sub_directory: string | null = null,
 ): readonly NewDisk[] {
   const disks = instance.disks.flatMap((uuid): Disk | readonly Disk[] => ctx.state.get('disks', uuid) ?? []);
-  if (template === mirror_template && disks.some(({ mode }) => mode === 'ro'))
+  if (usesDiskGate(template) && disks.some(({ mode }) => mode === 'ro'))
     throw new OpError(
       'OpPrereqError',
       `instance ${instance.name} has a disk of mode ro: expected rw with the disk template mirror`,

@@ -1,5 +1,5 @@
 /** Second copies of mirrored disks that are being made: when they count. */
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { isReplicated } from '../../../config/disk-templates.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { Disk } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -112,7 +112,7 @@ export async function waitForSync(
   ctx: RunContext,
   { uuid, disk_template }: { readonly uuid: string; readonly disk_template: string },
 ): Promise<void> {
-  if (disk_template !== mirror_template) return;
+  if (!isReplicated(disk_template)) return;
   ctx.pointOfNoReturn();
   const behind = await awaitSecondCopy(ctx, 'asked', uuid, () => !canCopy(ctx, uuid), idle_ms);
   if (behind !== null) await ctx.log(`not waited for any longer: ${behind.text}`, 'warning');

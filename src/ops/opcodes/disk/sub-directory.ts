@@ -1,5 +1,7 @@
 /** An instance's `file_storage_dir`: a directory between the cluster's and its own. Only the paths of its disks record it. */
+
 import type { StateView } from '../../../config/api.ts';
+import { poolLocation } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
 import { name, type Param } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
@@ -20,7 +22,7 @@ export interface DiskHome extends Pick<Instance, 'uuid' | 'name'> {
 export function diskHomeOf(state: StateView, instance: Instance): DiskHome {
   const first = state.get('disks', instance.disks[0] ?? '');
   const cluster = clusterOf(state);
-  const base = first?.dev_type === 'sharedfile' ? cluster.shared_file_storage_dir : cluster.file_storage_dir;
+  const base = poolLocation(cluster, first?.dev_type ?? instance.disk_template);
   const path = String(first?.logical_id[1]);
   const parts = path.startsWith(`${base}/`) ? path.slice(base.length + 1).split('/') : [];
   return { uuid: instance.uuid, name: instance.name, sub_directory: parts.length === 3 ? parts[0]! : null };

@@ -3,7 +3,7 @@
  * hypervisor can do that, or at its next start. What it is to lose then stays reserved until it has ended
  * (src/config/apply/apply-retired.ts).
  */
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
@@ -70,7 +70,7 @@ export async function whenToPlug(
   if (facts.admin_state !== 'up') return down;
   const change = changeOf(given);
   if (!change.disks && !change.nics) return later;
-  const mirrored = change.disks && facts.disk_template === mirror_template;
+  const mirrored = change.disks && usesDiskGate(facts.disk_template);
   // Its mirror would have to end under the guest, which may keep the disk all the same, and write on.
   if (mirrored && given.disks.some(takes))
     throw refusal(facts, 'a mirrored disk is not taken from a guest that runs');

@@ -4,7 +4,7 @@
  * only entered; instance-commit.ts plans the rest.
  */
 
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { hasDisks, isReplicated, template_names } from '../../../config/disk-templates.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
@@ -85,14 +85,12 @@ import { openScreenWarning } from './open-console.ts';
 import { neededOs, osParamTexts, osRefused, sealedOsParams } from './os-check.ts';
 import { osImageIn, warnOfUnreadParams, writeOsImage } from './os-image.ts';
 
-const templates = ['diskless', 'file', 'sharedfile', 'mirror'] as const;
-
 const parse = parser({
   instance_name: name,
   mode: oneOf('create', 'import', 'remote-import'),
   disks: dicts(max_disks, disk_fields),
   nics: dicts(max_nics, nic_fields),
-  disk_template: nullable(oneOf(...templates)),
+  disk_template: nullable(oneOf(...template_names)),
   hypervisor: nullable(oneOf(...hypervisor_names)),
   hvparams: optional(params, {}),
   beparams: optional(params, {}),
@@ -238,7 +236,7 @@ export const instanceCreate: Opcode<CreateParams> = {
       rest.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
       null;
     if (wrong !== null) throw wrongInput(`OP_INSTANCE_CREATE: ${wrong}`);
-    const diskless = rest.disk_template === 'diskless';
+    const diskless = rest.disk_template !== null && !hasDisks(rest.disk_template);
     if (diskless && disks.length > 0)
       throw wrongInput(
         `OP_INSTANCE_CREATE: ${disks.length} disks are given: expected none with the disk template diskless`,
@@ -479,9 +477,9 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const disk_template = enabled('disk template', given.disk_template, cluster.enabled_disk_templates);
   checkSecondNode(given, disk_template);
   const hypervisor = enabled('hypervisor', given.hypervisor, cluster.enabled_hypervisors);
-  if (disk_template === 'diskless' && given.disks.length > 0)
+  if (!hasDisks(disk_template) && given.disks.length > 0)
     throw wrongInput(`${given.disks.length} disks are given: expected none with the disk template diskless`);
-  if (disk_template !== 'diskless' && given.disks.length === 0)
+  if (hasDisks(disk_template) && given.disks.length === 0)
     throw wrongInput(`no disks are given: expected at least one with the disk template ${disk_template}`);
   const hvparams = checkHvParams(hypervisor, given.hvparams);
   const os = given.os_type ?? '';
@@ -579,7 +577,7 @@ function checkSecondNode(
   { pnode, snode, disks }: Pick<CreateParams, 'pnode' | 'snode' | 'disks'>,
   disk_template: string,
 ): void {
-  if (disk_template !== mirror_template) {
+  if (!isReplicated(disk_template)) {
     if (snode === null) return;
     throw wrongInput(
       `a second node, ${snode}, is given: expected none with the disk template ${disk_template}`,

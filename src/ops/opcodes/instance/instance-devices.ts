@@ -6,8 +6,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Attached, Detached } from '../../../config/apply/apply-detached.ts';
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import type { Command } from '../../../config/commands.ts';
+import { detachedTemplate, hasDisks, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { addressesOf } from '../../../config/pool.ts';
@@ -173,28 +173,28 @@ function changeDisks(
 ) {
   const { disk_template } = instance;
   const check = ({ mode }: { readonly mode: string }): void => {
-    if (disk_template === mirror_template && mode === 'ro')
+    if (usesDiskGate(disk_template) && mode === 'ro')
       throw wrongInput('a disk of mode ro is given: expected rw with the disk template mirror');
   };
-  if (disk_template === 'diskless')
+  if (!hasDisks(disk_template))
     throw new OpError(
       'OpPrereqError',
       `instance ${instance.name} has disk template diskless: expected another one for it to have disks`,
       'wrong_state',
     );
-  const mirrored = disk_template === mirror_template;
+  const mirrored = detachedTemplate(disk_template) !== disk_template;
   const attach: Attached[] = [];
   const detach: Detached[] = [];
   const loose: NewDisk[] = [];
   const sources: Record<string, PlacedDisk> = {};
   const plan = (template: string, request: DiskRequest): NewDisk => {
-    if (template === mirror_template && second === null)
+    if (isReplicated(template) && second === null)
       throw new OpError(
         'OpPrereqError',
         `instance ${instance.name} has no second node: expected one for a new disk; skein instance replace-disks -n NODE ${instance.name}`,
         'wrong_state',
       );
-    const nodes = template === mirror_template ? [instance.owner.node, second!] : null;
+    const nodes = isReplicated(template) ? [instance.owner.node, second!] : null;
     const home = diskHomeOf(ctx.state, instance);
     return planDisks(clusterOf(ctx.state), template, home, [request], nodes, () => ctx.draw.uuid())[0]!;
   };
@@ -207,7 +207,7 @@ function changeDisks(
     take(disk, verb) {
       if (verb !== 'detach') return;
       const { uuid, name, mode } = disk;
-      const copy = mirrored ? planCopy('file', disk) : null;
+      const copy = mirrored ? planCopy(detachedTemplate(disk_template), disk) : null;
       if (copy) loose.push(copy);
       detach.push({
         uuid,

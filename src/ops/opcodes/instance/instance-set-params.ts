@@ -1,8 +1,8 @@
 /** Changes an instance's parameters, disks and NICs, or converts its disks. What the guest runs with changes at its next start. */
 
 import type { StateView } from '../../../config/api.ts';
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
 import type { Command } from '../../../config/commands.ts';
+import { isReplicated } from '../../../config/disk-templates.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { redactedParams } from '../../../config/secrets.ts';
@@ -170,7 +170,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     } = others;
     const instance = refOf('instance_name', instance_name, instance_uuid);
     const second = remote_node_uuid ?? remote_node;
-    if ((second !== null || iallocator !== null) && disk_template !== mirror_template)
+    if ((second !== null || iallocator !== null) && !isReplicated(disk_template ?? ''))
       throw wrongInput(
         `OP_INSTANCE_SET_PARAMS: ${second === null ? 'iallocator' : `remote_node ${second}`} is given: expected it with disk_template mirror only`,
       );

@@ -4,6 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { poolLocation, poolOf, templateOf } from '../../../config/disk-templates.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Cluster, Disk, Nic, Params } from '../../../config/model.ts';
 import { isWish, withAddresses } from '../../../config/pool.ts';
@@ -169,14 +170,14 @@ export function planDisks(
   uuid: () => string,
 ): readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[] {
   if (requests.length === 0) return [];
-  const dir = template === 'sharedfile' ? cluster.shared_file_storage_dir : cluster.file_storage_dir;
-  if (dir === '') {
-    const field = template === 'sharedfile' ? 'shared_file_storage_dir' : 'file_storage_dir';
+  const location = poolLocation(cluster, template);
+  const field = poolOf(template)?.setting;
+  if (field !== undefined && location === '') {
     throw wrongInput(
       `the cluster has no ${field}; set it: skein cluster modify --${field.replaceAll('_', '-')} DIR`,
     );
   }
-  const home = instance.sub_directory ? `${dir}/${instance.sub_directory}` : dir;
+  const home = { location, sub_directory: instance.sub_directory, instance_name: instance.name };
   return requests.map((request, index) => {
     const id = uuid();
     const mirror = nodes && { nodes, epoch: 1, in_sync: [nodes[0]!], since: 1 };
@@ -187,7 +188,7 @@ export function planDisks(
       dev_type: template,
       size: request.size_mib,
       mode: request.mode,
-      logical_id: ['loop', `${home}/${instance.name}/${id}`],
+      logical_id: templateOf(template).logicalId({ ...home, uuid: id }),
       iv_name: `disk/${index}`,
       instance: instance.uuid,
     };

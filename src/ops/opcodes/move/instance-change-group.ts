@@ -3,7 +3,7 @@
  * one copy after the other, while the guest runs.
  */
 
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
@@ -76,7 +76,7 @@ export async function planChangeOfGroup(ctx: RunContext, given: ChangeGroupParam
   const instance = needInstance(state, given.instance);
   const from = needNode(state, instance.owner.node);
   const own = needGroup(state, from.group);
-  const mirrored = instance.disk_template === mirror_template;
+  const mirrored = usesDiskGate(instance.disk_template);
   if (mirrored && instance.admin_state !== 'up' && !instance.forthcoming)
     throw new OpError(
       'OpPrereqError',
@@ -151,7 +151,7 @@ async function chooseNodes(
 
 /** A reservation is moved, and so is one that is down with disks that are its node's own; everything else as by an evacuation. */
 function opFor(how: HowItMoves, instance: Instance, target: Node): OpInput {
-  if (!instance.forthcoming && (how === 'migrates' || instance.disk_template !== 'file'))
+  if (!instance.forthcoming && (how === 'migrates' || !isLocal(instance.disk_template)))
     return moveOp(instance, target, how, true);
   const { name: instance_name, uuid: instance_uuid } = instance;
   return {

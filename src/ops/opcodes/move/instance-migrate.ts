@@ -11,7 +11,7 @@
  * With post-copy part of the memory follows (fetch-memory.ts): from that same entry on there is no way back.
  */
 
-import { mirror_template } from '../../../config/apply/apply-mirror.ts';
+import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import type { Migration, Owner, Params } from '../../../config/model.ts';
@@ -233,12 +233,12 @@ async function planMigration(
   passed: PassedOver,
 ): Promise<Plan> {
   const { state } = ctx;
-  const mirrored = facts.disk_template === mirror_template;
+  const mirrored = isReplicated(facts.disk_template);
   const instance = needInstance(state, facts.uuid);
   const cluster = clusterOf(state);
   const disks = facts.disks.map((disk) => ({ dev_type: disk.template }));
   const with_disks = !mirrored && !isReachableEverywhere(facts, disks);
-  if (with_disks && facts.disks.some(({ template }) => template !== 'file')) {
+  if (with_disks && facts.disks.some(({ template }) => !isLocal(template))) {
     throw new OpError(
       'OpPrereqError',
       `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, file, sharedfile or diskless`,
@@ -272,7 +272,7 @@ async function planMigration(
 async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number): Promise<void> {
   const isOver = (by_reports: boolean): boolean => {
     const facts = instanceFacts(ctx.state, instance);
-    const text = facts.disk_template === mirror_template ? copyBehind(ctx.state, facts.uuid) : null;
+    const text = isReplicated(facts.disk_template) ? copyBehind(ctx.state, facts.uuid) : null;
     if (text === null || cannotMigrate(ctx, facts) !== null) return true;
     if (by_reports && isUnreported(ctx, facts)) return true;
     if (neverCopied(ctx, facts.uuid) !== null) return true;

@@ -7,6 +7,7 @@
  * count, and the first ones are removed, by their host itself if that is lost meanwhile (src/node/actions/leftovers.ts).
  */
 
+import { isLocal } from '../../../config/disk-templates.ts';
 import type { Migration, Owner } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
@@ -102,7 +103,7 @@ export const instanceMove: Opcode<MoveParams> = {
 async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
   const facts = instanceFacts(ctx.state, given.instance);
   const { name: instance_name, disk_template, node_name, node_offline } = facts;
-  if (disk_template !== 'file')
+  if (!isLocal(disk_template))
     throw new OpError(
       'OpPrereqError',
       `instance ${instance_name} has disk template ${disk_template}: expected file, whose disks are copied; use \`instance migrate\` or \`instance failover\``,

@@ -3,6 +3,7 @@
  * failover of an instance that is down, and no `force` makes it less.
  */
 
+import { isLocal } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import { instanceFacts, needNode } from '../common/lookup.ts';
@@ -32,7 +33,7 @@ export async function changePrimary(
       `instance ${name} ${why}; instead: skein instance ${command} -n ${target} ${name}`,
       'wrong_state',
     );
-  if (facts.disk_template === 'file')
+  if (isLocal(facts.disk_template))
     throw refusal(`has file disks, which would stay behind on node ${node_name}`, 'move');
   if (facts.admin_state === 'up') throw refusal('is up: expected it to be down', 'failover');
   const found = await ctx.step(

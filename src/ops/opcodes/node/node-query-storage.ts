@@ -1,4 +1,5 @@
 /** Ganeti's OP_NODE_QUERY_STORAGE: the directories that disk files of nodes are in, with their room. */
+import { ganeti_storage_types, poolOf, storage_pools } from '../../../config/disk-templates.ts';
 import type { Cluster } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { listOf, name, nullable, oneOf, optional, parser, shorten, wrongInput } from '../../params.ts';
@@ -6,10 +7,9 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, clusterOf, needNode } from '../common/lookup.ts';
 
-const units = ['file', 'sharedfile'] as const;
-type UnitType = (typeof units)[number];
+const units = Object.values(storage_pools).map((pool) => pool.storage_type);
 /** Ganeti's; what is enabled nowhere here fails in its job, as there. */
-export const storage_type = oneOf(...units, 'lvm-pv', 'lvm-vg', 'gluster');
+export const storage_type = oneOf(...new Set([...units, ...ganeti_storage_types]));
 const fields = ['node', 'type', 'name', 'size', 'used', 'free', 'allocatable'] as const;
 
 const parse = parser({
@@ -76,20 +76,20 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
 };
 
 /** @throws OpError unless the cluster has storage of that type. Mirrored disks are files too. */
-export function unitOf(cluster: Cluster, asked: string | null): { type: UnitType; directory: string } {
-  const enabled = cluster.enabled_disk_templates.flatMap((template): UnitType[] => {
-    if (template === 'mirror') return ['file'];
-    return units.filter((each) => each === template);
-  });
+export function unitOf(cluster: Cluster, asked: string | null): { type: string; directory: string } {
+  const enabled = cluster.enabled_disk_templates.flatMap((template) => poolOf(template) ?? []);
   const refuse = (message: string): never => {
     throw new OpError('OpPrereqError', message);
   };
-  const type = enabled.find((each) => asked === null || each === asked);
-  if (type === undefined) {
-    const known = [...new Set(enabled)].join(' or ') || 'none, as no disk template with disks is';
-    return refuse(`storage of type ${asked ?? 'file'} is not enabled: expected ${known}`);
+  const pool = enabled.find((each) => asked === null || each.storage_type === asked);
+  if (pool === undefined) {
+    const known =
+      [...new Set(enabled.map((each) => each.storage_type))].join(' or ') ||
+      'none, as no disk template with disks is';
+    return refuse(`storage of type ${asked ?? units[0]} is not enabled: expected ${known}`);
   }
-  const directory = type === 'file' ? cluster.file_storage_dir : cluster.shared_file_storage_dir;
+  const type = pool.storage_type;
+  const directory = cluster[pool.setting];
   if (directory === '') refuse(`the cluster has no directory for storage of type ${type}`);
   return { type, directory };
 }

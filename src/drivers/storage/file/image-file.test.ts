@@ -5,15 +5,20 @@ import { lstat, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { runCommand } from '../process/run-command.ts';
-import { inNamespaces } from '../testing/in-namespace.ts';
-import type { DriverError } from '../types.ts';
-import { createDisklessDriver } from './diskless.ts';
-import { createFileStorageDriver } from './file.ts';
-import { createSharedFileStorageDriver } from './sharedfile.ts';
-import type { DiskSpec, StorageDriver } from './types.ts';
+import { runCommand } from '../../process/run-command.ts';
+import { inNamespaces } from '../../testing/in-namespace.ts';
+import type { DriverError } from '../../types.ts';
+import { createDisklessDriver } from '../diskless.ts';
+import type { DiskSpec, StorageDriver } from '../types.ts';
+import { createImageFileDriver } from './image-file.ts';
 
 const uuid = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c01';
+
+/** The name that Ganeti gives an image. */
+const idIn = (base: string, disk: Pick<DiskSpec, 'uuid' | 'index'>): DiskSpec['logical_id'] => [
+  'loop',
+  join(base, 'web1', `${disk.uuid}.sharedfile.disk${disk.index}`),
+];
 
 interface Rig {
   readonly top: string;
@@ -27,8 +32,8 @@ async function setUp(t: TestContext): Promise<Rig> {
   t.after(() => rm(top, { recursive: true }));
   const base = join(top, 'base');
   await mkdir(base);
-  const driver = createSharedFileStorageDriver({ allowedDirs: () => [base] });
-  const logical_id = driver.plan(base, { uuid, instance_name: 'web1', index: 0 });
+  const driver = createImageFileDriver('sharedfile', { allowedDirs: () => [base] });
+  const logical_id = idIn(base, { uuid, index: 0 });
   return {
     top,
     base,
@@ -62,7 +67,7 @@ test('creates a sparse image under a name that Ganeti would give it, once, and r
   );
 
   const second = { ...disk, uuid: uuid.replace('0b', '1b'), index: 1 };
-  const second_disk = { ...second, logical_id: driver.plan(base, second) };
+  const second_disk = { ...second, logical_id: idIn(base, second) };
   await driver.create(second_disk);
   await driver.remove(disk);
   await driver.remove(disk); // Gone already: fine.
@@ -145,7 +150,7 @@ test('what an interrupted create left is taken over by the next, and removed by 
 
 test('no path outside the configured directory', async (t) => {
   const rig = await setUp(t);
-  const file = `${uuid}.file.disk0`;
+  const file = `${uuid}.sharedfile.disk0`;
   for (const path of [
     `${rig.top}/other/web1/${file}`,
     `${rig.base}/../other/${file}`,
@@ -164,14 +169,6 @@ test('no path outside the configured directory', async (t) => {
   await assert.rejects(
     rig.driver.create(at(rig, `${rig.base}/web1/disk0`)),
     code('invalid', /expected the disk's uuid/),
-  );
-  assert.throws(
-    () => rig.driver.plan(rig.base, { uuid, instance_name: '../x', index: 0 }),
-    code('invalid', /instance name/),
-  );
-  assert.throws(
-    () => rig.driver.plan(rig.base, { uuid: '/etc', instance_name: 'a', index: 0 }),
-    code('invalid', /disk uuid/),
   );
   assert.deepEqual(await readdir(rig.base), []);
 });
@@ -198,9 +195,9 @@ test('no symbolic link leads out', async (t) => {
   const link = join(rig.top, 'link');
   await symlink(rig.base, link);
   await rm(join(rig.base, 'web1'), { recursive: true });
-  const driver = createFileStorageDriver({ allowedDirs: () => [link] });
-  await driver.create({ ...rig.disk, logical_id: driver.plan(link, rig.disk) });
-  assert.ok((await lstat(join(rig.base, 'web1', `${uuid}.file.disk0`))).isFile());
+  const driver = createImageFileDriver('file', { allowedDirs: () => [link] });
+  await driver.create({ ...rig.disk, logical_id: idIn(link, rig.disk) });
+  assert.ok((await lstat(join(rig.base, 'web1', `${uuid}.sharedfile.disk0`))).isFile());
 });
 
 test('a sub-directory is made and stays; one that is a link is refused', async (t) => {
@@ -264,8 +261,8 @@ await inNamespaces(import.meta.url, ['mount'], () => {
     await runCommand(['mount', '-t', 'tmpfs', '-o', 'size=64m,nr_inodes=2', 'tmpfs', base], {
       timeout_ms: 5_000,
     });
-    const driver = createFileStorageDriver({ allowedDirs: () => [base] });
-    const logical_id = driver.plan(base, { uuid, instance_name: 'web1', index: 0 });
+    const driver = createImageFileDriver('file', { allowedDirs: () => [base] });
+    const logical_id = idIn(base, { uuid, index: 0 });
     const disk: DiskSpec = { uuid, instance_name: 'web1', index: 0, size: 8, mode: 'rw', logical_id };
     await assert.rejects(driver.create(disk), code('no-space', /no room for/));
     assert.deepEqual(await readdir(base), []);

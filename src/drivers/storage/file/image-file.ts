@@ -10,11 +10,12 @@ import { constants } from 'node:fs';
 import { basename, dirname, join, normalize, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
-import { type Capabilities, DriverError } from '../types.ts';
+import { isLocal, type TemplateName } from '../../../config/disk-templates.ts';
+import { type Capabilities, DriverError } from '../../types.ts';
+import { filesIn, isHanging, type OpenFile, type StorageFiles } from '../storage-files.ts';
+import type { DiskSpec, StorageDriver } from '../types.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
 import { withImageWriter } from './image-writer.ts';
-import { filesIn, isHanging, type OpenFile, type StorageFiles } from './storage-files.ts';
-import type { DiskSpec, StorageDriver } from './types.ts';
 
 export interface ImageFileOptions {
   /** The directories under which disks may be, asked each time (the configuration may change). */
@@ -39,10 +40,7 @@ const inside = (base: string, path: string): boolean => {
 };
 
 /** Creates a storage driver for image files. */
-export function createImageFileDriver(
-  template: 'file' | 'sharedfile' | 'mirror',
-  options: ImageFileOptions,
-): StorageDriver {
+export function createImageFileDriver(template: TemplateName, options: ImageFileOptions): StorageDriver {
   /** Where the disk is, by its text alone: BASE/[SUB/]INSTANCE/FILE, the file named after the disk's uuid. */
   function place(disk: DiskSpec): Place {
     const path = disk.logical_id[1];
@@ -231,8 +229,7 @@ export function createImageFileDriver(
     );
 
   const driver: StorageDriver = {
-    template,
-    ...(template === 'file' ? {} : { fenced }),
+    ...(isLocal(template) ? {} : { fenced }),
     packing: {
       pack: (bytes) => promisify(gzip)(bytes, { level: 1 }),
       unpack: (packed, most_bytes) => promisify(gunzip)(packed, { maxOutputLength: most_bytes }),
@@ -257,18 +254,6 @@ export function createImageFileDriver(
         }
       }
       return { available: true, reason: '', details: { free_mib } };
-    },
-
-    plan(base_dir, { uuid, instance_name, index }) {
-      if (!/^[A-Za-z0-9_][A-Za-z0-9._-]*$/.test(instance_name))
-        throw new DriverError(
-          'invalid',
-          `instance name ${JSON.stringify(instance_name)}: expected letters, digits, ".", "_" and "-"`,
-        );
-      if (!/^[0-9a-f-]{8,36}$/.test(uuid))
-        throw new DriverError('invalid', `disk uuid ${JSON.stringify(uuid)}: expected a uuid`);
-      // The names that Ganeti gives them.
-      return ['loop', join(base_dir, instance_name, `${uuid}.${template}.disk${index}`)];
     },
 
     create: (disk) =>
@@ -332,4 +317,9 @@ export function createImageFileDriver(
     },
   };
   return driver;
+}
+
+/** A driver for images in a directory of this host that is not a storage pool, such as the one for backups. */
+export function createImageStore(directory: string): StorageDriver {
+  return createImageFileDriver('file', { allowedDirs: () => [directory] });
 }

@@ -3,7 +3,7 @@
  * stable storage when these resolve.
  */
 import { constants } from 'node:fs';
-import { filesFor } from './storage-files.ts';
+import { filesFor } from '../storage-files.ts';
 
 const chunk_bytes = 4 << 20;
 /** Bytes that may wait in the page cache: more would hold up whoever else writes there. */

@@ -3,9 +3,9 @@
  * steps"). Each piece is synced before the next, so that no more than one is in the page cache when it is killed.
  */
 import { PassThrough } from 'node:stream';
-import { runCommand } from '../process/run-command.ts';
-import { DriverError } from '../types.ts';
-import type { WriteFence } from './types.ts';
+import { runCommand } from '../../process/run-command.ts';
+import { DriverError } from '../../types.ts';
+import type { WriteFence } from '../types.ts';
 
 /** Says a line whenever it is ready; reads one, and the bytes that it announces. */
 const script =

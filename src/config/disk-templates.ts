@@ -1,0 +1,200 @@
+/**
+ * The disk templates and what each can do. All other code asks this table instead of comparing names, which
+ * `npm run check` enforces. Every replica decides by it, so a row never changes after a release, and a new row needs a
+ * new feature level. This file imports no values: the CLI, placement and the drivers load it too.
+ */
+import type { Cluster, Disk, Params } from './model.ts';
+
+/** Where the data of a disk is. Failover, migration, host caching and the fencing of writers follow from it. */
+export type Locality =
+  /** The instance has no disks. */
+  | 'none'
+  /** On the primary node only. */
+  | 'local'
+  /** On the primary node and on one secondary node. */
+  | 'replicated'
+  /** On storage that every node reaches. */
+  | 'shared';
+
+/** A kind of place from which volumes are allocated. Several templates can use the same one. */
+export interface StoragePool {
+  /** The cluster parameter that says where the pool is. */
+  readonly setting: keyof Cluster;
+  /** Its name in `node list-storage`, as in Ganeti. */
+  readonly storage_type: string;
+  /** For messages. */
+  readonly label: string;
+}
+
+export const storage_pools = {
+  'file-dir': { setting: 'file_storage_dir', storage_type: 'file', label: 'file storage directory' },
+  'shared-dir': {
+    setting: 'shared_file_storage_dir',
+    storage_type: 'sharedfile',
+    label: 'shared storage directory',
+  },
+} as const satisfies Record<string, StoragePool>;
+
+/** The storage types that Ganeti's `list-storage` accepts, whether or not a pool has them here. */
+export const ganeti_storage_types: readonly string[] = ['file', 'sharedfile', 'lvm-pv', 'lvm-vg', 'gluster'];
+
+export type PoolName = keyof typeof storage_pools;
+
+/** What the name of a new volume may depend on. */
+export interface NewVolume {
+  readonly uuid: string;
+  readonly instance_name: string;
+  /** The value of the pool's cluster parameter; '' for a template without a pool. */
+  readonly location: string;
+  /** The instance's own `file_storage_dir`. */
+  readonly sub_directory: string | null;
+}
+
+export interface DiskTemplate {
+  readonly locality: Locality;
+  readonly pool: PoolName | null;
+  readonly grow: boolean;
+  /** The feature level that a cluster needs to enable it. */
+  readonly level: number;
+  /** Its disk parameters, with their defaults. */
+  readonly params?: Params;
+  /** The hypervisor writes both replicas, the secondary one through the disk gate. */
+  readonly disk_gate?: true;
+  /** A detached disk is kept as a copy with this template. Absent: it is kept as it is. */
+  readonly detaches_as?: string;
+  /** The name that Ganeti's clients use for it, if Ganeti does not have it. */
+  readonly ganeti_name?: string;
+  /** Pure, and known before the volume exists, so that a rollback can name the volume. */
+  logicalId(volume: NewVolume): Disk['logical_id'];
+}
+
+function imageFileId({ location, sub_directory, instance_name, uuid }: NewVolume): Disk['logical_id'] {
+  return ['loop', `${sub_directory ? `${location}/${sub_directory}` : location}/${instance_name}/${uuid}`];
+}
+
+const rows = {
+  diskless: { locality: 'none', pool: null, grow: false, level: 1, logicalId: () => [] },
+  file: { locality: 'local', pool: 'file-dir', grow: true, level: 1, logicalId: imageFileId },
+  sharedfile: { locality: 'shared', pool: 'shared-dir', grow: true, level: 1, logicalId: imageFileId },
+  mirror: {
+    locality: 'replicated',
+    pool: 'file-dir',
+    grow: true,
+    level: 1,
+    // The resync rate is in KiB/s; 0 means no limit.
+    params: { 'resync-rate': 61_440 },
+    disk_gate: true,
+    detaches_as: 'file',
+    ganeti_name: 'drbd',
+    logicalId: imageFileId,
+  },
+} as const satisfies Record<string, DiskTemplate>;
+
+export type TemplateName = keyof typeof rows;
+
+export const template_names = Object.keys(rows) as readonly TemplateName[];
+
+/** What a new cluster enables. The first one is the default for new instances. */
+export const default_enabled_templates: readonly TemplateName[] = [
+  'sharedfile',
+  'file',
+  'mirror',
+  'diskless',
+];
+
+/** For requests that need a template but have no disks. To test a template, use {@link hasDisks}. */
+export const template_without_disks = 'diskless' satisfies TemplateName;
+
+/** The names that an instance policy may contain: all of Ganeti's and all of ours. */
+export const policy_template_names: readonly string[] = [
+  ...new Set([
+    ...['diskless', 'file', 'sharedfile', 'plain', 'blockdev', 'drbd', 'rbd', 'ext', 'gluster'],
+    ...template_names,
+  ]),
+];
+
+/** The kinds of storage that `disk_state` describes. Ganeti has only `plain`. */
+export const disk_state_templates: readonly string[] = [...new Set(['plain', ...templatesWhere(hasDisks)])];
+
+export function isTemplateName(name: unknown): name is TemplateName {
+  return typeof name === 'string' && Object.hasOwn(rows, name);
+}
+
+/** The row of a template. An unknown name gets the safest answers: its disks stay on their node and cannot change. */
+export function templateOf(name: string): DiskTemplate {
+  if (isTemplateName(name)) return rows[name];
+  return { locality: 'local', pool: null, grow: false, level: 1, logicalId: () => [] };
+}
+
+export function templatesWhere(test: (name: TemplateName) => boolean): readonly TemplateName[] {
+  return template_names.filter(test);
+}
+
+export function hasDisks(template: string): boolean {
+  return templateOf(template).locality !== 'none';
+}
+
+export function isLocal(template: string): boolean {
+  return templateOf(template).locality === 'local';
+}
+
+export function isReplicated(template: string): boolean {
+  return templateOf(template).locality === 'replicated';
+}
+
+export function isShared(template: string): boolean {
+  return templateOf(template).locality === 'shared';
+}
+
+/** Whether an instance can start on any node without moving data. */
+export function runsOnAnyNode(template: string): boolean {
+  return isShared(template) || !hasDisks(template);
+}
+
+/** Whether the disks take space on the nodes of their instance. */
+export function usesNodeSpace(template: string): boolean {
+  return !runsOnAnyNode(template);
+}
+
+/** See {@link DiskTemplate.disk_gate}. */
+export function usesDiskGate(template: string): boolean {
+  return templateOf(template).disk_gate === true;
+}
+
+/** The template that a disk has after it is detached. If it differs, the disk is copied. */
+export function detachedTemplate(template: string): string {
+  return templateOf(template).detaches_as ?? template;
+}
+
+export function poolOf(template: string): (typeof storage_pools)[PoolName] | null {
+  const { pool } = templateOf(template);
+  return pool === null ? null : storage_pools[pool];
+}
+
+type PoolSettings = Pick<Cluster, (typeof storage_pools)[PoolName]['setting']>;
+
+/** Where the template's pool is in this cluster; '' if it has none, or none is configured. */
+export function poolLocation(cluster: PoolSettings, template: string): string {
+  const pool = poolOf(template);
+  return pool === null ? '' : cluster[pool.setting];
+}
+
+export function isPoolEnabled(cluster: Pick<Cluster, 'enabled_disk_templates'>, pool: PoolName): boolean {
+  return cluster.enabled_disk_templates.some((template) => templateOf(template).pool === pool);
+}
+
+/** Ganeti's clients refuse a template name that Ganeti does not have. Other values pass unchanged. */
+export function toGanetiTemplate<T>(name: T): T | string {
+  return isTemplateName(name) ? (templateOf(name).ganeti_name ?? name) : name;
+}
+
+/** The reverse of {@link toGanetiTemplate}. */
+export function fromGanetiTemplate<T>(name: T): T | TemplateName {
+  return template_names.find((own) => toGanetiTemplate(own) === name) ?? name;
+}
+
+/** For messages: "a, b or c". */
+export function listTemplates(test: (name: TemplateName) => boolean = () => true): string {
+  const names = templatesWhere(test);
+  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`;
+}

@@ -1,0 +1,35 @@
+/** The storage driver of each disk template. The type requires a line here for every row of the template table. */
+
+import { poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
+import type { Cluster } from '../../config/model.ts';
+import { createDisklessDriver } from './diskless.ts';
+import { createImageFileDriver } from './file/image-file.ts';
+import type { StorageDriver } from './types.ts';
+
+/** What a driver may know about its host. */
+export interface StorageHost {
+  /** The current configuration; undefined until this host is in a cluster. */
+  cluster(): Cluster | undefined;
+}
+
+const storage_drivers: Record<TemplateName, (host: StorageHost) => StorageDriver> = {
+  diskless: createDisklessDriver,
+  file: (host) => imageFiles('file', host),
+  sharedfile: (host) => imageFiles('sharedfile', host),
+  mirror: (host) => imageFiles('mirror', host),
+};
+
+function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {
+  return createImageFileDriver(template, {
+    allowedDirs() {
+      const cluster = host.cluster();
+      const directory = cluster === undefined ? '' : poolLocation(cluster, template);
+      return directory === '' ? [] : [directory];
+    },
+  });
+}
+
+/** One driver for each template, by the template's name. */
+export function createStorageDrivers(host: StorageHost): ReadonlyMap<string, StorageDriver> {
+  return new Map(template_names.map((name) => [name, storage_drivers[name](host)]));
+}
