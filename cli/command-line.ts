@@ -5,18 +5,13 @@
 import { Command, CommanderError } from 'commander';
 import { ApiCallError } from '../src/node/api/api-client.ts';
 import { version } from '../src/node/host/version.ts';
+import { ganeti_nouns } from './ganeti/nouns.ts';
 import { expectCommand } from './runtime/asked-command.ts';
 import { adviceOfCode, CliError, errorText, exit_status, exitOfCode } from './runtime/exit-status.ts';
 import { help_layout } from './runtime/help.ts';
-import type { Action, Register, Wrap } from './runtime/register.ts';
+import type { Action, Group, Register, Wrap } from './runtime/register.ts';
 import { type GlobalOptions, Session } from './runtime/session.ts';
 import { escaping, type Terminal } from './runtime/terminal.ts';
-
-export interface Group {
-  readonly name: string;
-  readonly summary: string;
-  readonly load: () => Promise<Register>;
-}
 
 /** Every first word, with how to load its commands. */
 export const groups: readonly Group[] = [
@@ -150,7 +145,7 @@ export const groups: readonly Group[] = [
   {
     name: 'completion',
     summary: 'shell completion: bash, zsh or fish',
-    load: async () => (await import('./completion/completion.ts')).register,
+    load: async () => (await import('./completion/completion.ts')).registerWith(allPrograms),
   },
   { name: '__complete', summary: '', load: async () => (await import('./completion/complete.ts')).register },
 ];
@@ -209,6 +204,20 @@ export async function registerGroups(
       program.command(group.name, { hidden: group.name.startsWith('__') }).description(group.summary);
     }
   }
+}
+
+/** `skein` and then the `gnt-*` programs, with all of their commands, none of which does anything. */
+export async function allPrograms(terminal: Terminal): Promise<readonly Command[]> {
+  const wrap: Wrap = () => async () => undefined;
+  const skein = createProgram(terminal);
+  await registerGroups(skein, wrap, 'all');
+  const { ganetiProgram } = await import('./ganeti/program.ts');
+  const programs = [skein];
+  for (const noun of ganeti_nouns)
+    programs.push(
+      await ganetiProgram(`gnt-${noun}`, { program: createProgram(terminal), groups, wrap, asked: null }),
+    );
+  return programs;
 }
 
 /** With these, a command line without a command is a question. */

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { randomFrom } from '../src/placement/model/random.ts';
+import { allPrograms } from './command-line.ts';
 import { commandTree } from './completion/command-tree.ts';
 import { exit_status } from './runtime/exit-status.ts';
 import { runCli, startFakeAgent } from './testing/fake-agent.ts';
@@ -89,7 +90,7 @@ test('any command line ends, in words', { timeout: 170_000 }, async (t) => {
     rmSync(cwd, { recursive: true });
   });
   const terminal = { out: () => undefined, err: () => undefined, columns: 80 };
-  const tree = (await commandTree(terminal as never)).filter(
+  const tree = commandTree(await allPrograms(terminal as never)).filter(
     ({ path, subcommands }) => path !== '' && subcommands.length === 0 && !not_for_agents.test(path),
   );
   const statuses = new Map<number, number>();

@@ -1,9 +1,5 @@
 /** The tree of commands as plain data, read from commander: what completion is made from. */
 import type { Command } from 'commander';
-import { createProgram, groups, registerGroups } from '../command-line.ts';
-import { ganeti_nouns, ganetiProgram } from '../ganeti/program.ts';
-import type { Wrap } from '../runtime/register.ts';
-import type { Terminal } from '../runtime/terminal.ts';
 
 export interface CommandWords {
   /** `instance list`; '' for the program. */
@@ -67,14 +63,6 @@ function describe(command: Command, path: string): CommandWords[] {
 }
 
 /** Every command of the program, aliases as commands of their own; and those of Ganeti's programs, `gnt-instance list`. */
-export async function commandTree(terminal: Terminal): Promise<readonly CommandWords[]> {
-  const program = createProgram(terminal);
-  const inert: Wrap = () => async () => undefined;
-  await registerGroups(program, inert, 'all');
-  const tree = describe(program, '');
-  for (const noun of ganeti_nouns) {
-    const called = { program: createProgram(terminal), groups, wrap: inert, asked: null };
-    tree.push(...describe(await ganetiProgram(`gnt-${noun}`, called), `gnt-${noun}`));
-  }
-  return tree;
+export function commandTree(programs: readonly Command[]): readonly CommandWords[] {
+  return programs.flatMap((program) => describe(program, program.name() === 'skein' ? '' : program.name()));
 }

@@ -3,9 +3,11 @@
  * of instances, nodes and so on are asked for when they are needed.
  */
 
-import { ganeti_nouns } from '../ganeti/program.ts';
+import type { Command } from 'commander';
+import { ganeti_nouns } from '../ganeti/nouns.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
+import type { Terminal } from '../runtime/terminal.ts';
 import { type CommandWords, commandTree } from './command-tree.ts';
 
 /** Whose words are completed. */
@@ -162,18 +164,21 @@ ${program_names.map((name) => `complete -c ${name} -f -a '(__skein_complete)'`).
 `;
 }
 
-export const register: Register = (program, wrap) => {
-  program
-    .command('completion')
-    .description('shell completion: bash, zsh or fish')
-    .argument('<shell>', 'bash: source <(skein completion bash); fish: skein completion fish | source')
-    .action(
-      wrap(async (session, shell: string) => {
-        const tree = await commandTree(session.terminal);
-        if (shell === 'bash') session.terminal.out(bashScript(tree));
-        else if (shell === 'zsh') session.terminal.out(zshScript(tree));
-        else if (shell === 'fish') session.terminal.out(fishScript(tree));
-        else throw usageError(`shell "${shell}" is not known`, 'skein completion bash, zsh or fish');
-      }),
-    );
-};
+/** @param allPrograms is passed in because its programs include this command */
+export const registerWith =
+  (allPrograms: (terminal: Terminal) => Promise<readonly Command[]>): Register =>
+  (program, wrap) => {
+    program
+      .command('completion')
+      .description('shell completion: bash, zsh or fish')
+      .argument('<shell>', 'bash: source <(skein completion bash); fish: skein completion fish | source')
+      .action(
+        wrap(async (session, shell: string) => {
+          const tree = commandTree(await allPrograms(session.terminal));
+          if (shell === 'bash') session.terminal.out(bashScript(tree));
+          else if (shell === 'zsh') session.terminal.out(zshScript(tree));
+          else if (shell === 'fish') session.terminal.out(fishScript(tree));
+          else throw usageError(`shell "${shell}" is not known`, 'skein completion bash, zsh or fish');
+        }),
+      );
+  };

@@ -10,9 +10,9 @@ import { speakGaneti } from './info.ts';
 import { lookUpAddresses } from './init.ts';
 import { missing } from './missing.ts';
 import { addNodeCommands } from './node.ts';
+import type { GanetiNoun } from './nouns.ts';
 import { addGanetiOptions } from './options.ts';
 import { addOsCommands, addStorageCommands } from './os.ts';
-import type { GanetiNoun } from './program.ts';
 
 const additions: Partial<Record<GanetiNoun, (noun: Command, wrap: Wrap) => void>> = {
   cluster: addClusterCommands,

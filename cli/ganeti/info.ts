@@ -6,8 +6,8 @@ import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 import { describeCluster, described } from './describe.ts';
 import { layoutLines } from './layout.ts';
+import type { GanetiNoun } from './nouns.ts';
 import { networkLines, osLines } from './plain-info.ts';
-import type { GanetiNoun } from './program.ts';
 
 async function clusterInfo(session: Session): Promise<void> {
   const info = await session.call('cluster.info', {});

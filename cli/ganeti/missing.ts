@@ -1,5 +1,5 @@
 /** Commands of Ganeti that are not there (yet), and why: they are known by name, and fail with the reason. */
-import type { GanetiNoun } from './program.ts';
+import type { GanetiNoun } from './nouns.ts';
 
 type Reasons = Readonly<Record<string, readonly [why: string, next: string]>>;
 

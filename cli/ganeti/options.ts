@@ -13,7 +13,7 @@ import {
 } from '../options/key-values.ts';
 import { diskParams, parseBackendParams } from '../options/param-types.ts';
 import { CliError } from '../runtime/exit-status.ts';
-import type { GanetiNoun } from './program.ts';
+import type { GanetiNoun } from './nouns.ts';
 
 /** What an option does: sets a parameter; nothing, since it holds anyway; or nothing can be done for it. */
 type Effect =

@@ -5,7 +5,8 @@ import { createProgram, groups } from '../command-line.ts';
 import { processTerminal } from '../runtime/terminal.ts';
 import { type FakeAgent, FakeError, runCli, startFakeAgent } from '../testing/fake-agent.ts';
 import { resetFakeCluster, serveRows } from '../testing/fake-rows.ts';
-import { ganeti_nouns, ganetiProgram } from './program.ts';
+import { ganeti_nouns } from './nouns.ts';
+import { ganetiProgram } from './program.ts';
 
 let agent: FakeAgent;
 before(async () => {

@@ -4,28 +4,12 @@
  */
 import { type Command, Option } from 'commander';
 import { ganeti_version } from '../../src/node/api/api-types.ts';
-import type { Group } from '../command-line.ts';
 import { expectCommand } from '../runtime/asked-command.ts';
 import { usageError } from '../runtime/exit-status.ts';
-import type { Wrap } from '../runtime/register.ts';
+import type { Group, Wrap } from '../runtime/register.ts';
+import { ganeti_nouns } from './nouns.ts';
 
 export { expandOptionPrefixes } from './option-prefixes.ts';
-
-/** What is behind `gnt-`. */
-export const ganeti_nouns = [
-  'backup',
-  'cluster',
-  'debug',
-  'filter',
-  'group',
-  'instance',
-  'job',
-  'network',
-  'node',
-  'os',
-  'storage',
-] as const;
-export type GanetiNoun = (typeof ganeti_nouns)[number];
 
 interface Called {
   /** Without commands yet. */

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Command } from 'commander';
 import { createProgram, groups, registerGroups } from '../command-line.ts';
-import { ganeti_nouns, ganetiProgram } from '../ganeti/program.ts';
+import { ganeti_nouns } from '../ganeti/nouns.ts';
+import { ganetiProgram } from '../ganeti/program.ts';
 import type { Wrap } from './register.ts';
 import { processTerminal } from './terminal.ts';
 

@@ -10,3 +10,10 @@ export type Wrap = <A extends readonly unknown[]>(action: Action<A>) => (...args
  * then leave out the others, since every command pays for what is registered. null: all are wanted.
  */
 export type Register = (program: Command, wrap: Wrap, asked: string | null) => void;
+
+/** A first word of the command line. Its commands are loaded only when it is typed. */
+export interface Group {
+  readonly name: string;
+  readonly summary: string;
+  readonly load: () => Promise<Register>;
+}

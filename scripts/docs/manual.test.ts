@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { allPrograms } from '../../cli/command-line.ts';
 import { commandTree } from '../../cli/completion/command-tree.ts';
 import { shellWords } from '../../cli/runtime/examples.ts';
 import { processTerminal } from '../../cli/runtime/terminal.ts';
@@ -99,7 +100,7 @@ test('every skein command and option in the manual exists', async () => {
 });
 
 test('every gnt-* command in the manual exists', async () => {
-  const known = (await commandTree(processTerminal())).map(({ path }) => path);
+  const known = commandTree(await allPrograms(processTerminal())).map(({ path }) => path);
   const wrong = pages.flatMap((page) =>
     commandsOf(page)
       .filter(([program, name]) => program !== 'skein' && /^[a-z-]+$/.test(name!) && !name!.startsWith('-'))
