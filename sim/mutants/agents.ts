@@ -10,12 +10,12 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'source-cut-off-while-it-stands',
     edits: [
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'if (!stands) await limited(deps.hold(',
         replace: 'if (!may_stop) await limited(deps.hold(',
       },
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'if (stands) await limited(deps.setPaused(',
         replace: 'if (may_stop) await limited(deps.setPaused(',
       },
@@ -173,12 +173,12 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'agent-restarts-while-the-switch-commits',
     edits: [
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: '    if (isMigrating(guest)) return;\n',
         replace: '',
       },
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: ' || !ours(guest) || isMigrating(guest)',
         replace: ' || !ours(guest)',
       },
@@ -218,7 +218,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'postcopy',
     edits: [
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: '!isAwaited(guest) && !isNeeded(guest)',
         replace: '!isAwaited(guest)',
       },
@@ -297,17 +297,17 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'agent-restarts-while-the-switch-commits',
     edits: [
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'if (!ours(guest)) return end(one,',
         replace: 'if (guest.epoch < 0) return end(one,',
       },
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'if (deps.mayStart() !== null || !ours(guest) || isMigrating(guest)) {',
         replace: 'if (deps.mayStart() !== null || isMigrating(guest)) {',
       },
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'found.filter(({ guest }) => !ours(guest) && !isAwaited(guest) && !isNeeded(guest)),',
         replace: 'found.filter(({ guest }) => guest.epoch < 0),',
       },
@@ -319,9 +319,9 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/ops/engine/engine.ts',
-        find: 'mine.running.set(job.id, runner);',
-        replace: 'mine.running.set(job.id, runner);\n    mine.locks.release(job.id);',
+        file: 'src/ops/engine/running-jobs.ts',
+        find: 'runners.set(job.id, runner);',
+        replace: 'runners.set(job.id, runner);\n    locks.release(job.id);',
       },
     ],
   },
@@ -343,10 +343,10 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/ops/engine/op-context.ts',
-        find: "if (found && found.status !== 'open') return outcome<V>(found, options);",
+        file: 'src/ops/engine/node-step.ts',
+        find: "if (found && found.status !== 'open') return outcome<V>(ports.state, found, options);",
         replace:
-          "if (found && found.status !== 'open' && found.status !== 'done') return outcome<V>(found, options);",
+          "if (found && found.status !== 'open' && found.status !== 'done') return outcome<V>(ports.state, found, options);",
       },
     ],
   },

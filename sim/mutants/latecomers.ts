@@ -81,12 +81,12 @@ export const latecomer_mutants: readonly Mutant[] = [
     scenario: 'late-resume',
     edits: [
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'deps.setPaused(guest.name, false)',
         replace: 'deps.setPaused(guest.name, true)',
       },
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'deps.mayStart() !== null || !ours(guest) || isMigrating(guest)',
         replace: '!ours(guest) || isMigrating(guest)',
       },

@@ -10,7 +10,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-primary-cut-off',
     edits: [
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'if (!ours(guest)) return end(one,',
         replace: 'if (!isMirrored(guest) && !ours(guest)) return end(one,',
       },
@@ -225,7 +225,7 @@ export const mirror_mutants: readonly Mutant[] = [
     scenario: 'mirror-target-agent-killed-migrating',
     edits: [
       {
-        file: 'src/node/lease/guard.ts',
+        file: 'src/node/lease/guest-fencer.ts',
         find: 'jobs !== null && !writesAllCopies(state, instance, jobs)',
         replace: 'jobs !== null && !writesAllCopies(state, instance, jobs) && deps.boot < 0',
       },

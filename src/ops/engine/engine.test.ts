@@ -5,7 +5,8 @@ import { opcodes } from '../opcodes/registry.ts';
 import { createFakeWorld, leftovers, node_uuid } from '../testing/fake-world.ts';
 import { ended, lead, settle } from '../testing/harness.ts';
 import { NodeCallError } from '../types.ts';
-import { createJobEngine, repair_slots } from './engine.ts';
+import { createJobEngine } from './engine.ts';
+import { repair_slots } from './scheduler.ts';
 
 const create: OpInput = {
   OP_ID: 'OP_INSTANCE_CREATE',

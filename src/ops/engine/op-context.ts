@@ -8,44 +8,17 @@
  * nothing of this op is to be undone.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Step } from '../../config/model.ts';
 import type { Foretold } from '../hooks/hook-spec.ts';
-import type { NodeVerbs, VerbName } from '../node-verbs.ts';
-import {
-  NodeCallError,
-  type OpContext,
-  OpError,
-  type Progress,
-  type StepKey,
-  type StepOptions,
-} from '../types.ts';
-import { argsHash, toPlain } from './args-hash.ts';
-import { CommandRefused, EngineStopped, OpCanceled, opErrorOfRefusal, ReplayMismatch } from './op-result.ts';
+import type { OpContext, Progress } from '../types.ts';
+import { toPlain } from './args-hash.ts';
+import { runNodeStep } from './node-step.ts';
+import { EngineStopped } from './op-result.ts';
 import { consensusOutcome, messageOf, type Session } from './session.ts';
-import { stepWait, tellWait } from './waiting.ts';
-
-/** A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in all. */
-const refused_retries = 6;
-
-/** Verbs that a cancellation interrupts. The others are short, and end by themselves before the op is undone. */
-const abortable: ReadonlySet<string> = new Set<VerbName>([
-  'disk.make',
-  'disk.copy',
-  'backup.write',
-  'backup.restore',
-  'transfer.send',
-  'transfer.receive',
-  'os.image',
-  'os.create',
-  'helper.run',
-  'instance.send',
-  'instance.unplug',
-  'node.hooks',
-  'test.delay',
-]);
+import { createStepJournal, refusable, type StepJournal } from './step-journal.ts';
+import { tellWait } from './waiting.ts';
 
 /** What {@link OpContext} needs beyond the shared contract. */
 export interface RunContext extends OpContext {
@@ -78,8 +51,6 @@ export interface RunContext extends OpContext {
   readonly ports: OpContext['ports'];
 }
 
-export type StepBegin = Omit<Step, 'status' | 'result'>;
-
 export interface OpRun {
   readonly context: RunContext;
   /** Everything recorded so far, by step number. */
@@ -95,192 +66,13 @@ export interface OpRun {
   replayedAll(): boolean;
 }
 
-interface FailedResult {
-  readonly error: string;
-}
-
 export function createOpRun(session: Session, job: number, op: number, recorded: readonly Step[]): OpRun {
   const { ports } = session;
-  const records = new Map(recorded.map((step) => [step.step, step]));
-  const resumed = records.size;
+  const journal = createStepJournal(session, job, op, recorded);
+  const { begin, record, checkCanceled } = journal;
   /** Lines of an earlier leader: each is told once. */
   const told = [...(ports.state.get('jobs', jobKey(job))?.ops[op]?.log ?? [])];
-  const cancellation = new AbortController();
   const under_way = new Set<Promise<boolean>>();
-  let next_step = 0;
-  let no_return = [...records.values()].some((step) => step.undo?.verb === 'keep');
-
-  const checkCanceled = (): void => {
-    if (!session.live) throw new EngineStopped();
-    if (cancellation.signal.aborted && !no_return) throw new OpCanceled();
-  };
-
-  function begin(name: string, node: string, verb: string, args: unknown, undo: Step['undo']): StepBegin {
-    const step = next_step++;
-    return {
-      job,
-      op,
-      step,
-      name,
-      node,
-      verb,
-      args: toPlain(args),
-      args_hash: argsHash(verb, node, toPlain(args)),
-      undo: no_return ? { verb: 'keep', args: null } : toPlain(undo),
-    }; // prettier-ignore
-  }
-
-  /** The recorded step of this number, proven to be the one that is asked for now. */
-  function recall(asked: StepBegin): Step | undefined {
-    const found = records.get(asked.step);
-    if (!found) return undefined;
-    if (found.name !== asked.name || found.verb !== asked.verb || found.args_hash !== asked.args_hash) {
-      throw new ReplayMismatch(
-        `replay of job ${job} op ${op} step ${asked.step} asks for ${asked.verb} "${asked.name}" (${asked.args_hash}), ` +
-          `but the log has ${found.verb} "${found.name}" (${found.args_hash})`,
-      );
-    }
-    return found;
-  }
-
-  async function end(
-    step: StepBegin,
-    whole: boolean,
-    status: Exclude<Step['status'], 'open'>,
-    result: unknown,
-    commands: readonly Command[],
-  ): Promise<unknown> {
-    const applied = await session.propose({
-      type: 'step-end',
-      time: ports.wall_s(),
-      job,
-      op,
-      step: step.step,
-      begin: whole ? step : null,
-      status,
-      result,
-      commands,
-    }); // prettier-ignore
-    records.set(step.step, { ...step, status, result });
-    return applied.value;
-  }
-
-  async function call(step: StepBegin, index: number, verb: VerbName): Promise<unknown> {
-    const key: StepKey = { job, op, step: step.step, undo: false };
-    const signal =
-      abortable.has(verb) && !no_return
-        ? AbortSignal.any([session.signal, cancellation.signal])
-        : session.signal;
-    const notify = (progress: Progress) => session.progress({ job, op, step: step.name, progress });
-    const wait = stepWait(step.name, nodeName(ports.state, step.node), verb, step.args);
-    for (let attempt = 0; ; attempt++) {
-      const hush = tellWait(ports, wait, notify);
-      // What the node tells of its work says more.
-      const relay = (progress: Progress) => {
-        hush();
-        notify(progress);
-      };
-      try {
-        return await session.wait(ports.call(step.node, key, index, verb, step.args, relay, signal));
-      } catch (error) {
-        const again = error instanceof NodeCallError && error.code === 'refused' && attempt < refused_retries;
-        if (!again) throw error;
-        await session.pause(250 * 2 ** attempt, signal === session.signal ? undefined : cancellation.signal);
-      } finally {
-        hush();
-      }
-    }
-  }
-
-  async function act<V extends VerbName>(
-    asked: StepBegin,
-    verb: V,
-    options: StepOptions<V>,
-  ): Promise<NodeVerbs[V]['result']> {
-    const found = recall(asked);
-    if (found && found.status !== 'open') return outcome<V>(found, options);
-    let index = ports.state.index;
-    if (!found) {
-      checkCanceled();
-      index = (await refusable(session.propose({ type: 'step-begin', time: ports.wall_s(), step: asked })))
-        .index;
-      records.set(asked.step, { ...asked, status: 'open', result: null });
-    }
-    let result: NodeVerbs[V]['result'];
-    try {
-      result = toPlain((await call(asked, index, verb)) as NodeVerbs[V]['result']);
-    } catch (error) {
-      if (error instanceof EngineStopped) throw error;
-      const lost = error instanceof NodeCallError && error.code === 'node-lost';
-      const failed: FailedResult = { error: messageOf(error) };
-      // In the same turn as the evidence: with a lease from before this entry the node would go on with the step.
-      const release = lost ? session.barLease(asked.node) : undefined;
-      await end(asked, false, lost ? 'node-lost' : 'failed', failed, []).finally(release);
-      if (error instanceof NodeCallError && error.code === 'canceled') checkCanceled();
-      return outcome<V>(records.get(asked.step)!, options);
-    }
-    try {
-      await end(asked, false, 'done', result, options.commit?.(result) ?? []);
-    } catch (error) {
-      if (error instanceof EngineStopped) throw error;
-      const failed: FailedResult = { error: messageOf(error) };
-      await end(asked, false, 'failed', failed, []);
-      throw error instanceof CommandRefused ? opErrorOfRefusal(error) : error;
-    }
-    return result;
-  }
-
-  function outcome<V extends VerbName>(step: Step, options: StepOptions<V>): NodeVerbs[V]['result'] {
-    switch (step.status) {
-      case 'done':
-        return step.result as NodeVerbs[V]['result'];
-      case 'node-lost':
-        if (options.tolerate_lost) return null as NodeVerbs[V]['result'];
-        throw new OpError(
-          'OpExecError',
-          `${step.name}: ${nodeName(ports.state, step.node)} was lost: ${failureText(step)}`,
-          'environment_error',
-        );
-      case 'failed':
-        throw new OpError(
-          'OpExecError',
-          `${step.name} failed on ${nodeName(ports.state, step.node)}: ${failureText(step)}`,
-          'environment_error',
-        );
-      case 'open':
-      case 'undone':
-        throw new ReplayMismatch(
-          `job ${job} op ${op} step ${step.step} "${step.name}" is ${step.status} where it must have ended`,
-        );
-      default:
-        return step.status satisfies never;
-    }
-  }
-
-  /** A step that begins and ends in one entry. `make` null: nothing to do now, its number is given back. */
-  async function record(
-    asked: StepBegin,
-    make: () => Promise<{ result: unknown; commands: readonly Command[] } | null>,
-  ): Promise<{ fresh: boolean; result: unknown; value: unknown } | null> {
-    const found = recall(asked);
-    if (found) {
-      if (found.status !== 'done')
-        throw new ReplayMismatch(
-          `job ${job} op ${op} step ${asked.step} "${asked.name}" is ${found.status} where it must be done`,
-        );
-      return { fresh: false, result: found.result, value: found.result };
-    }
-    checkCanceled();
-    const made = await make();
-    if (!made) {
-      if (next_step !== asked.step + 1)
-        throw new ReplayMismatch(`step "${asked.name}" was given up while others were asked for`);
-      next_step = asked.step;
-      return null;
-    }
-    const value = await refusable(end(asked, true, 'done', made.result, made.commands));
-    return { fresh: true, result: made.result, value };
-  }
 
   function track<T>(work: Promise<T>): Promise<T> {
     const settled: Promise<boolean> = work.then(
@@ -310,7 +102,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       ([, , had_kind, had_text]) => had_kind === kind && isDeepStrictEqual(had_text, text),
     );
     if (had >= 0) told.splice(had, 1);
-    if (had >= 0 || records.has(next_step)) return;
+    if (had >= 0 || journal.upcoming()) return;
     await refusable(session.propose({ type: 'op-log', time: ports.wall_s(), job, op, kind, text }));
   }
 
@@ -318,23 +110,10 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
     job,
     op,
     state: ports.state,
-    ports: {
-      placement: {
-        choose: (ask, choiceOf) => session.wait(ports.placement.choose(ask, choiceOf)),
-        forget: (id) => ports.placement.forget(id),
-        report: (ask) => session.wait(ports.placement.report(ask)),
-      },
-      query: (question) => session.wait(ports.query(question)),
-      live: (node) => ports.live(node),
-      evidence: (node, instance) => ports.evidence(node, instance),
-      barLease: (node) => session.barLease(node),
-      removeMember: (member) => session.wait(ports.removeMember(member)),
-      voters: () => ports.voters(),
-      leader: () => ports.leader(),
-    },
+    ports: sessionPorts(session),
     step: (name, node, verb, args, options = {}) => {
       const asked = begin(name, node, verb, args, options.undo ?? null);
-      return track(act(asked, verb, options));
+      return track(runNodeStep(session, journal, asked, verb, options));
     },
     commit: (name, commands, undo) => {
       const data = undo && undo.length > 0 ? { verb: 'commit', args: { commands: undo } } : null;
@@ -351,9 +130,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       return track(work.then((done) => done && valuesOf(done.value, 0)));
     },
     learn: (name, fn) => track(learn(name, fn)),
-    pointOfNoReturn: () => {
-      no_return = true;
-    },
+    pointOfNoReturn: journal.pointOfNoReturn,
     time: () => context.learn('time', () => ports.wall_s()),
     uuid: (name) => context.learn(name, () => ports.uuid()),
     log: (text, kind = 'message') => tell(kind, text),
@@ -363,11 +140,65 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
       const until = await context.learn(name, () => ports.wall_s() + ms / 1000);
       // Never longer than asked for, whatever became of the wall clock between two leaders.
       const rest_ms = Math.min(ms, Math.max(0, (until - ports.wall_s()) * 1000));
-      if (rest_ms > 0 && !records.has(next_step)) await context.pause(rest_ms);
+      if (rest_ms > 0 && !journal.upcoming()) await context.pause(rest_ms);
     },
+    ...cancelableWaits(session, journal, job, op),
+    now_ms: () => ports.now_ms(),
+    foretell: () => undefined,
+    promised: session.promised,
+    answerIfDry: () => undefined,
+    wall: () => ports.wall_s(),
+    draw: { uuid: () => ports.uuid(), random: () => ports.random() },
+    checkCanceled,
+  };
+
+  return {
+    context,
+    records: journal.records,
+    get past_no_return() {
+      return journal.past_no_return;
+    },
+    cancel: journal.cancel,
+    settle: async () => {
+      while (under_way.size > 0) await Promise.all([...under_way]);
+    },
+    upcoming: () => journal.upcoming()?.name ?? null,
+    replayedAll: journal.replayedAll,
+  };
+}
+
+/** The ports as an opcode gets them: every wait ends with the session. */
+function sessionPorts(session: Session): OpContext['ports'] {
+  const { ports } = session;
+  return {
+    placement: {
+      choose: (ask, choiceOf) => session.wait(ports.placement.choose(ask, choiceOf)),
+      forget: (id) => ports.placement.forget(id),
+      report: (ask) => session.wait(ports.placement.report(ask)),
+    },
+    query: (question) => session.wait(ports.query(question)),
+    live: (node) => ports.live(node),
+    evidence: (node, instance) => ports.evidence(node, instance),
+    barLease: (node) => session.barLease(node),
+    removeMember: (member) => session.wait(ports.removeMember(member)),
+    voters: () => ports.voters(),
+    leader: () => ports.leader(),
+  };
+}
+
+/** Waits that are not recorded, and that a cancellation ends. */
+function cancelableWaits(
+  session: Session,
+  journal: StepJournal,
+  job: number,
+  op: number,
+): Pick<RunContext, 'pause' | 'until'> {
+  const { ports } = session;
+  const { checkCanceled } = journal;
+  return {
     pause: async (delay_ms) => {
       checkCanceled();
-      await session.pause(delay_ms, no_return ? undefined : cancellation.signal);
+      await session.pause(delay_ms, journal.past_no_return ? undefined : journal.canceled);
       checkCanceled();
     },
     until: async (holds, timeout_ms = Number.POSITIVE_INFINITY, what) => {
@@ -384,36 +215,7 @@ export function createOpRun(session: Session, job: number, op: number, recorded:
         hush?.();
       }
     },
-    now_ms: () => ports.now_ms(),
-    foretell: () => undefined,
-    promised: session.promised,
-    answerIfDry: () => undefined,
-    wall: () => ports.wall_s(),
-    draw: { uuid: () => ports.uuid(), random: () => ports.random() },
-    checkCanceled,
   };
-
-  return {
-    context,
-    records,
-    get past_no_return() {
-      return no_return;
-    },
-    cancel: () => cancellation.abort(),
-    settle: async () => {
-      while (under_way.size > 0) await Promise.all([...under_way]);
-    },
-    upcoming: () => records.get(next_step)?.name ?? null,
-    replayedAll: () => next_step >= resumed,
-  };
-}
-
-async function refusable<T>(work: Promise<T>): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    throw error instanceof CommandRefused ? opErrorOfRefusal(error) : error;
-  }
 }
 
 /** Commands as a replay compares them: their time is the proposer's and differs. */
@@ -423,17 +225,4 @@ function timeless(command: Command): unknown {
 
 function valuesOf(value: unknown, count: number): readonly unknown[] {
   return Array.isArray(value) ? value : Array.from({ length: count }, () => null);
-}
-
-function failureText(step: Step): string {
-  const { result } = step;
-  return typeof result === 'object' && result !== null && 'error' in result
-    ? String(result.error)
-    : String(result);
-}
-
-/** A node as people call it. */
-export function nodeName(state: StateView, uuid: string): string {
-  const name = state.get('nodes', uuid)?.name;
-  return name ? `node ${name}` : `a node that is no longer a member (${uuid})`;
 }

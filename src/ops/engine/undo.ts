@@ -11,7 +11,7 @@ import type { Step } from '../../config/model.ts';
 import type { VerbName } from '../node-verbs.ts';
 import { canUndoElsewhere, removeElsewhere } from '../opcodes/disk/remove-elsewhere.ts';
 import { argsHash, toPlain } from './args-hash.ts';
-import { nodeName } from './op-context.ts';
+import { nodeName } from './node-step.ts';
 import { CommandRefused, type Failure } from './op-result.ts';
 import type { Session } from './session.ts';
 import { callUndo } from './undo-call.ts';

@@ -17,7 +17,7 @@ import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { cluster_key } from '../../../config/keys.ts';
 import type { Node, Step } from '../../../config/model.ts';
 import { argsHash, toPlain } from '../../engine/args-hash.ts';
-import { nodeName } from '../../engine/op-context.ts';
+import { nodeName } from '../../engine/node-step.ts';
 import { CommandRefused } from '../../engine/op-result.ts';
 import type { Session } from '../../engine/session.ts';
 import { callUndo } from '../../engine/undo-call.ts';

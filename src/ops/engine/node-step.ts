@@ -1,0 +1,153 @@
+import type { StateView } from '../../config/api.ts';
+import type { Step } from '../../config/model.ts';
+import type { NodeVerbs, VerbName } from '../node-verbs.ts';
+import { NodeCallError, OpError, type Progress, type StepKey, type StepOptions } from '../types.ts';
+import { toPlain } from './args-hash.ts';
+import { CommandRefused, EngineStopped, opErrorOfRefusal, ReplayMismatch } from './op-result.ts';
+import { messageOf, type Session } from './session.ts';
+import { refusable, type StepBegin, type StepJournal } from './step-journal.ts';
+import { stepWait, tellWait } from './waiting.ts';
+
+/** A call that a node refuses (no lease yet, another term) is repeated this often: 250 ms doubling, 16 s in all. */
+const refused_retries = 6;
+
+/** Verbs that a cancellation interrupts. The others are short, and end by themselves before the op is undone. */
+const abortable: ReadonlySet<string> = new Set<VerbName>([
+  'disk.make',
+  'disk.copy',
+  'backup.write',
+  'backup.restore',
+  'transfer.send',
+  'transfer.receive',
+  'os.image',
+  'os.create',
+  'helper.run',
+  'instance.send',
+  'instance.unplug',
+  'node.hooks',
+  'test.delay',
+]);
+
+interface FailedResult {
+  readonly error: string;
+}
+
+async function call(
+  session: Session,
+  journal: StepJournal,
+  step: StepBegin,
+  index: number,
+  verb: VerbName,
+): Promise<unknown> {
+  const { ports } = session;
+  const { job, op } = step;
+  const key: StepKey = { job, op, step: step.step, undo: false };
+  const signal =
+    abortable.has(verb) && !journal.past_no_return
+      ? AbortSignal.any([session.signal, journal.canceled])
+      : session.signal;
+  const notify = (progress: Progress) => session.progress({ job, op, step: step.name, progress });
+  const wait = stepWait(step.name, nodeName(ports.state, step.node), verb, step.args);
+  for (let attempt = 0; ; attempt++) {
+    const hush = tellWait(ports, wait, notify);
+    // What the node tells of its work says more.
+    const relay = (progress: Progress) => {
+      hush();
+      notify(progress);
+    };
+    try {
+      return await session.wait(ports.call(step.node, key, index, verb, step.args, relay, signal));
+    } catch (error) {
+      const again = error instanceof NodeCallError && error.code === 'refused' && attempt < refused_retries;
+      if (!again) throw error;
+      await session.pause(250 * 2 ** attempt, signal === session.signal ? undefined : journal.canceled);
+    } finally {
+      hush();
+    }
+  }
+}
+
+export async function runNodeStep<V extends VerbName>(
+  session: Session,
+  journal: StepJournal,
+  asked: StepBegin,
+  verb: V,
+  options: StepOptions<V>,
+): Promise<NodeVerbs[V]['result']> {
+  const { ports } = session;
+  const found = journal.recall(asked);
+  if (found && found.status !== 'open') return outcome<V>(ports.state, found, options);
+  let index = ports.state.index;
+  if (!found) {
+    journal.checkCanceled();
+    index = (await refusable(session.propose({ type: 'step-begin', time: ports.wall_s(), step: asked })))
+      .index;
+    journal.opened(asked);
+  }
+  let result: NodeVerbs[V]['result'];
+  try {
+    result = toPlain((await call(session, journal, asked, index, verb)) as NodeVerbs[V]['result']);
+  } catch (error) {
+    if (error instanceof EngineStopped) throw error;
+    const lost = error instanceof NodeCallError && error.code === 'node-lost';
+    const failed: FailedResult = { error: messageOf(error) };
+    // In the same turn as the evidence: with a lease from before this entry the node would go on with the step.
+    const release = lost ? session.barLease(asked.node) : undefined;
+    await journal.end(asked, false, lost ? 'node-lost' : 'failed', failed, []).finally(release);
+    if (error instanceof NodeCallError && error.code === 'canceled') journal.checkCanceled();
+    return outcome<V>(ports.state, journal.records.get(asked.step)!, options);
+  }
+  try {
+    await journal.end(asked, false, 'done', result, options.commit?.(result) ?? []);
+  } catch (error) {
+    if (error instanceof EngineStopped) throw error;
+    const failed: FailedResult = { error: messageOf(error) };
+    await journal.end(asked, false, 'failed', failed, []);
+    throw error instanceof CommandRefused ? opErrorOfRefusal(error) : error;
+  }
+  return result;
+}
+
+function outcome<V extends VerbName>(
+  state: StateView,
+  step: Step,
+  options: StepOptions<V>,
+): NodeVerbs[V]['result'] {
+  switch (step.status) {
+    case 'done':
+      return step.result as NodeVerbs[V]['result'];
+    case 'node-lost':
+      if (options.tolerate_lost) return null as NodeVerbs[V]['result'];
+      throw new OpError(
+        'OpExecError',
+        `${step.name}: ${nodeName(state, step.node)} was lost: ${failureText(step)}`,
+        'environment_error',
+      );
+    case 'failed':
+      throw new OpError(
+        'OpExecError',
+        `${step.name} failed on ${nodeName(state, step.node)}: ${failureText(step)}`,
+        'environment_error',
+      );
+    case 'open':
+    case 'undone':
+      throw new ReplayMismatch(
+        `job ${step.job} op ${step.op} step ${step.step} "${step.name}" is ${step.status} where it must have ended`,
+      );
+    default:
+      return step.status satisfies never;
+  }
+}
+
+function failureText(step: Step): string {
+  const { result } = step;
+  return typeof result === 'object' && result !== null && 'error' in result
+    ? String(result.error)
+    : String(result);
+}
+
+/** A node as people call it. */
+export function nodeName(state: StateView, uuid: string): string {
+  const name = state.get('nodes', uuid)?.name;
+  return name ? `node ${name}` : `a node that is no longer a member (${uuid})`;
+}

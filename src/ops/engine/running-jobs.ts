@@ -1,0 +1,105 @@
+import { jobKey } from '../../config/keys.ts';
+import type { Job, LockRequest } from '../../config/model.ts';
+import type { Opcode, OpError } from '../types.ts';
+import { spareLocks } from './job-gate.ts';
+import { type JobRunner, runJob } from './job-runner.ts';
+import type { LockTable } from './locks.ts';
+import { EngineStopped, failureOf } from './op-result.ts';
+import type { QueueRules } from './queue-rules.ts';
+import { messageOf, type Session } from './session.ts';
+
+/** What the parts of one session's scheduler share. */
+export interface SchedulerParts {
+  readonly session: Session;
+  readonly opcodes: ReadonlyMap<string, Opcode<unknown>>;
+  readonly locks: LockTable;
+  readonly rules: QueueRules;
+}
+
+export interface RunningJobs {
+  readonly runners: ReadonlyMap<number, JobRunner>;
+  /** The last progress message of each job. An entry is removed when its job ends. */
+  readonly doing: Map<number, string>;
+  /** @param reject the job must not run, and ends with this error */
+  run(job: Job, held: readonly LockRequest[], reject: OpError | null): void;
+  /** How many count for `max_running_jobs`. */
+  ordinary(): number;
+  repairs(): number;
+  /** Has jobs give up the locks that they no longer need. */
+  releaseSpareLocks(): void;
+}
+
+/** Submitted by the repair decider. */
+export const isRepair = (job: Job): boolean => job.ops[0]?.input['skein_repair'] === true;
+
+export const waitsForJobs = (opcodes: SchedulerParts['opcodes'], job: Job): boolean =>
+  opcodes.get(job.ops[0]?.input.OP_ID ?? '')?.waits_for_jobs === true;
+
+/** @param onFreed called when a job has ended or given up locks */
+export function createRunningJobs(
+  { session, opcodes, locks, rules }: SchedulerParts,
+  onFreed: () => void,
+): RunningJobs {
+  const { ports } = session;
+  const runners = new Map<number, JobRunner>();
+  const repairs = new Set<number>();
+  /** Jobs that wait for jobs of their own. */
+  const parents = new Set<number>();
+  /** Jobs that were asked for their spare locks. */
+  const unlocked = new Set<number>();
+  const doing = new Map<number, string>();
+
+  function run(job: Job, held: readonly LockRequest[], reject: OpError | null): void {
+    ports.placement.forget(job.id);
+    const runner = runJob(session, opcodes, { job, locks: held, reject });
+    runners.set(job.id, runner);
+    if (isRepair(job)) repairs.add(job.id);
+    else if (waitsForJobs(opcodes, job)) parents.add(job.id);
+    const over = (): void => {
+      runners.delete(job.id);
+      repairs.delete(job.id);
+      parents.delete(job.id);
+      unlocked.delete(job.id);
+      doing.delete(job.id);
+      rules.leave(job.id);
+      locks.release(job.id);
+      onFreed();
+    };
+    runner.ended.then(over, (error: unknown) => {
+      // The session's end is the only thing that a runner rejects with; the next session resumes the job.
+      if (error instanceof EngineStopped) return;
+      ports.log('error', `job ${job.id}: ${JSON.stringify(failureOf(error).result)}`);
+      session.halt(true, `job ${job.id} broke an invariant: ${messageOf(error)}`);
+    });
+  }
+
+  /** The Raft log records it first, or the next leader would hand a job locks that another one holds. */
+  function releaseSpareLocks(): void {
+    for (const id of runners.keys()) {
+      const job = unlocked.has(id) ? undefined : ports.state.get('jobs', jobKey(id));
+      // One that is being refused has no locks, and ops that cannot be read.
+      const spare = job?.locks.length ? spareLocks(opcodes, job, ports.state) : [];
+      if (spare.length === 0) continue;
+      unlocked.add(id);
+      session.propose({ type: 'job-unlock', time: ports.wall_s(), job: id, locks: spare }).then(
+        () => {
+          locks.drop(id, spare);
+          onFreed();
+        },
+        (error: unknown) => {
+          if (!(error instanceof EngineStopped))
+            ports.log('warn', `job ${id} keeps its locks: ${messageOf(error)}`);
+        },
+      );
+    }
+  }
+
+  return {
+    runners,
+    doing,
+    run,
+    ordinary: () => runners.size - repairs.size - parents.size,
+    repairs: () => repairs.size,
+    releaseSpareLocks,
+  };
+}

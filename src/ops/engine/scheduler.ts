@@ -1,0 +1,109 @@
+/** Decides which jobs run during one session. It is rebuilt from the state for each session. */
+import type { StateView } from '../../config/api.ts';
+import { cluster_key, meta_key } from '../../config/keys.ts';
+import { levelHas } from '../../config/levels.ts';
+import type { Opcode } from '../types.ts';
+import { hasStarted, isFinal } from './job-runner.ts';
+import { createLockTable } from './locks.ts';
+import { createQueueRules } from './queue-rules.ts';
+import { createRunningJobs, isRepair, waitsForJobs } from './running-jobs.ts';
+import type { Session } from './session.ts';
+import { createWaitingJobs, type Waiting } from './waiting-jobs.ts';
+
+/** Ganeti's default, where the cluster says nothing. */
+const default_max_running = 20;
+/** Repairs run beside the limit: work that waits for a lost node must not keep that node's guests from being saved. */
+export const repair_slots = 8;
+
+export interface Scheduler {
+  readonly session: Session;
+  /** The last progress message of each running job. */
+  readonly doing: Map<number, string>;
+  /** Takes over the unfinished jobs. Those that had started get their locks back before any other job gets one. */
+  resume(): void;
+  /** Catches up with the state: new jobs, cancellations, freed locks. */
+  update(): void;
+  /** What a job waits for, in words; null if it does not wait. */
+  why(id: number): string | null;
+}
+
+/** A job that waits to have a node alone holds up every job of that node's instances. */
+const wantsNode = ({ place, locks }: Waiting): boolean =>
+  place === 'queue' && locks.some(({ name, exclusive }) => exclusive && name.startsWith('node/'));
+
+/** @param wake asks for an `update` in a later turn */
+export function createScheduler(
+  session: Session,
+  opcodes: ReadonlyMap<string, Opcode<unknown>>,
+  wake: () => void,
+): Scheduler {
+  const { state } = session.ports;
+  const locks = createLockTable();
+  const rules = createQueueRules(state, (job) => isRepair(job) || waitsForJobs(opcodes, job));
+  const running = createRunningJobs({ session, opcodes, locks, rules }, wake);
+  const waiting = createWaitingJobs({ session, opcodes, locks, rules }, running);
+  /** Jobs below this id are known. */
+  let next_job = 1;
+
+  function schedule(): void {
+    waiting.advance();
+    const cluster = state.get('cluster', cluster_key);
+    const limit = cluster?.max_running_jobs ?? default_max_running;
+    const most_repairs = cluster?.ha.max_repairs ?? repair_slots;
+    const apart = (id: number): boolean => waiting.jobs.get(id)!.repair;
+    for (let again = true; again; ) {
+      again = false;
+      for (const id of locks.grant(limit - running.ordinary(), apart, most_repairs - running.repairs()))
+        if (!waiting.start(id)) again = true;
+    }
+    const level = cluster?.feature_level ?? 1;
+    const has_slot = running.ordinary() < limit;
+    if (levelHas(level, 'jobs-wait')) waiting.recordStatus(has_slot);
+    if (levelHas(level, 'job-unlock') && has_slot && waiting.jobs.values().some(wantsNode))
+      running.releaseSpareLocks();
+  }
+
+  return {
+    session,
+    doing: running.doing,
+    resume() {
+      next_job = state.get('meta', meta_key)?.next_job ?? 1;
+      const unfinished = state.list('jobs').filter((job) => !isFinal(job.status));
+      const started = unfinished.filter(hasStarted);
+      rules.renew();
+      for (const job of started) locks.retake(job.id, job.locks);
+      for (const job of started) rules.count(job);
+      for (const job of started) running.run(job, job.locks, null);
+      for (const job of unfinished) if (!hasStarted(job)) waiting.admit(job.id);
+      schedule();
+    },
+    update() {
+      const next = state.get('meta', meta_key)?.next_job ?? 1;
+      for (let id = next_job; id < next; id++) waiting.admit(id);
+      next_job = Math.max(next_job, next);
+      for (const runner of running.runners.values()) runner.wake();
+      session.changed();
+      schedule();
+    },
+    why(id) {
+      const job = waiting.jobs.get(id);
+      if (!job) return null;
+      if (job.place === 'gate') return job.why;
+      const blockers = locks.blockers(id);
+      if (blockers.length === 0)
+        return `waits for one of ${running.runners.size} running jobs to end (max_running_jobs)`;
+      const shown = blockers.slice(0, 5).map(({ job, lock }) => `${lockInWords(state, lock)} (job ${job})`);
+      const more = blockers.length > shown.length ? ` and ${blockers.length - shown.length} more` : '';
+      return `waits for ${shown.join(', ')}${more}`;
+    },
+  };
+}
+
+/** Nodes, groups and networks are locked by their UUIDs; people know their names. */
+function lockInWords(state: StateView, lock: string): string {
+  const [level = '', uuid = ''] = lock.split('/');
+  const table =
+    level === 'node' ? 'nodes' : level === 'group' ? 'groups' : level === 'network' ? 'networks' : null;
+  const name = table && state.get(table, uuid)?.name;
+  return name ? lock.replace(uuid, name) : lock;
+}
