@@ -58,6 +58,8 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/node/api/api-client.ts'),
       all('src/node/host/version.ts'),
       all('src/drivers/host/host-check.ts'),
+      all('src/config/cluster-parameters.ts'),
+      all('src/config/ha-parameters.ts'),
       typesOf('src/config/'),
       disk_templates,
       all('sim/history/'),

@@ -52,13 +52,7 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     ...at,
     changes: z.strictObject({
       ...optional(is.cluster_fields),
-      ...is.cluster_extras,
       ha: maybe(z.strictObject(optional(is.ha_fields))),
-      admission: maybe(is.admission),
-      admission_loss: maybe(is.admissionLoss),
-      balancing: maybe(z.nullable(is.balancing)),
-      rapi_authority: maybe(is.text),
-      secrets_key: maybe(is.text),
     }),
   }),
   'cluster-destroy': z.strictObject({ type: z.literal('cluster-destroy'), ...at }),

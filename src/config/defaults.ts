@@ -2,6 +2,7 @@
  * What parameters are when nobody has set them: the lowest layer of inheritance. Ganeti's values, except where noted.
  */
 import { template_names, templateOf } from './disk-templates.ts';
+import { type HaValues, ha_parameter_list } from './ha-parameters.ts';
 import type { Balancing, HaParams, Params } from './model.ts';
 
 export interface BeParams {
@@ -63,38 +64,18 @@ export const default_balancing: Balancing = {
   allow_restart: false,
 };
 
-/** docs/ha.md: H, L, K, W (a keeper that kills by itself), G, drift. */
-export const default_ha: HaParams = {
-  renew_ms: 1_000,
-  lease_ms: 10_000,
-  guard_slack_ms: 2_000,
-  kill_ms: 5_000,
-  margin_ms: 3_000,
-  drift: 0.01,
-  autorepair: 'failover',
-  power_off: 'no',
-  power_off_after_ms: 0,
-  max_repairs: 8,
-  host_shutdown: 'migrate',
-  host_shutdown_ms: 300_000,
-  fix_storage_after_ms: 600_000,
-  drain_after_losses: 3,
-};
+export const default_ha: HaParams = Object.fromEntries(
+  ha_parameter_list.map(([name, row]) => [name, row.default]),
+) as HaValues;
 
-/** The same rules, faster, for tests and labs on one quiet machine. */
+/** The same rules with shorter times, for tests and labs on one quiet machine. */
 export const scaled_ha: HaParams = {
+  ...default_ha,
   renew_ms: 200,
   lease_ms: 2_000,
   guard_slack_ms: 500,
   kill_ms: 1_000,
   margin_ms: 500,
-  drift: 0.01,
-  autorepair: 'failover',
-  power_off: 'no',
-  power_off_after_ms: 0,
-  max_repairs: 8,
-  host_shutdown: 'migrate',
-  host_shutdown_ms: 300_000,
   fix_storage_after_ms: 120_000,
   drain_after_losses: 0,
 };

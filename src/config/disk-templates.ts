@@ -3,7 +3,7 @@
  * `npm run check` enforces. Every replica decides by it, so a row never changes after a release, and a new row needs a
  * new feature level. This file imports no values: the CLI, placement and the drivers load it too.
  */
-import type { Cluster, Disk, Params } from './model.ts';
+import type { LogicalId, Params } from './value-types.ts';
 
 /** Where the data of a disk is. Failover, migration, host caching and the fencing of writers follow from it. */
 export type Locality =
@@ -19,7 +19,7 @@ export type Locality =
 /** A kind of place from which volumes are allocated. Several templates can use the same one. */
 export interface StoragePool {
   /** The cluster parameter that says where the pool is. */
-  readonly setting: keyof Cluster;
+  readonly setting: string;
   /** Its name in `node list-storage`, as in Ganeti. */
   readonly storage_type: string;
   /** For messages. */
@@ -65,10 +65,10 @@ export interface DiskTemplate {
   /** The name that Ganeti's clients use for it, if Ganeti does not have it. */
   readonly ganeti_name?: string;
   /** Pure, and known before the volume exists, so that a rollback can name the volume. */
-  logicalId(volume: NewVolume): Disk['logical_id'];
+  logicalId(volume: NewVolume): LogicalId;
 }
 
-function imageFileId({ location, sub_directory, instance_name, uuid }: NewVolume): Disk['logical_id'] {
+function imageFileId({ location, sub_directory, instance_name, uuid }: NewVolume): LogicalId {
   return ['loop', `${sub_directory ? `${location}/${sub_directory}` : location}/${instance_name}/${uuid}`];
 }
 
@@ -171,7 +171,7 @@ export function poolOf(template: string): (typeof storage_pools)[PoolName] | nul
   return pool === null ? null : storage_pools[pool];
 }
 
-type PoolSettings = Pick<Cluster, (typeof storage_pools)[PoolName]['setting']>;
+type PoolSettings = Readonly<Record<(typeof storage_pools)[PoolName]['setting'], string>>;
 
 /** Where the template's pool is in this cluster; '' if it has none, or none is configured. */
 export function poolLocation(cluster: PoolSettings, template: string): string {
@@ -179,7 +179,10 @@ export function poolLocation(cluster: PoolSettings, template: string): string {
   return pool === null ? '' : cluster[pool.setting];
 }
 
-export function isPoolEnabled(cluster: Pick<Cluster, 'enabled_disk_templates'>, pool: PoolName): boolean {
+export function isPoolEnabled(
+  cluster: { readonly enabled_disk_templates: readonly string[] },
+  pool: PoolName,
+): boolean {
   return cluster.enabled_disk_templates.some((template) => templateOf(template).pool === pool);
 }
 

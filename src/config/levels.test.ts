@@ -22,7 +22,7 @@ test('what came with a level is refused below it, and the level does not fall wh
     state,
     lan,
     'invalid',
-    /network-add needs feature level 2, and the cluster is at 1: skein cluster upgrade/,
+    /network-add needs feature level 2, but the cluster is at level 1; run skein cluster upgrade/,
   );
   accept(state, toLevel(2));
   accept(state, lan);

@@ -9,6 +9,7 @@
 
 import type { Draft } from './apply/draft.ts';
 import { refuse } from './apply/refused.ts';
+import { cluster_parameter_list } from './cluster-parameters.ts';
 import type { Command } from './commands.ts';
 import { templateOf } from './disk-templates.ts';
 import type { Cluster, TableName } from './model.ts';
@@ -31,9 +32,6 @@ type Feature =
   | 'a detached disk'
   | 'a forthcoming instance'
   | 'a given certificate'
-  | 'a zeroing image'
-  | 'an install image'
-  | 'a uid pool'
   | 'an underscore in an instance name'
   | 'a link-local IPv6 gateway';
 
@@ -53,9 +51,6 @@ const since: { readonly [type in Feature]?: number } = {
   'a detached disk': 2,
   'a forthcoming instance': 2,
   'a given certificate': 2,
-  'a uid pool': 2,
-  'a zeroing image': 2,
-  'an install image': 2,
   'devices-retire': 3,
   'devices-release': 3,
   'an underscore in an instance name': 3,
@@ -69,9 +64,6 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['disks', 2, 'detached disks', 'detached'],
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
   ['cluster', 2, 'certificates of renew-crypto --rapi-certificate', 'rapi_pem'],
-  ['cluster', 2, 'uids in a pool', 'uid_pool'],
-  ['cluster', 2, 'zeroing images', 'zeroing_image'],
-  ['cluster', 2, 'install images', 'install_image'],
   ['instances', 3, 'disks or NICs that wait for the next start of their instance', 'retired'],
 ];
 
@@ -96,11 +88,15 @@ export function needKnownLevel(level: number | undefined, known: KnownLevels = k
 
 /** Refuses a command that the cluster's level does not have yet. */
 export function checkLevel(type: Feature, level: number): void {
-  const needed = since[type] ?? 1;
+  requireLevel(type, since[type] ?? 1, level);
+}
+
+/** Refuses `what` if the cluster's level is below the one that it needs. */
+export function requireLevel(what: string, needed: number, level: number): void {
   if (needed <= level) return;
   refuse(
     'invalid',
-    `${type} needs feature level ${needed}, and the cluster is at ${level}: skein cluster upgrade`,
+    `${what} needs feature level ${needed}, but the cluster is at level ${level}; run skein cluster upgrade`,
   );
 }
 
@@ -127,6 +123,13 @@ export function checkLowerLevel(draft: Draft, level: number): void {
       if (name.includes('_')) refuseFor('underscores in instance names');
     for (const network of draft.values('networks'))
       if (hasLinkLocalGateway(network)) refuseFor('link-local IPv6 gateways');
+  }
+  for (const [name, { level: needed = 1 }] of cluster_parameter_list) {
+    if (needed > 1 && level < needed && name in draft.cluster())
+      refuse(
+        'in-use',
+        `feature level ${level} does not support the cluster parameter ${name}; reset it first`,
+      );
   }
   for (const [table, needed, what, field] of tables_since) {
     if (level >= needed) continue;

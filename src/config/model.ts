@@ -3,8 +3,11 @@
  * floats), so that existing tools understand them. Plain data, treated as immutable: a change replaces the object.
  */
 
-/** Free-form parameter sets (hvparams, beparams, ...). Missing keys are inherited. */
-export type Params = { readonly [key: string]: string | number | boolean | null };
+import type * as is from './object-schemas.ts';
+import type { Infer } from './table-schema.ts';
+import type { Params } from './value-types.ts';
+
+export type { Params };
 
 interface Item {
   readonly uuid: string;
@@ -18,45 +21,10 @@ export interface Tagged {
   readonly tags: readonly string[];
 }
 
-/**
- * `migrate`: what can goes elsewhere while it runs, the rest is stopped, and started when the host is back. `failover`: what
- * cannot be migrated is stopped and started elsewhere, where it can. `stop`: all of it waits for the host.
- */
-export type HostShutdown = 'migrate' | 'failover' | 'stop';
-
-/** Lease and fencing parameters (docs/ha.md). `L`, `K`, `W`, `G`, `H` of the document. */
-export interface HaParams {
-  readonly renew_ms: number;
-  readonly lease_ms: number;
-  readonly guard_slack_ms: number;
-  /** Time that a keeper without a proven watchdog needs to kill, taken for W. */
-  readonly kill_ms: number;
-  readonly margin_ms: number;
-  /** Clock-rate drift assumed at most, as a fraction. */
-  readonly drift: number;
-  /** What happens to the instances of a lost node: Ganeti's autorepair names. */
-  readonly autorepair: 'off' | 'fix-storage' | 'migrate' | 'failover' | 'reinstall';
-  /** Whether hosts that are silent are switched off where somebody waits for that (docs/ha.md, "Power"). Absent: no. */
-  readonly power_off?: 'no' | 'yes';
-  /** After so much silence, but not before T. Absent: T. */
-  readonly power_off_after_ms?: number;
-  /** Repairs that run at a time in the cluster. Absent: eight. */
-  readonly max_repairs?: number;
-  /** A node that is lost so often within an hour is drained. 0 or absent: never. */
-  readonly drain_after_losses?: number;
-  /** What becomes of the guests of a host that is shut down in order. Absent: `migrate`. */
-  readonly host_shutdown?: HostShutdown;
-  /** For so long they may leave it. Absent: five minutes. */
-  readonly host_shutdown_ms?: number;
-  /** After so much silence of its host, or so long a time of errors, a second copy is given up for another. Absent: 10 minutes. */
-  readonly fix_storage_after_ms?: number;
-}
-
-/**
- * What happens to a job that leaves the cluster so that some node's loss could no longer be made up for, where it could
- * before: nothing, its log says so, it is refused.
- */
-export type Admission = 'off' | 'warn' | 'refuse';
+/** The parameters of leases, fencing and repair; ha-parameters.ts describes them. */
+export interface HaParams extends Infer<typeof is.haParams> {}
+export type HostShutdown = NonNullable<HaParams['host_shutdown']>;
+export type Admission = NonNullable<Cluster['admission']>;
 
 /** Amounts of what an instance may have, with Ganeti's names; sizes in MiB. */
 export interface InstanceSpec {
@@ -91,70 +59,8 @@ export interface IPolicy {
 /** A group has no standard spec of its own. */
 export type GroupIPolicy = Partial<Omit<IPolicy, 'std'>>;
 
-export interface Cluster extends Item, Tagged, StaticState {
-  readonly cluster_name: string;
-  /** '' when the cluster has no master IP. */
-  readonly master_ip: string;
-  readonly master_netdev: string;
-  /** Prefix length. */
-  readonly master_netmask: number;
-  readonly use_external_mip_script: boolean;
-  /** 2 (IPv4) or 10 (IPv6). */
-  readonly primary_ip_family: 2 | 10;
-  readonly mac_prefix: string;
-  readonly enabled_hypervisors: readonly string[];
-  readonly enabled_disk_templates: readonly string[];
-  readonly hvparams: { readonly [hypervisor: string]: Params };
-  readonly os_hvp: { readonly [os: string]: { readonly [hypervisor: string]: Params } };
-  readonly beparams: Params;
-  readonly nicparams: Params;
-  readonly ndparams: Params;
-  readonly diskparams: { readonly [template: string]: Params };
-  /** Only what was set; `fillIPolicy` fills it. Absent in states of early versions. */
-  readonly ipolicy?: Partial<IPolicy>;
-  readonly osparams: { readonly [os: string]: Params };
-  readonly candidate_pool_size: number;
-  readonly max_running_jobs: number;
-  readonly file_storage_dir: string;
-  readonly shared_file_storage_dir: string;
-  readonly ha: HaParams;
-  /** The leader lets go of the master IP until it is activated again. Absent: it holds it. */
-  readonly master_ip_down?: boolean;
-  /** OS definitions that listings leave out, sorted. Absent: none. */
-  readonly hidden_os?: readonly string[];
-  /** OS definitions that no instance is installed with any more, sorted. Absent: none. */
-  readonly blacklisted_os?: readonly string[];
-  /** Instances with the parameter `user_shutdown` that shut themselves down stay down. Absent: no. */
-  readonly enabled_user_shutdown?: boolean;
-  /** Path on the nodes, or URL, of what a new instance boots to run `create_untrusted` of its OS definition. */
-  readonly install_image?: string;
-  /** Path on the nodes, or URL, of what an instance boots for `zero_free_space` of an export. */
-  readonly zeroing_image?: string;
-  /** Users that guests with `security_model=pool` run as, in ranges. Absent: none. */
-  readonly uid_pool?: readonly (readonly [first: number, last: number])[];
-  /** Name of the network in which guests reach their hosts. Absent: none. */
-  readonly instance_communication_network?: string;
-  /** See {@link Admission}. Absent: `warn`. */
-  readonly admission?: Admission;
-  /** What loss it is about: so many nodes of a group at once (`2`), or a level of failure domains (`rack`). Absent: `1`. */
-  readonly admission_loss?: string;
-  /** How the cluster balances itself. Absent or null: it does not. */
-  readonly balancing?: Balancing | null;
-  /** Certificate (PEM) that the remote API's are signed with; its key is never here. Absent or '': one is to be made. */
-  readonly rapi_authority?: string;
-  /** An operator's certificate and key that are shown instead, sealed. Absent: none; a change to '' makes it so. */
-  readonly rapi_pem?: string;
-  /** What values are sealed to that only the cluster's nodes are to read (docs/security.md). Never another one. Absent: none yet. */
-  readonly secrets_key?: string;
-  /** What clusters that instances may move between have in common (docs/moving-in.md), sealed. Absent: none. */
-  readonly cluster_domain_secret?: string;
-  /** As `osparams`, the values sealed. Absent: none. */
-  readonly osparams_private_cluster?: { readonly [os: string]: Params };
-  /** Raised by `cluster recover` only. */
-  readonly generation: number;
-  /** Lowest feature level of code that may take part. */
-  readonly feature_level: number;
-}
+/** cluster-parameters.ts describes most of its fields. */
+export interface Cluster extends Infer<typeof is.cluster> {}
 
 /** Moves that the cluster makes by itself. Gains are differences of the score (docs/placement.md). */
 export interface Balancing {

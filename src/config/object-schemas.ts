@@ -2,18 +2,19 @@
  * The shape of every object in the state, as zod schemas: the cheap second look that a command gets when it is applied.
  * Strict: an unknown field is refused, because a replica that knows it and one that does not would part ways.
  */
+
 import * as z from 'zod';
+import { type ClusterParameterWith, cluster_parameters } from './cluster-parameters.ts';
+import { ha_parameters } from './ha-parameters.ts';
 import { checkIPolicyParts } from './ipolicy.ts';
 import { compileJobFilter } from './job-filter.ts';
 import { limits } from './limits.ts';
 import type {
   Balancing,
-  Cluster,
   Disk,
   DiskMirror,
   Evidence,
   GroupIPolicy,
-  HaParams,
   IPolicy,
   JobFilter,
   LockRequest,
@@ -31,6 +32,7 @@ import type {
   Word,
 } from './model.ts';
 import { address_wishes } from './pool.ts';
+import { shapeOf } from './table-schema.ts';
 import {
   checkDirectory,
   checkHostName,
@@ -86,32 +88,12 @@ export const sealedParams: z.ZodType<Params> = z
 
 const item = { uuid: id, serial_no: count, ctime: time, mtime: time };
 
-const ms = z.int().min(1).max(86_400_000);
-/** Half of what a keeper believes (`max_ahead_ms`): it would hold on to its last lease, and end every guest with that. */
-const longest_lease_ms = 300_000;
-export const ha_fields = {
-  renew_ms: ms,
-  lease_ms: ms.max(longest_lease_ms),
-  guard_slack_ms: ms,
-  kill_ms: ms,
-  margin_ms: z.int().min(0).max(86_400_000),
-  drift: z.number().min(0).max(0.1),
-  autorepair: z.enum(['off', 'fix-storage', 'migrate', 'failover', 'reinstall']),
-  power_off: z.exactOptional(z.enum(['no', 'yes'])),
-  power_off_after_ms: z.exactOptional(z.int().min(0).max(86_400_000)),
-  max_repairs: z.exactOptional(z.int().min(1).max(1_000)),
-  drain_after_losses: z.exactOptional(z.int().min(0).max(100)),
-  host_shutdown: z.exactOptional(z.enum(['migrate', 'failover', 'stop'])),
-  host_shutdown_ms: z.exactOptional(ms),
-  fix_storage_after_ms: z.exactOptional(z.int().min(0).max(86_400_000)),
-};
+export const ha_fields = shapeOf(ha_parameters, {});
 
 /** A lease must outlast a few lost renewals, or one dropped packet pauses guests. */
-export const haParams: z.ZodType<HaParams> = z
-  .strictObject(ha_fields)
-  .refine((ha) => ha.lease_ms >= 3 * ha.renew_ms, {
-    message: 'lease_ms must be at least three times renew_ms',
-  });
+export const haParams = z.strictObject(ha_fields).refine((ha) => ha.lease_ms >= 3 * ha.renew_ms, {
+  message: 'lease_ms must be at least three times renew_ms',
+});
 
 /** What is in it; whether it fits together is for the command that has the other half of it to say. */
 function ipolicyParts<T>(of: 'cluster' | 'group'): z.ZodType<T> {
@@ -125,36 +107,6 @@ const clusterIPolicy = ipolicyParts<Partial<IPolicy>>('cluster');
 export const groupIPolicy = ipolicyParts<GroupIPolicy>('group');
 export const allocPolicy = z.enum(['preferred', 'last_resort', 'unallocable']);
 
-export const cluster_fields = {
-  cluster_name: hostName,
-  master_ip: z.union([z.literal(''), ip]),
-  master_netdev: z.string().max(64),
-  master_netmask: z.int().min(0).max(128),
-  use_external_mip_script: z.boolean(),
-  primary_ip_family: z.literal([2, 10]),
-  mac_prefix: checked(checkMacPrefix),
-  enabled_hypervisors: z.array(name).min(1).max(16),
-  enabled_disk_templates: z.array(name).min(1).max(16),
-  hvparams: paramsByName,
-  os_hvp: z.record(shortKey, paramsByName),
-  beparams: params,
-  nicparams: params,
-  ndparams: params,
-  diskparams: paramsByName,
-  osparams: paramsByName,
-  candidate_pool_size: z.int().min(1).max(1_000),
-  max_running_jobs: z.int().min(1).max(1_000),
-  file_storage_dir: checked(checkDirectory),
-  shared_file_storage_dir: checked(checkDirectory),
-  generation: count,
-  feature_level: count,
-};
-
-export const admission = z.enum(['off', 'warn', 'refuse']);
-export const admissionLoss = z
-  .string()
-  .max(128)
-  .regex(/^([1-3]|[^:@\s\d][^:@\s]*)$/, 'expected 1 to 3, or a level of failure domains');
 const gain = z.number().min(0).max(1_000);
 export const balancing: z.ZodType<Balancing> = z
   .strictObject({
@@ -169,34 +121,62 @@ export const balancing: z.ZodType<Balancing> = z
     message: 'start_gain is less than min_gain: expected at least as much',
   });
 const osNames = z.array(name).max(limits.os_names);
-export const cluster_extras = {
+const sealed = z.string().max(limits.sealed_chars);
+
+const structured_parameters = {
+  enabled_hypervisors: z.array(name).min(1).max(16),
+  enabled_disk_templates: z.array(name).min(1).max(16),
+  hvparams: paramsByName,
+  os_hvp: z.record(shortKey, paramsByName),
+  beparams: params,
+  nicparams: params,
+  ndparams: params,
+  diskparams: paramsByName,
+  osparams: paramsByName,
+  hidden_os: osNames,
+  blacklisted_os: osNames,
+  uid_pool: z.array(z.tuple([z.int().min(1), z.int().min(1)])).max(limits.uid_ranges),
+  ha: haParams,
+  balancing: z.nullable(balancing),
+  ipolicy: clusterIPolicy,
+} satisfies Record<ClusterParameterWith<{ type: { kind: 'structured' } }>, z.ZodType>;
+
+/** The fields that `cluster-set` can change. */
+export const cluster_fields = {
+  cluster_name: hostName,
+  ...shapeOf(cluster_parameters, {
+    ...structured_parameters,
+    master_ip: z.union([z.literal(''), ip]),
+    mac_prefix: checked(checkMacPrefix),
+    file_storage_dir: checked(checkDirectory),
+    shared_file_storage_dir: checked(checkDirectory),
+    admission_loss: z
+      .string()
+      .max(cluster_parameters.admission_loss.type.max_chars)
+      .regex(/^([1-3]|[^:@\s\d][^:@\s]*)$/, 'expected 1 to 3, or a failure domain level such as rack'),
+  }),
   ...static_state,
-  ipolicy: z.exactOptional(clusterIPolicy),
-  enabled_user_shutdown: z.exactOptional(z.boolean()),
-  install_image: z.exactOptional(z.string().max(limits.text_chars)),
-  zeroing_image: z.exactOptional(z.string().max(limits.text_chars)),
-  uid_pool: z.exactOptional(z.array(z.tuple([z.int().min(1), z.int().min(1)])).max(limits.uid_ranges)),
-  instance_communication_network: z.exactOptional(z.string().max(255)),
+  /** 2 (IPv4) or 10 (IPv6). */
+  primary_ip_family: z.literal([2, 10]),
+  /** True while the master IP is deactivated. */
   master_ip_down: z.exactOptional(z.boolean()),
-  hidden_os: z.exactOptional(osNames),
-  blacklisted_os: z.exactOptional(osNames),
+  /** The CA certificate (PEM) of the remote API; its key is never stored here. Absent or '' until one is created. */
+  rapi_authority: z.exactOptional(text),
+  /** An operator's own certificate and key for the remote API, encrypted. A change to '' removes it. */
+  rapi_pem: z.exactOptional(sealed),
+  /** The public key with which secrets are encrypted for the nodes. Once set, it never changes. */
+  secrets_key: z.exactOptional(text),
+  /** The secret shared by clusters that move instances between them, encrypted. */
+  cluster_domain_secret: z.exactOptional(sealed),
+  /** Like `osparams`, with encrypted values. */
   osparams_private_cluster: z.exactOptional(z.record(shortKey, sealedParams)),
-  rapi_pem: z.exactOptional(z.string().max(limits.sealed_chars)),
-  cluster_domain_secret: z.exactOptional(z.string().max(limits.sealed_chars)),
+  /** Only `cluster recover` raises it. */
+  generation: count,
+  /** The feature level that an agent must support to take part. */
+  feature_level: count,
 };
 
-export const cluster: z.ZodType<Cluster> = z.strictObject({
-  ...item,
-  tags,
-  ...cluster_fields,
-  ...cluster_extras,
-  ha: haParams,
-  admission: z.exactOptional(admission),
-  admission_loss: z.exactOptional(admissionLoss),
-  balancing: z.exactOptional(z.nullable(balancing)),
-  rapi_authority: z.exactOptional(text),
-  secrets_key: z.exactOptional(text),
-});
+export const cluster = z.strictObject({ ...item, tags, ...cluster_fields });
 
 export const group_fields = {
   name,

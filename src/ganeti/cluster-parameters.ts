@@ -1,5 +1,7 @@
 /** What of a Ganeti cluster's own settings is to be set here: only what differs. */
 
+import { sameData } from '../config/canonical.ts';
+import { cluster_parameter_list, clusterParameter } from '../config/cluster-parameters.ts';
 import { default_beparams, default_nicparams } from '../config/defaults.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
 import { checkIPolicy, checkIPolicyParts, fillIPolicy } from '../config/ipolicy.ts';
@@ -103,14 +105,11 @@ export function clusterParameters(
     cluster.blacklisted_os.map((os) => ['add', os]),
   );
   put('uid_pool', cluster.uid_pool);
-  const plain = {
-    mac_prefix: cluster.mac_prefix,
-    candidate_pool_size: cluster.candidate_pool_size,
-    max_running_jobs: cluster.max_running_jobs ?? present.max_running_jobs,
-    enabled_user_shutdown: cluster.enabled_user_shutdown ?? false,
-  };
-  for (const [key, value] of Object.entries(plain)) {
-    if (value !== ((present as unknown as Record<string, unknown>)[key] ?? false)) sets[key] = value;
+  for (const [name, row] of cluster_parameter_list) {
+    if (row.ganeti !== 'import') continue;
+    // Like Skein, Ganeti may leave out an optional parameter that has its default.
+    const theirs = clusterParameter(cluster, name) ?? null;
+    if (theirs !== null && !sameData(theirs, clusterParameter(present, name))) sets[name] = theirs;
   }
   return sets;
 }

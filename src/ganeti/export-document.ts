@@ -2,7 +2,9 @@
  * This cluster as a document of Ganeti's (`config.data`): the objects that both know. What Ganeti does not is left out or
  * put the nearest way, and said.
  */
+
 import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
+import { ganetiParameters } from '../config/cluster-parameters.ts';
 import { default_ndparams } from '../config/defaults.ts';
 import { fillIPolicy } from '../config/ipolicy.ts';
 import type {
@@ -112,33 +114,16 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     cluster_name: cluster.cluster_name,
     master_node: master.uuid,
     master_ip: cluster.master_ip,
-    master_netdev: cluster.master_netdev,
-    master_netmask: cluster.master_netmask,
-    use_external_mip_script: cluster.use_external_mip_script,
+    ...ganetiParameters(cluster),
     primary_ip_family: cluster.primary_ip_family,
-    mac_prefix: cluster.mac_prefix,
-    enabled_hypervisors: cluster.enabled_hypervisors,
     enabled_disk_templates: [...new Set(cluster.enabled_disk_templates.map(templateThere))],
     hvparams: Object.fromEntries(hvparams),
-    os_hvp: cluster.os_hvp,
     beparams: { default: fillBeParams(cluster, { beparams: {} }) },
     nicparams: { default: fillNicParams(cluster, { nicparams: {} }) },
     ndparams: { ...default_ndparams, ...cluster.ndparams },
     diskparams: {},
     ipolicy: policyThere(fillIPolicy(cluster, null)),
-    osparams: cluster.osparams,
     osparams_private_cluster: {},
-    candidate_pool_size: cluster.candidate_pool_size,
-    max_running_jobs: cluster.max_running_jobs,
-    file_storage_dir: cluster.file_storage_dir,
-    shared_file_storage_dir: cluster.shared_file_storage_dir,
-    hidden_os: cluster.hidden_os ?? [],
-    blacklisted_os: cluster.blacklisted_os ?? [],
-    install_image: cluster.install_image ?? '',
-    zeroing_image: cluster.zeroing_image ?? '',
-    uid_pool: cluster.uid_pool ?? [],
-    instance_communication_network: cluster.instance_communication_network ?? '',
-    enabled_user_shutdown: cluster.enabled_user_shutdown ?? false,
     ...stateThere(cluster, 'the cluster', notes),
     ...fixed_settings,
   };

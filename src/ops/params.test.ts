@@ -103,7 +103,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_CLUSTER_SET_PARAMS', { cluster_domain_secret: '' }, /cluster_domain_secret is too short: expected/],
   ['OP_CLUSTER_SET_PARAMS', { cluster_domain_secret: 'hunter2' }, /^((?!hunter2).)*too short/],
   ['OP_CLUSTER_SET_PARAMS', { max_running_jobs: 0 }, /max_running_jobs is 0: expected an integer from 1/],
-  ['OP_CLUSTER_SET_PARAMS', { ha: { lease: 1 } }, /unknown ha parameter "lease"/],
+  ['OP_CLUSTER_SET_PARAMS', { ha: { lease: 1 } }, /unknown HA parameter "lease"/],
   ['OP_CLUSTER_SET_PARAMS', { balancing: { moves: 1 } }, /unknown balancing parameter "moves"/],
   ['OP_CLUSTER_SET_PARAMS', { balancing: { min_gain: -1 } }, /min_gain is -1: expected a number, 0 or above/],
   ['OP_CLUSTER_SET_PARAMS', { balancing: 'sometimes' }, /balancing is "sometimes": expected "on", "off"/],

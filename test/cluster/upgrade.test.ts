@@ -69,7 +69,10 @@ describe('an upgrade, host by host', { timeout: 480_000 }, () => {
     await waitForVoters(lab, 3);
     const early = await add();
     assert.equal(early.code, 1);
-    assert.match(early.stderr, /needs feature level 2, and the cluster is at 1: skein cluster upgrade/);
+    assert.match(
+      early.stderr,
+      /needs feature level 2, but the cluster is at level 1; run skein cluster upgrade/,
+    );
 
     install(present);
     await restart(lab, 'n2');

@@ -1,5 +1,4 @@
 /** `skein cluster`: its founding, its parameters, its health and its end. */
-import { default_enabled_templates } from '../../../src/config/disk-templates.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
 import { type ClusterInitParams, default_host_settings } from '../../../src/node/api/api-types.ts';
@@ -10,8 +9,6 @@ import {
   ipolicyOf,
   specOptions,
 } from '../../options/ipolicy-options.ts';
-import { parseKeyValues, parseWhole, parseYesNo } from '../../options/key-values.ts';
-import { diskParams, hvParams, parseBackendParams } from '../../options/param-types.ts';
 import { printInfo } from '../../output/info.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
@@ -20,96 +17,58 @@ import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 import { warnOfHostProblems } from '../host.ts';
 import { registerRemoteCommands } from '../remote-commands.ts';
-import { type BalanceOptions, balanceCommand, balancingChange, describeBalance } from './cluster-balance.ts';
+import { type BalanceOptions, balanceCommand, describeBalance } from './cluster-balance.ts';
 import { type CapacityOptions, capacity } from './cluster-capacity.ts';
 import { registerConf } from './cluster-conf.ts';
 import { registerRecover } from './cluster-recover.ts';
 import { registerSecret } from './cluster-secret.ts';
+import { listParameters } from './list-parameters.ts';
+import { addParameterOptions, parametersOf } from './parameter-options.ts';
 
 interface InitOptions extends IPolicyOptions {
   readonly nodeName?: string;
   readonly primaryIp?: string;
   readonly secondaryIp?: string;
-  /** What Ganeti's further options say. */
+  /** The values of the options that only `gnt-cluster` has. */
   readonly params?: SubmitOptions['params'];
-  readonly masterIp: string;
-  readonly masterNetdev: string;
-  readonly masterNetmask: string;
-  readonly enabledHypervisors: string;
-  readonly enabledDiskTemplates: string;
-  readonly fileStorageDir: string;
-  readonly sharedFileStorageDir: string;
-  readonly nicParameters: string;
-  readonly hypervisorParameters?: readonly string[];
-  readonly ha?: string;
-  readonly candidatePoolSize: string;
 }
 
 interface ModifyOptions extends SubmitOptions, IPolicyOptions {
   readonly force?: boolean;
-  readonly backendParameters?: string;
-  readonly candidatePoolSize?: string;
-  readonly maxRunningJobs?: string;
-  readonly enabledHypervisors?: string;
-  readonly enabledDiskTemplates?: string;
-  readonly diskParameters?: readonly string[];
-  readonly hypervisorParameters?: readonly string[];
-  readonly nicParameters?: string;
-  readonly nodeParameters?: string;
-  readonly macPrefix?: string;
-  readonly masterNetdev?: string;
-  readonly masterNetmask?: string;
-  readonly useExternalMipScript?: string;
-  readonly fileStorageDir?: string;
-  readonly sharedFileStorageDir?: string;
-  readonly ha?: string;
-  readonly userShutdown?: string;
-  readonly admission?: string;
-  readonly admissionLoss?: string;
-  readonly balancing?: string;
-}
-
-/** Parameters of leases and repair: numbers, and the repair policy. */
-function haParams(text: string): Record<string, string | number> {
-  const values: Record<string, string | number> = {};
-  for (const [key, value] of Object.entries(parseKeyValues(text, '--ha'))) {
-    if (typeof value !== 'string') throw usageError(`--ha: ${key} has no value`, `--ha ${key}=…`);
-    values[key] = value !== '' && Number.isFinite(Number(value)) ? Number(value) : value;
-  }
-  return values;
-}
-
-function words(text: string): readonly string[] {
-  return text.split(',').filter((word) => word !== '');
-}
-
-function textValues(text: string, option: string): Record<string, string> {
-  const entries = Object.entries(parseKeyValues(text, option));
-  return Object.fromEntries(entries.map(([key, value]) => [key, String(value)]));
 }
 
 async function init(session: Session, name: string, options: InitOptions): Promise<void> {
   const ipolicy = ipolicyOf(options) as ClusterInitParams['ipolicy'];
+  // The agent takes these as fields of their own, and every other parameter in `settings`.
+  const {
+    master_ip,
+    master_netdev,
+    master_netmask,
+    enabled_hypervisors,
+    enabled_disk_templates,
+    file_storage_dir,
+    shared_file_storage_dir,
+    candidate_pool_size,
+    nicparams = { mode: 'bridged', link: default_host_settings.bridge },
+    hvparams = {},
+    ha = {},
+    ...others
+  } = parametersOf(options, 'init');
+  const settings = { ...options.params, ...others };
   const status = await session.call('status', {});
-  const params: ClusterInitParams = {
+  const params = {
     cluster_name: name,
     node_name: options.nodeName ?? status.name,
+    ...{ master_ip, master_netdev, master_netmask, enabled_hypervisors, enabled_disk_templates },
+    ...{ file_storage_dir, shared_file_storage_dir, candidate_pool_size, hvparams, ha },
+    nicparams: Object.fromEntries(
+      Object.entries(nicparams as object).map(([key, value]) => [key, String(value)]),
+    ),
     ...(options.primaryIp === undefined ? {} : { primary_ip: options.primaryIp }),
-    master_ip: options.masterIp,
-    master_netdev: options.masterNetdev,
-    master_netmask: parseWhole(options.masterNetmask, '--master-netmask', 1),
-    enabled_hypervisors: words(options.enabledHypervisors),
-    enabled_disk_templates: words(options.enabledDiskTemplates),
-    file_storage_dir: options.fileStorageDir,
-    shared_file_storage_dir: options.sharedFileStorageDir,
-    nicparams: textValues(options.nicParameters, '--nic-parameters'),
-    hvparams: hvParams(options.hypervisorParameters ?? []),
-    ha: options.ha === undefined ? {} : haParams(options.ha),
-    candidate_pool_size: parseWhole(options.candidatePoolSize, '-C', 1),
-    ...(ipolicy === undefined ? {} : { ipolicy }),
     ...(options.secondaryIp === undefined ? {} : { secondary_ip: options.secondaryIp }),
-    ...(options.params === undefined ? {} : { settings: options.params }),
-  };
+    ...(ipolicy === undefined ? {} : { ipolicy }),
+    ...(Object.keys(settings).length === 0 ? {} : { settings }),
+  } as ClusterInitParams;
   const { uuid, primary_ip } = await session.call('cluster.init', params);
   await warnOfHostProblems(session);
   const node = primary_ip === undefined ? params.node_name : `${params.node_name} (${primary_ip})`;
@@ -117,63 +76,12 @@ async function init(session: Session, name: string, options: InitOptions): Promi
   else session.print(`Created cluster ${name} on ${node}. Next: skein node add`);
 }
 
-export function clusterModifyOp(options: ModifyOptions): OpInput {
-  const op: Record<string, unknown> & { OP_ID: string } = { OP_ID: 'OP_CLUSTER_SET_PARAMS' };
-  const set = (key: string, value: unknown): void => {
-    if (value !== undefined) op[key] = value;
-  };
-  const map = <T>(text: string | undefined, parse: (text: string) => T): T | undefined =>
-    text === undefined ? undefined : parse(text);
-  set('beparams', map(options.backendParameters, parseBackendParams));
-  set(
-    'candidate_pool_size',
-    map(options.candidatePoolSize, (text) => parseWhole(text, '-C', 1)),
-  );
-  set(
-    'max_running_jobs',
-    map(options.maxRunningJobs, (text) => parseWhole(text, '--max-running-jobs', 1)),
-  );
-  set('enabled_hypervisors', map(options.enabledHypervisors, words));
-  set('enabled_disk_templates', map(options.enabledDiskTemplates, words));
-  if (options.hypervisorParameters) op.hvparams = hvParams(options.hypervisorParameters);
-  if (options.diskParameters) op.diskparams = diskParams(options.diskParameters);
-  set(
-    'nicparams',
-    map(options.nicParameters, (text) => parseKeyValues(text, '--nic-parameters')),
-  );
-  set(
-    'ndparams',
-    map(options.nodeParameters, (text) => parseKeyValues(text, '--node-parameters')),
-  );
-  set('mac_prefix', options.macPrefix);
-  set('master_netdev', options.masterNetdev);
-  set(
-    'master_netmask',
-    map(options.masterNetmask, (text) => parseWhole(text, '--master-netmask', 1)),
-  );
-  set(
-    'use_external_mip_script',
-    map(options.useExternalMipScript, (text) => parseYesNo(text, '--use-external-mip-script')),
-  );
-  set('file_storage_dir', options.fileStorageDir);
-  set('shared_file_storage_dir', options.sharedFileStorageDir);
-  set('ha', map(options.ha, haParams));
-  set(
-    'enabled_user_shutdown',
-    map(options.userShutdown, (text) => parseYesNo(text, '--user-shutdown')),
-  );
-  set('admission', options.admission);
-  set('admission_loss', options.admissionLoss);
-  set('balancing', map(options.balancing, balancingChange));
-  set('ipolicy', ipolicyOf(options));
-  if (Object.keys(op).length === 1 && !options.params) {
-    throw usageError(
-      'nothing to change was given',
-      '-B memory=512m, -H kvm:key=value, --ha key=value or --help',
-    );
-  }
-  if (options.force) op.force = true;
-  return op;
+function modifyOp(options: ModifyOptions): OpInput {
+  const ipolicy = ipolicyOf(options);
+  const changes = { ...parametersOf(options, 'modify'), ...(ipolicy === undefined ? {} : { ipolicy }) };
+  if (Object.keys(changes).length === 0 && !options.params)
+    throw usageError('nothing to change: no parameter was given', 'skein cluster list-parameters');
+  return { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes, ...(options.force ? { force: true } : {}) };
 }
 
 interface VerifyOptions extends SubmitOptions {
@@ -258,23 +166,8 @@ export const register: Register = (program, wrap) => {
     .option('--primary-ip <address>', 'where other nodes reach this host (default: its only address)')
     .option('-s, --secondary-ip <address>', 'address of this host for replication')
     .option('--node-name <name>', 'name of this node (default: the agent’s)')
-    .option('--master-ip <address>', 'address that the leader holds; none when left out', '')
-    .option('--master-netdev <device>', 'where it is put', 'br0')
-    .option('--master-netmask <bits>', 'its prefix length', '32')
-    .option('--enabled-hypervisors <list>', 'a,b', 'kvm')
-    .option('--enabled-disk-templates <list>', 'a,b', default_enabled_templates.join(','))
-    .option('--file-storage-dir <dir>', 'for file and mirror disks', default_host_settings.file_storage_dir)
-    .option(
-      '--shared-file-storage-dir <dir>',
-      'for sharedfile disks',
-      default_host_settings.shared_file_storage_dir,
-    )
-    .option('--nic-parameters <params>', 'defaults of network interfaces', 'mode=bridged,link=br0')
-    .option('-H, --hypervisor-parameters <hv:params>', 'kvm:key=value,…; repeat for more', collect)
-    .option('--ha <params>', 'of leases and repair: lease_ms=10000,autorepair=failover,…')
-    .option('-C, --candidate-pool-size <n>', 'how many nodes may vote', '5')
     .addHelpText('after', '\nExample:\n  skein cluster init --master-ip 192.0.2.10 prod');
-  addIPolicyOptions(init_command, true).action(
+  addIPolicyOptions(addParameterOptions(init_command, 'init'), true).action(
     wrap((session, name: string, options: InitOptions) => init(session, name, options)),
   );
   cluster
@@ -287,40 +180,18 @@ export const register: Register = (program, wrap) => {
         printInfo(session, 'cluster', [], true, options.stale === true),
       ),
     );
-  addSubmitOptions(addIPolicyOptions(cluster.command('modify'), true))
+  addSubmitOptions(addIPolicyOptions(addParameterOptions(cluster.command('modify'), 'modify'), true))
     .description('change parameters of the cluster')
     .option('-f, --force', 'only warn of what nodes lack for new defaults')
-    .option('-B, --backend-parameters <params>', 'defaults of instances: memory=512m,…')
-    .option('-C, --candidate-pool-size <n>', 'how many nodes may vote')
-    .option('--max-running-jobs <n>', 'jobs at a time')
-    .option('--enabled-hypervisors <list>', 'a,b')
-    .option('--enabled-disk-templates <list>', 'a,b')
-    .option('-H, --hypervisor-parameters <hv:params>', 'kvm:key=value,…; repeat for more', collect)
-    .option('-D, --disk-parameters <template:params>', 'mirror:resync-rate=KIB_A_SECOND', collect)
-    .option('--nic-parameters <params>', 'defaults of network interfaces')
-    .option('--node-parameters <params>', 'defaults of nodes')
-    .option('-m, --mac-prefix <prefix>', 'of new network interfaces')
-    .option('--master-netdev <device>', 'where the master IP is put')
-    .option('--master-netmask <bits>', 'its prefix length')
-    .option('--use-external-mip-script <yes|no>', 'run the operator’s script for the master IP')
-    .option('--file-storage-dir <dir>', 'for file disks')
-    .option('--shared-file-storage-dir <dir>', 'for sharedfile disks')
-    .option('--ha <params>', 'of leases and repair: autorepair=failover, power_off=yes, lease_ms=10000, …')
-    .option(
-      '--user-shutdown <yes|no>',
-      'instances with -H user_shutdown=true that shut themselves down stay down',
-    )
-    .option('--admission <off|warn|refuse>', 'instances after which a lost node could not be made up for')
-    .option(
-      '--admission-loss <n|level>',
-      'so many nodes of a group at once, or a whole rack, room, … (default: 1)',
-    )
-    .option(
-      '--balancing <on|off|params>',
-      'the cluster balances itself: moves-per-hour=6,start-gain=0.1,min-gain=0.01,allow-restart=yes,…',
-    )
+    .action(wrap((session, options: ModifyOptions) => submitJobs(session, [[modifyOp(options)]], options)));
+  cluster
+    .command('list-parameters')
+    .description('list the cluster and HA parameters with their defaults and meaning')
+    .option('--ha', 'list only the HA parameters')
     .action(
-      wrap((session, options: ModifyOptions) => submitJobs(session, [[clusterModifyOp(options)]], options)),
+      wrap(async (session, options: { readonly ha?: boolean }) =>
+        listParameters(session, options.ha === true),
+      ),
     );
   cluster
     .command('capacity')

@@ -2,11 +2,13 @@
  * Commands on the cluster as a whole: its birth, its parameters, its end.
  */
 
+import { sameData } from '../canonical.ts';
+import { cluster_parameter_list } from '../cluster-parameters.ts';
 import { checkShape } from '../command-schemas.ts';
 import type { Command } from '../commands.ts';
 import { checkIPolicy, fillIPolicy } from '../ipolicy.ts';
 import { cluster_key, meta_key } from '../keys.ts';
-import { checkLevel, checkLowerLevel, checkTemplateLevels, forgetAbove } from '../levels.ts';
+import { checkLevel, checkLowerLevel, checkTemplateLevels, forgetAbove, requireLevel } from '../levels.ts';
 import type { Cluster, NodeGroup } from '../model.ts';
 import { cluster as clusterShape } from '../object-schemas.ts';
 import { withoutMemoryAlias } from '../params.ts';
@@ -48,26 +50,13 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
   const before = draft.cluster();
   const { ha, ...changes } = command.changes;
   if (changes.rapi_pem !== undefined) checkLevel('a given certificate', before.feature_level);
-  const {
-    rapi_pem,
-    uid_pool = [],
-    zeroing_image,
-    install_image,
-    instance_communication_network: network = '',
-    ...rest
-  } = { ...before, ...changes };
-  // Absent when empty: a lower feature level knows none of them.
-  const later = {
-    ...(rapi_pem && { rapi_pem }),
-    ...(install_image && { install_image }),
-    ...(zeroing_image && { zeroing_image }),
-    ...(uid_pool.length > 0 && { uid_pool }),
-    ...(network !== '' && { instance_communication_network: network }),
-  };
-  const after: Cluster = touched({ ...rest, ...later, ha: { ...before.ha, ...ha } }, command.time);
-  if (changes.zeroing_image !== undefined) checkLevel('a zeroing image', after.feature_level);
-  if (changes.install_image !== undefined) checkLevel('an install image', after.feature_level);
-  if (changes.uid_pool !== undefined) checkLevel('a uid pool', after.feature_level);
+  const after: Cluster = touched(
+    withoutUnset({ ...before, ...changes, ha: { ...before.ha, ...ha } }),
+    command.time,
+  );
+  for (const [name, { level }] of cluster_parameter_list)
+    if (level !== undefined && name in changes) requireLevel(name, level, after.feature_level);
+  const network = after.instance_communication_network ?? '';
   if (network !== '' && ![...draft.values('networks')].some(({ name }) => name === network))
     refuse('not-found', `there is no network ${network}`);
   checkShape(clusterShape, after, 'cluster');
@@ -99,6 +88,25 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
   refuseBadPolicies(after, draft.values('groups'));
   draft.put('cluster', cluster_key, { ...after, beparams: withoutMemoryAlias(after.beparams) });
   return null;
+}
+
+/** Fields that a lower feature level does not have, each with the value that means "not set". */
+const unset_values: readonly (readonly [keyof Cluster, unknown])[] = [
+  ['rapi_pem', ''],
+  ...cluster_parameter_list.flatMap(([name, row]) =>
+    row.level === undefined ? [] : [[name, row.default] as const],
+  ),
+  ['instance_communication_network', ''],
+];
+
+/** Leaves out those fields while they are not set, so that the feature level can be lowered. */
+function withoutUnset(cluster: Cluster): Cluster {
+  const kept: Partial<Record<keyof Cluster, unknown>> = { ...cluster };
+  for (const [name, unset] of unset_values) {
+    delete kept[name];
+    if (cluster[name] !== undefined && !sameData(cluster[name], unset)) kept[name] = cluster[name];
+  }
+  return kept as Cluster;
 }
 
 /** The cluster's instance policy and what it makes of those of groups. */

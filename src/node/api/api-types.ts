@@ -4,6 +4,7 @@
  * The CLI is its first user; names of fields are Ganeti's where Ganeti has the thing.
  */
 
+import { cluster_parameters } from '../../config/cluster-parameters.ts';
 import type { Command } from '../../config/commands.ts';
 import type { ApiToken, Evidence, IPolicy, Job, JobFilter, OpInput } from '../../config/model.ts';
 import type { Finding, HostCheckSettings } from '../../drivers/host/host-check.ts';
@@ -44,8 +45,8 @@ export interface ApiError {
 /** What `cluster init` uses unless it is told otherwise. */
 export const default_host_settings = {
   bridge: 'br0',
-  file_storage_dir: '/srv/skein/file-storage',
-  shared_file_storage_dir: '/srv/skein/shared-file-storage',
+  file_storage_dir: cluster_parameters.file_storage_dir.default,
+  shared_file_storage_dir: cluster_parameters.shared_file_storage_dir.default,
   qemu: true,
 } as const satisfies HostCheckSettings;
 

@@ -3,6 +3,7 @@
  */
 
 import { isIP } from 'node:net';
+import { initialParameters } from '../../config/cluster-parameters.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha, scaled_ha } from '../../config/defaults.ts';
 import { template_names } from '../../config/disk-templates.ts';
@@ -91,26 +92,17 @@ export function initCommand(params: InitParams, facts: InitFacts): Command {
     time: facts.time,
     cluster: foundedWith(settings, {
       ...item,
+      ...initialParameters(),
       uuid: facts.cluster_uuid,
       cluster_name: params.cluster_name,
       master_ip: params.master_ip,
       master_netdev: params.master_netdev,
       master_netmask: params.master_netmask,
-      use_external_mip_script: false,
       primary_ip_family: isIP(params.primary_ip) === 6 ? 10 : 2,
-      mac_prefix: 'aa:00:00',
       enabled_hypervisors: params.enabled_hypervisors,
       enabled_disk_templates: params.enabled_disk_templates,
-      hvparams: {},
-      os_hvp: {},
-      beparams: {},
-      nicparams: {},
-      ndparams: {},
-      diskparams: {},
       ...(params.ipolicy === undefined ? {} : { ipolicy: params.ipolicy }),
-      osparams: {},
       candidate_pool_size: params.candidate_pool_size,
-      max_running_jobs: 20,
       file_storage_dir: params.file_storage_dir,
       shared_file_storage_dir: params.shared_file_storage_dir,
       ha: haParams(params.ha),

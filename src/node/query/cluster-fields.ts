@@ -1,60 +1,39 @@
 /** Fields of the cluster as a whole: one row. */
 
+import { cluster_parameter_list } from '../../config/cluster-parameters.ts';
 import { pausedUntil } from '../../config/ha/watcher-pause.ts';
 import { fillIPolicy } from '../../config/ipolicy.ts';
 import { meta_key } from '../../config/keys.ts';
 import type { Cluster, Node } from '../../config/model.ts';
+import type { ValueType } from '../../config/value-types.ts';
 import { version } from '../host/version.ts';
 import { clusterInfo } from '../rapi/cluster-info.ts';
 import type { QueryContext } from './context.ts';
 import { type Field, field, itemFields } from './field.ts';
 import type { FieldKind } from './types.ts';
 
-/** What is answered as it is stored. */
+const kinds: Readonly<Record<ValueType['kind'], FieldKind>> = {
+  boolean: 'bool',
+  integer: 'number',
+  number: 'number',
+  choice: 'text',
+  text: 'text',
+  structured: 'other',
+};
+
+/** Fields that are returned as they are stored. */
 const stored: readonly (readonly [name: keyof Cluster, title: string, kind: FieldKind, doc: string])[] = [
   ['cluster_name', 'Name', 'text', 'Cluster name'],
-  ['master_ip', 'MasterIP', 'text', 'Address that the leader holds'],
-  ['master_netdev', 'MasterNetdev', 'text', 'Where the master IP is put'],
-  ['master_netmask', 'MasterNetmask', 'number', 'Prefix length of the master IP'],
-  [
-    'use_external_mip_script',
-    'ExternalMipScript',
-    'bool',
-    'Whether a script of the operator sets the master IP',
-  ],
   ['primary_ip_family', 'PrimaryIPFamily', 'number', '2 for IPv4, 10 for IPv6'],
-  ['mac_prefix', 'MacPrefix', 'text', 'Of the MAC addresses of new network interfaces'],
-  ['enabled_hypervisors', 'Hypervisors', 'other', 'Enabled hypervisors; the first is the default'],
-  ['enabled_disk_templates', 'DiskTemplates', 'other', 'Enabled disk templates'],
-  ['hvparams', 'HypervisorParameters', 'other', 'Hypervisor parameters that were set'],
-  ['os_hvp', 'OsHypervisorParams', 'other', 'Hypervisor parameters of operating systems'],
-  ['beparams', 'BackendParameters', 'other', 'Backend parameters that were set'],
-  ['nicparams', 'NicParameters', 'other', 'Network interface parameters that were set'],
-  ['ndparams', 'NodeParameters', 'other', 'Node parameters that were set'],
-  ['diskparams', 'DiskParameters', 'other', 'Disk parameters that were set'],
-  ['osparams', 'OsParameters', 'other', 'Operating system parameters'],
-  ['hidden_os', 'HiddenOs', 'other', 'OS definitions that listings leave out'],
-  ['blacklisted_os', 'BlacklistedOs', 'other', 'OS definitions that no instance is installed with any more'],
-  ['candidate_pool_size', 'CandidatePoolSize', 'number', 'How many nodes may vote'],
-  ['max_running_jobs', 'MaxRunningJobs', 'number', 'Jobs at a time'],
-  ['file_storage_dir', 'FileStorageDir', 'text', 'For file disks'],
-  ['shared_file_storage_dir', 'SharedFileStorageDir', 'text', 'For sharedfile disks'],
-  ['enabled_user_shutdown', 'UserShutdown', 'bool', 'Whether instances may shut themselves down'],
-  ['zeroing_image', 'ZeroingImage', 'text', 'What instances boot to zero their free space'],
-  ['install_image', 'InstallImage', 'text', 'What new instances boot to run create_untrusted'],
-  ['uid_pool', 'UidPool', 'other', 'Users of guests with security_model=pool'],
-  [
-    'instance_communication_network',
-    'CommunicationNetwork',
-    'other',
-    'Network in which guests reach their hosts',
-  ],
-  ['ha', 'HA', 'other', 'Leases and repair'],
-  ['admission', 'Admission', 'text', 'What happens to a job after which a loss could not be made up for'],
-  ['admission_loss', 'AdmissionLoss', 'text', 'Which loss that is about'],
-  ['balancing', 'Balancing', 'other', 'How it balances itself'],
-  ['generation', 'Generation', 'number', 'Raised by cluster recover'],
-  ['feature_level', 'FeatureLevel', 'number', 'What code must know to take part'],
+  ...cluster_parameter_list
+    .filter(([name]) => name !== 'ipolicy')
+    .map(([name, { title, type, help }]) => {
+      // Clients know this field by the kind that it has always had.
+      const kind = name === 'instance_communication_network' ? 'other' : kinds[type.kind];
+      return [name, title, kind, help] as const;
+    }),
+  ['generation', 'Generation', 'number', 'Generation of the cluster; each cluster recover raises it'],
+  ['feature_level', 'FeatureLevel', 'number', 'Feature level that every node must support'],
 ];
 
 /** What is answered as `/2/info` has it. */

@@ -1,5 +1,6 @@
 /** `/2/info`: what Ganeti tells of a cluster, from what Skein knows of it. Pure. */
 
+import { ganetiParameters } from '../../config/cluster-parameters.ts';
 import { default_beparams, default_ndparams, default_nicparams } from '../../config/defaults.ts';
 import { policy_template_names, toGanetiTemplate } from '../../config/disk-templates.ts';
 import { default_hvparams } from '../../config/hypervisors/index.ts';
@@ -28,6 +29,7 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     Object.fromEntries([...names].map((name) => [name, value(name)]));
   return {
     ...fixed,
+    ...ganetiParameters(cluster),
     software_version: ganeti.version,
     protocol_version: ganeti.config_version,
     config_version: ganeti.config_version,
@@ -38,38 +40,20 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     name: cluster.cluster_name,
     master,
     default_hypervisor: cluster.enabled_hypervisors[0] ?? null,
-    enabled_hypervisors: cluster.enabled_hypervisors,
     hvparams: named(hypervisors, (name) => ({ ...default_hvparams[name], ...cluster.hvparams[name] })),
-    os_hvp: cluster.os_hvp,
-    hidden_os: cluster.hidden_os ?? [],
-    blacklisted_os: cluster.blacklisted_os ?? [],
     beparams: { default: { ...default_beparams, ...withoutMemoryAlias(cluster.beparams) } },
-    osparams: cluster.osparams,
     ipolicy: policyForClients(fillIPolicy(cluster, null)),
     nicparams: { default: { ...default_nicparams, ...cluster.nicparams } },
     ndparams: { ...default_ndparams, ...cluster.ndparams },
     diskparams: Object.fromEntries(
       [...templates].map((name) => [toGanetiTemplate(name), fillDiskParams(cluster, undefined, name)]),
     ),
-    candidate_pool_size: cluster.candidate_pool_size,
-    max_running_jobs: cluster.max_running_jobs,
     max_tracked_jobs: cluster.max_running_jobs,
-    mac_prefix: cluster.mac_prefix,
-    master_netdev: cluster.master_netdev,
-    master_netmask: cluster.master_netmask,
-    use_external_mip_script: cluster.use_external_mip_script,
-    file_storage_dir: cluster.file_storage_dir,
-    shared_file_storage_dir: cluster.shared_file_storage_dir,
     ctime: cluster.ctime,
     mtime: cluster.mtime,
     uuid: cluster.uuid,
     tags: cluster.tags,
     primary_ip_version: cluster.primary_ip_family === 2 ? 4 : 6,
     enabled_disk_templates: cluster.enabled_disk_templates.map(toGanetiTemplate),
-    install_image: cluster.install_image ?? '',
-    zeroing_image: cluster.zeroing_image ?? '',
-    uid_pool: cluster.uid_pool ?? [],
-    instance_communication_network: cluster.instance_communication_network ?? '',
-    enabled_user_shutdown: cluster.enabled_user_shutdown ?? false,
   };
 }

@@ -2,6 +2,7 @@
  * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an instance may be
  * where somebody wants it.
  */
+import { clusterParameter } from '../../config/cluster-parameters.ts';
 import { isReplicated } from '../../config/disk-templates.ts';
 import { nodesInSync } from '../../config/ha/protected.ts';
 import type { Cluster, Disk, Instance, Node } from '../../config/model.ts';
@@ -48,8 +49,8 @@ export const built_in_allocator: Param<string> = {
 
 /** What the cluster wants to be asked of N+1. */
 export const admissionOf = (cluster: Cluster) => ({
-  admission: cluster.admission ?? 'warn',
-  loss: readLoss(cluster.admission_loss ?? '1'),
+  admission: clusterParameter(cluster, 'admission'),
+  loss: readLoss(clusterParameter(cluster, 'admission_loss')),
 });
 
 /**

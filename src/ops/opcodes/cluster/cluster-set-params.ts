@@ -2,19 +2,20 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
+import { sameData } from '../../../config/canonical.ts';
+import { cluster_parameter_list, clusterParameter } from '../../../config/cluster-parameters.ts';
 import type { Command } from '../../../config/commands.ts';
 import { poolOf, template_names, templatesWhere } from '../../../config/disk-templates.ts';
 import { shrinking } from '../../../config/ha/failover-timeout.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { least_domain_secret_chars } from '../../../config/limits.ts';
-import type { Cluster, HaParams, Params } from '../../../config/model.ts';
+import type { Cluster, Params } from '../../../config/model.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { checkDirectory } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import {
   flag,
-  integer,
   isObject,
   listOf,
   name,
@@ -25,7 +26,6 @@ import {
   params,
   paramsByName,
   parser,
-  shorten,
   text,
   wrongInput,
 } from '../../params.ts';
@@ -55,6 +55,7 @@ import { image_source } from '../instance/os-image.ts';
 import { readMacPrefix } from '../network/network-spec.ts';
 import { balancingChange, changedBalancing } from './balancing-change.ts';
 import { checkDefaults } from './defaults-check.ts';
+import { checkHa, scalar_parameters } from './parameter-input.ts';
 import { changedPool, uid_ranges } from './uid-pool.ts';
 
 /** By hypervisor; null takes back all that was set for it. */
@@ -97,6 +98,8 @@ const netdev: Param<string> = {
 
 const parse = parser({
   force: optional(flag, false),
+  ...scalar_parameters,
+  // The parameters below are structured, or stricter than their type says.
   enabled_hypervisors: nullable(listOf(oneOf(...hypervisor_names), 16)),
   enabled_disk_templates: nullable(listOf(oneOf(...template_names), 16)),
   hvparams: nullable(paramsByName),
@@ -108,54 +111,25 @@ const parse = parser({
   osparams_private_cluster: nullable(paramsByName),
   cluster_domain_secret: nullable(text),
   diskparams: nullable(paramsByName),
-  candidate_pool_size: nullable(integer(1, 1_000)),
-  max_running_jobs: nullable(integer(1, 1_000)),
   mac_prefix: nullable(name),
-  master_ip: nullable(text),
   master_netdev: nullable(netdev),
-  master_netmask: nullable(integer(0, 128)),
-  use_external_mip_script: nullable(flag),
-  file_storage_dir: nullable(text),
-  shared_file_storage_dir: nullable(text),
   ha: nullable(params),
-  admission: nullable(oneOf('off', 'warn', 'refuse')),
   admission_loss: nullable(name),
   balancing: nullable(balancingChange),
   ipolicy: nullable(ipolicyChange),
-  enabled_user_shutdown: nullable(flag),
   hidden_os: nullable(osChanges),
   blacklisted_os: nullable(osChanges),
   uid_pool: nullable(uid_ranges),
   add_uids: nullable(uid_ranges),
   remove_uids: nullable(uid_ranges),
-  instance_communication_network: nullable(text),
   zeroing_image: nullable(image_source),
   install_image: nullable(image_source),
   ...state_params,
   ...idle_cluster_params,
-}); // prettier-ignore
+});
 
 type ClusterParams = ReturnType<typeof parse>;
 type Changes = Extract<Command, { type: 'cluster-set' }>['changes'];
-
-const ha_numbers: readonly (keyof HaParams)[] = [
-  'renew_ms',
-  'lease_ms',
-  'guard_slack_ms',
-  'kill_ms',
-  'margin_ms',
-  'drift',
-  'power_off_after_ms',
-  'max_repairs',
-  'host_shutdown_ms',
-  'fix_storage_after_ms',
-  'drain_after_losses',
-];
-const ha_words: { readonly [key: string]: readonly string[] } = {
-  autorepair: ['off', 'fix-storage', 'migrate', 'failover', 'reinstall'],
-  power_off: ['no', 'yes'],
-  host_shutdown: ['migrate', 'failover', 'stop'],
-};
 
 export const clusterSetParams: Opcode<ClusterParams> = {
   id: 'OP_CLUSTER_SET_PARAMS',
@@ -258,8 +232,6 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
     add_uids,
     remove_uids,
     instance_communication_network: network,
-    zeroing_image,
-    install_image,
     ...plain
   } = most;
   const changes: Record<string, unknown> = Object.fromEntries(
@@ -282,16 +254,13 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   if (os_hvp) changes.os_hvp = changedOsHvp(cluster.os_hvp, os_hvp);
   if (hidden_os) changes.hidden_os = changedList(cluster.hidden_os ?? [], hidden_os);
   if (blacklisted_os) changes.blacklisted_os = changedList(cluster.blacklisted_os ?? [], blacklisted_os);
-  const pool = changedPool(uid_pool ?? cluster.uid_pool ?? [], add_uids ?? [], remove_uids ?? []);
-  // What is empty and stays so is not named: that is possible at any feature level.
-  if (String(pool) !== String(cluster.uid_pool ?? [])) changes.uid_pool = pool;
+  changes.uid_pool = changedPool(uid_pool ?? cluster.uid_pool ?? [], add_uids ?? [], remove_uids ?? []);
+  // An unchanged value is left out, so that the command is valid at every feature level.
+  for (const [key, { level }] of cluster_parameter_list)
+    if (level !== undefined && sameData(changes[key], clusterParameter(cluster, key))) delete changes[key];
   if (network || (network === '' && cluster.instance_communication_network))
     changes.instance_communication_network = network;
-  if (zeroing_image !== null && zeroing_image !== (cluster.zeroing_image ?? ''))
-    changes.zeroing_image = zeroing_image;
   if (given.mac_prefix !== null) changes.mac_prefix = readMacPrefix(given.mac_prefix);
-  if (install_image !== null && install_image !== (cluster.install_image ?? ''))
-    changes.install_image = install_image;
   if (ha) changes.ha = ha;
   if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);
@@ -378,23 +347,4 @@ export function checkNetmask({
   throw wrongInput(
     `parameter master_netmask is ${master_netmask}: expected a prefix length from 1 to ${most} for the master IP ${master_ip}`,
   );
-}
-
-/** Names and types; what fits together is for the state to say, which has the other half of the set. */
-function checkHa(ha: Params): void {
-  for (const [key, value] of Object.entries(ha)) {
-    const words = Object.hasOwn(ha_words, key) ? ha_words[key] : undefined;
-    if (words !== undefined) {
-      if (!words.some((each) => each === value))
-        throw wrongInput(`ha parameter ${key} is ${shorten(value)}: expected one of ${words.join(', ')}`);
-    } else if (!ha_numbers.some((each) => each === key)) {
-      throw wrongInput(
-        `unknown ha parameter ${JSON.stringify(key)}: expected one of ${[...ha_numbers, ...Object.keys(ha_words)].join(', ')}`,
-      );
-    } else if (typeof value !== 'number' || value < 0 || (key !== 'drift' && !Number.isSafeInteger(value))) {
-      throw wrongInput(
-        `ha parameter ${key} is ${shorten(value)}: expected ${key === 'drift' ? 'a fraction such as 0.01' : !key.endsWith('_ms') ? 'a whole number' : 'a whole number of milliseconds'}`,
-      );
-    }
-  }
 }
