@@ -417,7 +417,7 @@ export const agent_mutants: readonly Mutant[] = [
     simulator: 'cluster',
     edits: [
       {
-        file: 'src/node/member.ts',
+        file: 'src/node/leader/leader-reads.ts',
         find: 'await replica.waitApplied(answer.index, timeout_ms);',
         replace: '',
       },
@@ -430,7 +430,7 @@ export const agent_mutants: readonly Mutant[] = [
     scenario: 'deposed-unawares-is-read',
     edits: [
       {
-        file: 'src/node/member.ts',
+        file: 'src/node/leader/methods.ts',
         find: 'const { index } = await replica.readIndex();',
         replace: 'const index = replica.status().applied;',
       },

@@ -5,7 +5,7 @@ import { accept, stateWith, three_nodes } from '../../config/testing/fixtures.ts
 import type { RpcHandler } from '../mesh/mesh-types.ts';
 import type { MeshPeer } from '../mesh/methods.ts';
 import { createTestEnv } from '../testing/env.ts';
-import { type AcquaintanceDeps, createAcquaintance } from './peer-directory.ts';
+import { createPeerDirectory, type PeerDirectoryDeps } from './peer-directory.ts';
 
 const peer = (member: number, number = member): MeshPeer => ({
   member,
@@ -39,7 +39,7 @@ function fakes(state: StateView = stateWith(...three_nodes)) {
     remembered: [peer(1), peer(3)],
     status: () => seen,
     ownNumber: (member) => void numbers.push(member),
-  } as AcquaintanceDeps;
+  } as PeerDirectoryDeps;
   const answers = (next: unknown) => {
     answer = next;
   };
@@ -49,7 +49,7 @@ function fakes(state: StateView = stateWith(...three_nodes)) {
 test('whoever hears a leader asks nobody; whoever hears none asks its peers in turn, with what it has', async () => {
   const { env, deps, asked, seen, state } = fakes();
   seen.leader = 2;
-  const who = createAcquaintance(deps);
+  const who = createPeerDirectory(deps);
   await env.advance(5_000);
   assert.deepEqual(asked, []);
   seen.leader = 0;
@@ -69,7 +69,7 @@ test('whoever hears a leader asks nobody; whoever hears none asks its peers in t
 test('a faulty member asks, whoever leads', async () => {
   const { env, deps, asked, seen } = fakes();
   Object.assign(seen, { leader: 1, faulty: [{ id: 3, reason: 'a bit' }] });
-  createAcquaintance(deps);
+  createPeerDirectory(deps);
   await env.advance(2_000);
   assert.equal(asked.length, 2);
 });
@@ -78,7 +78,7 @@ test('a later list counts until the own state is as far; the leader under a new 
   const state = stateWith(...three_nodes);
   const fake = fakes(state);
   const { env, deps, set, numbers } = fake;
-  const who = createAcquaintance(deps);
+  const who = createPeerDirectory(deps);
   assert.deepEqual(members(set.at(-1)!), [
     [1, 'peer-1'],
     [2, 'peer-2'],
@@ -109,7 +109,7 @@ test('a later list counts until the own state is as far; the leader under a new 
 test('a list without this host, and one that is none, change nothing', async () => {
   const fake = fakes();
   const { env, deps, set, numbers, state } = fake;
-  createAcquaintance(deps);
+  createPeerDirectory(deps);
   for (const answer of [
     { index: state.index + 9, peers: [peer(1), peer(2)] },
     { index: state.index + 9, peers: [{ member: 0, peer_id: '', addresses: [] }] },
@@ -124,7 +124,7 @@ test('a list without this host, and one that is none, change nothing', async () 
 
 test('its own new number is handed on', async () => {
   const fake = fakes();
-  createAcquaintance(fake.deps);
+  createPeerDirectory(fake.deps);
   fake.answers({ index: fake.state.index + 1, peers: [peer(1), peer(2), peer(7, 3)] });
   await fake.env.advance(2_000);
   assert.deepEqual(fake.numbers, [7]);
@@ -132,12 +132,12 @@ test('its own new number is handed on', async () => {
 
 test('before the first entry the peers are those of the file; others are answered with the nodes of the state', async () => {
   const empty = fakes(stateWith());
-  assert.deepEqual(members(createAcquaintance(empty.deps).peers()), [
+  assert.deepEqual(members(createPeerDirectory(empty.deps).peers()), [
     [1, 'peer-1'],
     [3, 'peer-3'],
   ]);
   const { deps, handlers, state } = fakes();
-  createAcquaintance(deps);
+  createPeerDirectory(deps);
   const ask = (index: number) => handlers.get('member.peers')!(2, { index }, no_client);
   const answer = (await ask(0)) as { index: number; peers: MeshPeer[] };
   assert.equal(answer.index, state.index);

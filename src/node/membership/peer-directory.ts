@@ -18,7 +18,7 @@ import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { MeshPeer } from '../mesh/methods.ts';
 
-export interface AcquaintanceDeps {
+export interface PeerDirectoryDeps {
   readonly env: Pick<Env, 'after' | 'log'>;
   readonly mesh: Pick<Mesh, 'call' | 'handle' | 'setPeers' | 'peer_id'>;
   readonly state: Pick<StateView, 'index' | 'list'>;
@@ -29,7 +29,7 @@ export interface AcquaintanceDeps {
   ownNumber(member: number): void;
 }
 
-export interface Acquaintance {
+export interface PeerDirectory {
   peers(): readonly MeshPeer[];
   /** The nodes changed. */
   wake(): void;
@@ -58,7 +58,7 @@ const answered = z.object({
 
 type Answer = z.infer<typeof answered>;
 
-export function createAcquaintance(deps: AcquaintanceDeps): Acquaintance {
+export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
   const { env, mesh, state } = deps;
   let told: { readonly index: number; readonly peers: readonly MeshPeer[] } = { index: 0, peers: [] };
   let turn = 0;

@@ -1,0 +1,52 @@
+/** The peer calls that every node answers about its own host, guests and disks. */
+
+import { readOwnLog } from '../api/log-methods.ts';
+import { serveConsoles } from '../guests/console-server.ts';
+import type { Host } from '../host/host.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+import { serveHashes } from '../mirror/compare.ts';
+import { serveFollow } from '../mirror/follow.ts';
+import { serveBackupReads } from './backup-read.ts';
+import { serveCommands } from './command-server.ts';
+import { serveDiskReads } from './disk-copy.ts';
+import { serveDryStarts } from './dry-start.ts';
+import type { StepServer } from './index.ts';
+import { serveMigrationDoors } from './migration-endpoint.ts';
+import { verifyReport } from './node.ts';
+import { hasMarker, marker_method } from './node-storage.ts';
+import type { ActionWorld } from './types.ts';
+
+export interface NodeMethodsDeps {
+  readonly world: ActionWorld;
+  readonly steps: Pick<StepServer, 'serve'>;
+  readonly mesh: Pick<Mesh, 'handle' | 'handleStream'>;
+  readonly host: Pick<Host, 'readLog'>;
+  /** Whether other members may run commands and write files here. */
+  readonly remote_commands: boolean;
+  catchUp(): Promise<void>;
+}
+
+export function serveNodeMethods({
+  world,
+  steps,
+  mesh,
+  host,
+  remote_commands,
+  catchUp,
+}: NodeMethodsDeps): void {
+  const { env, state, drivers, node_uuid, boot } = world;
+  mesh.handle('node.call', (_from, call, ctx) => steps.serve(call, (progress) => ctx.note(progress)));
+  mesh.handle('node.verify', () => verifyReport(world));
+  mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
+  mesh.handle('os.list', () => drivers.os.list());
+  mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
+  serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
+  const node = { env, state, drivers, mesh, node_uuid, boot, catchUp };
+  serveConsoles(node);
+  serveDryStarts(node);
+  serveHashes(node);
+  serveDiskReads(node);
+  serveBackupReads(node);
+  serveFollow(node);
+  serveMigrationDoors(node);
+}

@@ -1,0 +1,92 @@
+/** What this node reports to the leader with each lease renewal: resources, guests, health and storage problems. */
+
+import type { StateView } from '../../config/api.ts';
+import { known_levels } from '../../config/levels.ts';
+import { storageDirsOf } from '../../config/storage-dirs.ts';
+import type { AgentOptions } from '../agent-options.ts';
+import type { EventLog } from '../api/events.ts';
+import type { LeaseRenewal } from '../ha/ha-types.ts';
+import { createHealthWatch } from '../ha/health-watch.ts';
+import type { Drivers } from '../host/drivers.ts';
+import type { Env } from '../host/env.ts';
+import type { Measures } from '../host/host.ts';
+import { haParams } from '../lease/start.ts';
+import type { MirrorLoop } from '../mirror/loop.ts';
+import { createStallWatch } from '../mirror/stalls.ts';
+import type { EndedGuests } from './ended-guests.ts';
+import { createFacts } from './facts.ts';
+import { createFullDisks } from './full-disks.ts';
+import { createStorageWatch } from './storage-watch.ts';
+
+export interface NodeReportDeps {
+  readonly env: Env;
+  readonly options: Pick<AgentOptions, 'data_dir' | 'reboot_program'>;
+  readonly state: StateView;
+  readonly drivers: Drivers;
+  readonly measures: Measures;
+  readonly events: Pick<EventLog, 'note'>;
+  readonly ended_guests: Pick<EndedGuests, 'look'>;
+  readonly node_uuid: string;
+  readonly boot: number;
+  mayStart(): string | null;
+  mirrorProgress(): ReturnType<MirrorLoop['progress']>;
+}
+
+export interface NodeReporter {
+  collect(): Promise<LeaseRenewal['live']>;
+  storageProblems(): readonly string[];
+  stop(): void;
+}
+
+export function startNodeReport(deps: NodeReportDeps): NodeReporter {
+  const { env, options, state, drivers, measures, events, ended_guests, node_uuid, boot, mayStart } = deps;
+  const name = () => state.get('nodes', node_uuid)?.name ?? node_uuid;
+  const health = createHealthWatch({
+    env,
+    driver: drivers.health,
+    name,
+    directories: () => ['/', options.data_dir, state.get('cluster', 'cluster')?.file_storage_dir || '/'],
+    leaseMs: () => haParams(state).lease_ms,
+  });
+  const storage = createStorageWatch({
+    env,
+    probe: measures.storage,
+    directories: () => storageDirsOf(state, node_uuid),
+    onChange: (text) => events.note(state.index, env.wall_s(), 'storage', name(), text),
+  });
+  const markStalled = createStallWatch(env.now_ms);
+  const facts = createFacts(
+    env,
+    measures,
+    drivers.hypervisors,
+    drivers.os,
+    drivers.backup,
+    health.ailing,
+    ended_guests.look,
+  );
+
+  const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
+
+  return {
+    async collect() {
+      const dir = state.get('cluster', 'cluster')?.file_storage_dir ?? options.data_dir;
+      const progress = markStalled(deps.mirrorProgress());
+      const storage_problems = storage.problems();
+      const { reboot_program } = options;
+      const can_reboot = await measures.isProgram(reboot_program);
+      const found = {
+        ...(await facts.collect(dir)),
+        levels: env.levels ?? known_levels,
+        ...(!can_reboot && { no_reboot_program: reboot_program }),
+        ...(storage_problems.length > 0 && { storage_problems }),
+      };
+      void tryFullDisks(found.guests);
+      return progress.length === 0 ? found : { ...found, mirrors: progress };
+    },
+    storageProblems: () => storage.problems(),
+    stop() {
+      health.stop();
+      storage.stop();
+    },
+  };
+}

@@ -1,0 +1,155 @@
+/** Follows this member's Raft role: while it leads, it runs the leader's duties and holds the master IP. */
+import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
+import type { AgentOptions } from '../agent-options.ts';
+import type { EventLog } from '../api/events.ts';
+import type { EventHooks } from '../hooks/event-hooks.ts';
+import type { Drivers } from '../host/drivers.ts';
+import type { KeeperClient } from '../keeper/keeper-client.ts';
+import { isDestroyed } from '../membership/destroyed.ts';
+import type { MemberFile } from '../membership/member-file.ts';
+import { tellRemoved } from '../membership/tell-removed.ts';
+import type { LeaderDutiesDeps } from './leader-duties.ts';
+import { type LeaderDuties, startLeaderDuties } from './leader-duties.ts';
+import type { MasterRole } from './master-role.ts';
+import { createMasterRole } from './master-role.ts';
+
+/** For one run of an out-of-band script, as in Ganeti. */
+const power_off_timeout_ms = 60_000;
+
+export interface LeadershipDeps
+  extends Pick<
+    LeaderDutiesDeps,
+    'env' | 'machine' | 'replica' | 'mesh' | 'placement' | 'mesh_since_ms' | 'crash'
+  > {
+  readonly options: Pick<AgentOptions, 'name' | 'timing' | 'master_ip_script'>;
+  readonly file: Pick<MemberFile, 'member' | 'node_uuid' | 'pending_init'>;
+  readonly keeper: KeeperClient;
+  readonly drivers: Pick<Drivers, 'master_ip' | 'power'>;
+  readonly events: Pick<EventLog, 'note'>;
+  readonly event_hooks: EventHooks;
+}
+
+export interface Leadership {
+  readonly master: MasterRole;
+  /** Null while this member does not lead. */
+  duties(): LeaderDuties | null;
+  /** Starts or stops the duties to match the role. Call it once when all peer calls have their handlers. */
+  reconcile(): void;
+  /** From now on this member does not act as the leader. Takes effect with the next `reconcile`. */
+  resign(): void;
+}
+
+export function startLeadership(deps: LeadershipDeps): Leadership {
+  const { env, options, file, keeper, drivers, machine, replica, mesh, events, event_hooks } = deps;
+  const { state } = machine;
+  let duties: LeaderDuties | null = null;
+  let closing = false;
+
+  const master = startMasterRole(deps, () => {
+    const status = replica.status();
+    if (closing || status.role !== 'leader' || !status.established) return null;
+    if (duties?.awaitsPeer() ?? status.configuration.voters.length === 1) return null;
+    const deadline_ms = status.quorum_at_ms + options.timing.tick_ms * options.timing.election_ticks;
+    return deadline_ms > env.now_ms() ? deadline_ms : null;
+  });
+  keeper.onMasterDropped(() => master.dropped());
+
+  async function proposePendingInit(): Promise<void> {
+    if (file.pending_init === null || state.get('cluster', 'cluster') || isDestroyed(state)) return;
+    await duties?.propose(file.pending_init);
+    event_hooks.founded();
+  }
+
+  /** A member that loses the lead first stops granting leases, then releases the address. */
+  function reconcile(): void {
+    const status = replica.status();
+    const leads = !closing && status.role === 'leader' && status.established;
+    if (duties && (!leads || duties.term !== status.term)) {
+      duties.stop();
+      duties = null;
+      env.log('info', 'leader no more', { term: status.term, leader: status.leader });
+    }
+    master.wake();
+    if (leads && !duties) {
+      duties = startLeaderDuties(
+        {
+          env,
+          machine,
+          replica,
+          mesh,
+          self_member: file.member,
+          self_boot: keeper.boot,
+          placement: deps.placement,
+          mesh_since_ms: deps.mesh_since_ms,
+          memberRemoved: (member) => tellRemoved({ env, mesh }, member),
+          isPowered: (program, node) => drivers.power.isPowered(program, node),
+          async powerOff(program, node) {
+            await drivers.power.outOfBand(program, 'power-off', node, power_off_timeout_ms);
+          },
+          crash: deps.crash,
+        },
+        status.term,
+      );
+      // Only the duties know whether a lone voter may hold the address.
+      master.wake();
+      env.log('info', 'leader', { term: status.term });
+      proposePendingInit().catch((error: Error) =>
+        env.log('error', 'the cluster could not be founded', { error: error.message }),
+      );
+    }
+  }
+
+  let last_leader = 0;
+  replica.on('role', ({ leader: leading, term }) => {
+    reconcile();
+    if (leading !== last_leader && leading !== 0) {
+      const name = state.list('nodes').find((node) => node.member === leading)?.name ?? `member ${leading}`;
+      events.note(state.index, env.wall_s(), 'leader', name, `leads in term ${term}`);
+    }
+    last_leader = leading;
+  });
+
+  return {
+    master,
+    duties: () => duties,
+    reconcile,
+    resign() {
+      closing = true;
+    },
+  };
+}
+
+/** @param deadline until when this member may hold the master IP; null if it may not */
+function startMasterRole(deps: LeadershipDeps, deadline: () => number | null): MasterRole {
+  const { env, options, file, keeper, drivers, events, event_hooks } = deps;
+  const { state } = deps.machine;
+  const masterParams = (): MasterIpParams | null => {
+    const cluster = state.get('cluster', 'cluster');
+    if (!cluster || cluster.master_ip === '' || cluster.master_ip_down === true) return null;
+    return {
+      netdev: cluster.master_netdev,
+      ip: cluster.master_ip,
+      netmask: cluster.master_netmask,
+      family: cluster.master_ip.includes(':') ? 6 : 4,
+      script: cluster.use_external_mip_script ? options.master_ip_script : '',
+    };
+  };
+  let held_address: MasterIpParams | null = null;
+  return createMasterRole({
+    env,
+    driver: drivers.master_ip,
+    setMaster: (deadline_ms, params) => keeper.setMaster(deadline_ms, params),
+    extendMaster: (deadline_ms, params) => keeper.extendMaster(deadline_ms, params),
+    deadline,
+    params: masterParams,
+    beforeStart: event_hooks.beforeTurnup,
+    beforeStop: event_hooks.beforeTurndown,
+    onChange(held) {
+      const text = held ? 'holds the master IP' : 'let go of the master IP';
+      const name = state.get('nodes', file.node_uuid)?.name ?? file.node_uuid;
+      events.note(state.index, env.wall_s(), 'master-ip', name, text);
+      if (held) held_address = masterParams();
+      if (held_address !== null) event_hooks.masterIp(held, held_address);
+    },
+  });
+}

@@ -1,0 +1,44 @@
+/** A member's side of joining and removal: it admits new nodes, and accepts the notice of its own removal. */
+
+import type { StateView } from '../../config/api.ts';
+import type { ReplicaApi } from '../../consensus/api.ts';
+import type { EventHooks } from '../hooks/event-hooks.ts';
+import type { Env } from '../host/env.ts';
+import type { LeaderClient } from '../leader/leader-client.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+import { askJoinHooks } from './join-hooks.ts';
+import { admitJoiner, joinIsOpen } from './join-server.ts';
+
+export interface MembershipDeps {
+  readonly env: Env;
+  readonly state: StateView;
+  readonly replica: Pick<ReplicaApi, 'status'>;
+  readonly mesh: Pick<Mesh, 'handle' | 'serveJoin'>;
+  readonly leader: LeaderClient;
+  readonly hook_deps: Parameters<typeof askJoinHooks>[0];
+  readonly event_hooks: Pick<EventHooks, 'joined'>;
+  removed(): void;
+}
+
+export function serveMembership(deps: MembershipDeps): void {
+  const { env, state, replica, mesh, leader, hook_deps, event_hooks } = deps;
+  mesh.handle('member.removed', async (from) => {
+    // Only the leader says so, and only after the change was committed.
+    if (from !== replica.status().leader && replica.status().leader !== 0)
+      throw new Error('only the leader removes');
+    env.after(50, deps.removed);
+    return null;
+  });
+  mesh.serveJoin(
+    () => joinIsOpen(state, env.wall_s()),
+    async (peer_id, request) => {
+      const answer = await admitJoiner(
+        { state, leader, env, askHooks: (join) => askJoinHooks(hook_deps, join) },
+        peer_id,
+        request,
+      );
+      event_hooks.joined(answer);
+      return answer;
+    },
+  );
+}

@@ -1,0 +1,198 @@
+/** Wires together what every member runs, leader or not: its lease, job steps, mirrored disks and the guard. */
+import type { Command } from '../config/commands.ts';
+import type { ReplicaApi } from '../consensus/api.ts';
+import type { StepServer } from './actions/index.ts';
+import { createStepServer } from './actions/index.ts';
+import type { Journal } from './actions/journal.ts';
+import type { ActionWorld } from './actions/types.ts';
+import type { AgentOptions } from './agent-options.ts';
+import type { EventLog } from './api/events.ts';
+import { createEndedGuests } from './guests/ended-guests.ts';
+import { startNodeReport } from './guests/node-report.ts';
+import { createHookRecord } from './hooks/hook-record.ts';
+import { createWatcherHooks } from './hooks/watcher-hooks.ts';
+import type { Env } from './host/env.ts';
+import type { Host } from './host/host.ts';
+import type { HostDrivers } from './host/make-drivers.ts';
+import type { KeeperClient } from './keeper/keeper-client.ts';
+import type { LeaderClient } from './leader/leader-client.ts';
+import type { NodeLease } from './lease/start.ts';
+import { startNodeLease } from './lease/start.ts';
+import type { MemberFile } from './membership/member-file.ts';
+import type { Mesh } from './mesh/mesh-types.ts';
+import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
+import type { ClusterKey } from './secrets/cluster-key.ts';
+import { createClusterKey } from './secrets/cluster-key.ts';
+import type { Machine } from './store/machine.ts';
+
+/** For a call to another node during a job step. */
+const ask_timeout_ms = 10_000;
+const propose_timeout_ms = 8_000;
+
+export interface NodeServicesDeps {
+  readonly env: Env;
+  readonly options: AgentOptions;
+  readonly host: Pick<Host, 'measures' | 'sealer'>;
+  readonly keeper: KeeperClient;
+  readonly drivers: HostDrivers;
+  readonly file: Pick<MemberFile, 'node_uuid' | 'member'>;
+  readonly version: string;
+  readonly certificate?: ActionWorld['certificate'];
+  readonly state: Machine['state'];
+  readonly replica: ReplicaApi;
+  readonly mesh: Mesh;
+  readonly leader: LeaderClient;
+  readonly journal: Journal;
+  readonly events: EventLog;
+  peers(): readonly number[];
+  masterIpProblem(): Promise<string>;
+  flush(): Promise<unknown>;
+}
+
+export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'updateKeeperPeers'> {
+  readonly world: ActionWorld;
+  readonly steps: StepServer;
+  readonly secrets: ClusterKey;
+  storageProblems(): readonly string[];
+  warmUp(): void;
+  /** Call when entries were applied. */
+  wake(): void;
+  /** Starts no more work, and ends the programs of running steps. */
+  retire(reason: string): Promise<void>;
+  /** The first half of a shutdown: stops everything that proposes to the Raft log. */
+  stopProposing(): void;
+  /** The second half: stops the lease and the guard. */
+  stop(): void;
+}
+
+export function startNodeServices(deps: NodeServicesDeps): NodeServices {
+  const { env, options, host, keeper, drivers, state, replica, mesh, leader, journal, events } = deps;
+  const { node_uuid, member } = deps.file;
+  const node = { env, state, drivers, node_uuid, boot: keeper.boot };
+  // The lease starts before these, and uses them as soon as it runs.
+  let mirrors: MirrorLoop | null = null;
+  let onLeaseChange: () => void = () => undefined;
+
+  async function propose(command: Command): Promise<void> {
+    const once = { timeout_ms: propose_timeout_ms, repeat: false };
+    const { index } = await leader.call('lead.propose', { command }, once);
+    await replica.waitApplied(index, propose_timeout_ms);
+  }
+  const ask: ActionWorld['ask'] = async (uuid, method, params) => {
+    const other = state.get('nodes', uuid);
+    if (!other) throw new Error(`node ${uuid} is not in the configuration`);
+    return mesh.call(other.member, method, params, { timeout_ms: ask_timeout_ms });
+  };
+  const leaseRefusal = (): string | null => lease.mayStart();
+  const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();
+
+  const ended_guests = createEndedGuests();
+  const report = startNodeReport({
+    ...node,
+    options,
+    events,
+    ended_guests,
+    measures: host.measures,
+    mayStart: leaseRefusal,
+    mirrorProgress: () => mirrors?.progress() ?? [],
+  });
+  const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
+    ...{ ...node, keeper, replica, mesh, propose },
+    self_member: member,
+    peers: deps.peers,
+    facts: report.collect,
+    changed: () => onLeaseChange(),
+  });
+  const isCurrent = () => lease.mayStart() === null;
+  const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
+  const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);
+  const secrets = createClusterKey({ ...node, sealer: host.sealer, propose });
+
+  const world: ActionWorld = {
+    ...node,
+    log_dir: options.log_dir,
+    version: deps.version,
+    mayStart,
+    outdated_keeper: keeper.is_outdated === true,
+    fenceTest: () => keeper.fenceTest(),
+    adopt: (pid) => keeper.adopt(pid),
+    stopping: ended_guests.stopping,
+    watchEnd: ended_guests.watch,
+    unseal: secrets.unseal,
+    certificate: deps.certificate ?? (async () => null),
+    measures: host.measures,
+    ask,
+    propose,
+    masterIpProblem: deps.masterIpProblem,
+    flush: deps.flush,
+    hash: () => ({ index: state.index, hash: state.hash() }),
+  };
+  mirrors = createMirrorLoop({ ...node, mayStart: leaseRefusal, ask, propose });
+  drivers.follow(state, (tag) =>
+    isAssignedHere(node, tag) ? mayStart() : `${tag} is not given to this node and boot by the configuration`,
+  );
+  const warmUp = () => drivers.warmUp?.(state.get('cluster', 'cluster')?.enabled_hypervisors ?? []);
+  warmUp();
+  const steps: StepServer = createStepServer({
+    world,
+    journal,
+    term: () => replica.status().term,
+    waitApplied: (index, timeout_ms) => replica.waitApplied(index, timeout_ms),
+    acted() {
+      lease.renewSoon();
+      guard.acted();
+    },
+  });
+
+  const guard = startGuard();
+  onLeaseChange = () => {
+    guard.wake();
+    watchdog.wake();
+    secrets.wake();
+    recordHooks();
+    runWatcherHooks();
+    releases.wake();
+    disarm.wake();
+    if (lease.stage() === 'kill' && disarm.isArmed()) steps.leaseLost();
+  };
+  keeper.onExit((exit) => {
+    ended_guests.exited(exit);
+    env.log('info', 'a process ended', {
+      name: exit.name,
+      code: exit.code,
+      signal: exit.signal,
+      log: exit.log_tail,
+    });
+    lease.renewSoon();
+  });
+
+  return {
+    ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp },
+    storageProblems: report.storageProblems,
+    wake() {
+      for (const part of [guard, watchdog, releases, disarm, mirrors, steps]) part.wake();
+    },
+    retire(reason) {
+      guard.stop();
+      return steps.close(reason);
+    },
+    stopProposing() {
+      for (const part of [watchdog, secrets, releases, disarm, mirrors]) part.stop();
+    },
+    stop() {
+      for (const part of [lease, report, guard]) part.stop();
+    },
+  };
+}
+
+/** Whether this node, in this boot, owns the guest `UUID:EPOCH` or is the target of its migration. */
+function isAssignedHere(
+  { state, node_uuid, boot }: Pick<ActionWorld, 'state' | 'node_uuid' | 'boot'>,
+  tag: string,
+): boolean {
+  const [uuid = '', epoch] = tag.split(':');
+  const { owner, migration } = state.get('instances', uuid) ?? {};
+  return [owner, migration].some(
+    (given) => given?.node === node_uuid && given.boot === boot && given.epoch === Number(epoch),
+  );
+}

@@ -1,0 +1,31 @@
+/** The cluster generation that this member announces to its peers, and its reaction to a peer of another one. */
+
+import type { StateView } from '../../config/api.ts';
+import { meta_key } from '../../config/keys.ts';
+import type { Env } from '../host/env.ts';
+import type { MemberFile } from '../membership/member-file.ts';
+import type { ClusterGeneration, MeshCluster } from '../mesh/mesh-types.ts';
+
+export interface MeshClusterDeps {
+  readonly env: Pick<Env, 'log'>;
+  readonly state: Pick<StateView, 'get'>;
+  readonly file: Pick<MemberFile, 'generation'>;
+  readonly superseded: ((theirs: ClusterGeneration) => void) | undefined;
+}
+
+export function meshCluster({ env, state, file, superseded }: MeshClusterDeps): MeshCluster {
+  return {
+    own() {
+      const recovery = state.get('meta', meta_key)?.recovery;
+      const recovered_by = recovery ? (state.get('nodes', recovery.node)?.name ?? '') : '';
+      return { generation: file.generation, recovered_s: Math.floor(recovery?.time ?? 0), recovered_by };
+    },
+    other(from, theirs) {
+      const later = theirs.generation > file.generation;
+      const fields = { member: from, theirs: theirs.generation, own: file.generation };
+      if (later) env.log('error', 'a member of a later generation of the cluster was heard', fields);
+      else env.log('debug', 'a member of an earlier generation of the cluster is not let in', fields);
+      if (later) superseded?.(theirs);
+    },
+  };
+}
