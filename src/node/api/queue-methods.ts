@@ -6,9 +6,9 @@ import { endedBefore } from '../../ops/engine/archiver.ts';
 import { byPriority } from '../../ops/engine/queue-rules.ts';
 import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
-import type { ApiMethods } from './api-types.ts';
+import { read_timeout_ms } from './member-calls.ts';
+import { methodTable, no_params } from './method-table.ts';
 
-const read_timeout_ms = 10_000;
 const propose_timeout_ms = 30_000;
 
 /** What is in it is for the state to check, which says what is wrong. */
@@ -22,24 +22,12 @@ const filter_schema = z.object({
 
 export function queueMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   const { state, env, leader } = member;
-  const methods = new Map<string, ApiHandler>();
-  const on = <M extends keyof ApiMethods, P>(
-    name: M,
-    schema: z.ZodType<P>,
-    handler: (params: P) => Promise<ApiMethods[M]['result']>,
-  ) =>
-    methods.set(name, async (params) => {
-      const parsed = schema.safeParse(params);
-      if (!parsed.success)
-        throw new ApiFailure('invalid', `${name}: ${z.prettifyError(parsed.error).replaceAll('\n', ' ')}`);
-      await member.readBarrier(read_timeout_ms, false);
-      return handler(parsed.data);
-    });
+  const { methods, on } = methodTable(() => member.readBarrier(read_timeout_ms, false));
   /** None of these does harm when it is done twice. */
   const propose = (command: Command) =>
     leader.call('lead.propose', { command }, { timeout_ms: propose_timeout_ms, repeat: true });
 
-  on('filter.list', z.object({}), async () => ({ filters: [...state.list('filters')].sort(byPriority) }));
+  on('filter.list', no_params, async () => ({ filters: [...state.list('filters')].sort(byPriority) }));
 
   on('filter.set', filter_schema, async ({ uuid = env.uuid(), reason, ...rest }) => {
     const filter = { ...rest, uuid, reason_trail: reason };
@@ -58,7 +46,7 @@ export function queueMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     return null;
   });
 
-  on('queue.info', z.object({}), async () => {
+  on('queue.info', no_params, async () => {
     const open = state.find('jobs', 'open');
     return {
       drained: state.get('meta', meta_key)?.queue_drained === true,

@@ -1,7 +1,6 @@
 /** How every method that reads begins. */
 import type { Member } from '../member-types.ts';
-
-const read_timeout_ms = 10_000;
+import { read_timeout_ms } from './member-calls.ts';
 
 /**
  * Resolves when this host's replica may be read.

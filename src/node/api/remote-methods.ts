@@ -1,10 +1,10 @@
 /** API methods that have something done on the host of another member. The API's socket is root's alone. */
 import { z } from 'zod';
-import { findNamed } from '../../ops/engine/full-names.ts';
 import type { Member } from '../member-types.ts';
-import { ApiFailure, type ApiHandler } from './api-server.ts';
-import type { ApiMethods } from './api-types.ts';
+import type { ApiHandler } from './api-server.ts';
 import { awaitLink } from './await-link.ts';
+import { needNode } from './member-calls.ts';
+import { methodTable } from './method-table.ts';
 
 /** For the answer to come back after the command's own time limit. */
 const answer_grace_ms = 15_000;
@@ -18,33 +18,21 @@ const command_schema = z.object({
 const copy_schema = z.object({ node: z.string().min(1), path: z.string().startsWith('/').max(4_096) });
 
 export function remoteMethods(here: Member): ReadonlyMap<string, ApiHandler> {
-  const { state, mesh, drivers } = here;
-  const methods = new Map<string, ApiHandler>();
-  const on = <M extends keyof ApiMethods, P>(
-    name: M,
-    schema: z.ZodType<P>,
-    handler: (params: P, signal: AbortSignal) => Promise<ApiMethods[M]['result']>,
-  ) =>
-    methods.set(name, async (params, { signal }) => {
-      const parsed = schema.safeParse(params);
-      if (parsed.success) return handler(parsed.data, signal);
-      throw new ApiFailure('invalid', `${name}: ${z.prettifyError(parsed.error).replaceAll('\n', ' ')}`);
-    });
+  const { mesh, drivers } = here;
+  const { methods, on } = methodTable();
   const reach = async (name: string): Promise<number> => {
-    const node = findNamed(state.list('nodes'), name);
-    if (!node)
-      throw new ApiFailure('not-found', `there is no node ${JSON.stringify(name)}`, 'skein node list');
+    const node = needNode(here, name);
     await awaitLink(here, node.member);
     return node.member;
   };
 
-  on('node.command', command_schema, async ({ node, command, timeout_s }, signal) => {
+  on('node.command', command_schema, async ({ node, command, timeout_s }, { signal }) => {
     const timeout_ms = timeout_s * 1000;
     const options = { timeout_ms: timeout_ms + answer_grace_ms, signal };
     return await mesh.call(await reach(node), 'command.run', { command, timeout_ms }, options);
   });
 
-  on('node.copy-file', copy_schema, async ({ node, path }, signal) => {
+  on('node.copy-file', copy_schema, async ({ node, path }, { signal }) => {
     const member = await reach(node);
     for (let offset = 0; ; ) {
       const part = await drivers.commands.readPart(path, offset);

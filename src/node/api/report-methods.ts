@@ -21,9 +21,8 @@ import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import type { Report, ReportOf } from '../../placement/reports.ts';
 import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
-import type { ApiMethods } from './api-types.ts';
-
-const read_timeout_ms = 10_000;
+import { read_timeout_ms } from './member-calls.ts';
+import { methodTable, no_params } from './method-table.ts';
 
 const capacity_schema = z.object({ disk_template: z.string().optional(), lost: z.string().optional() });
 const maintenance_schema = z.object({
@@ -48,19 +47,7 @@ const evacuation_schema = z.object({
 
 export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   const { state } = member;
-  const methods = new Map<string, ApiHandler>();
-  const on = <M extends keyof ApiMethods, P>(
-    name: M,
-    schema: z.ZodType<P>,
-    handler: (params: P) => Promise<ApiMethods[M]['result']>,
-  ) =>
-    methods.set(name, async (params) => {
-      const parsed = schema.safeParse(params);
-      if (!parsed.success)
-        throw new ApiFailure('invalid', `${name}: ${z.prettifyError(parsed.error).replaceAll('\n', ' ')}`);
-      await member.readBarrier(read_timeout_ms, true);
-      return handler(parsed.data);
-    });
+  const { methods, on } = methodTable(() => member.readBarrier(read_timeout_ms, true));
 
   function viewNow(): PlacementView {
     const live = member.liveNodes();
@@ -112,7 +99,7 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     return { plan, lines: balanceLines(plan) };
   });
 
-  on('placement.cluster', z.object({}), async () => {
+  on('placement.cluster', no_params, async () => {
     const { cluster } = viewNow();
     const { leader } = member.replica.status();
     const leads = state.list('nodes').find((node) => node.member === leader)?.uuid;

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { cluster_key } from '../../config/keys.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import type { ApiMethods } from '../api/api-types.ts';
+import { methodTable, no_params } from '../api/method-table.ts';
 import { readState } from '../api/read-state.ts';
 import { version } from '../host/version.ts';
 import type { Member } from '../member-types.ts';
@@ -69,17 +70,7 @@ function unreachableNodes(world: QueryWorld): readonly string[] {
 
 export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   const { state, env } = member;
-  const methods = new Map<string, ApiHandler>();
-  const on = <M extends 'query' | 'query2' | 'query.fields' | 'cluster.info' | 'config.get', P>(
-    name: M,
-    schema: z.ZodType<P>,
-    answer: (params: P) => Promise<ApiMethods[M]['result']>,
-  ) =>
-    methods.set(name, async (params) => {
-      const parsed = schema.safeParse(params);
-      if (parsed.success) return answer(parsed.data);
-      throw new ApiFailure('invalid', `${name}: ${z.prettifyError(parsed.error).replaceAll('\n', ' ')}`);
-    });
+  const { methods, on } = methodTable();
 
   async function answer({
     what,
@@ -135,13 +126,13 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
       answer({ what, fields, filter, names, stale, ganeti, archived }),
   );
 
-  on('cluster.info', z.object({}), async () => {
+  on('cluster.info', no_params, async () => {
     await readState(member, false);
     const master = state.list('nodes').find((node) => node.member === member.replica.status().leader);
     return clusterInfo(state.get('cluster', 'cluster')!, master?.name ?? null, version);
   });
 
-  on('config.get', z.object({}), async () => {
+  on('config.get', no_params, async () => {
     await readState(member, false);
     const cluster = state.get('cluster', cluster_key);
     if (cluster === undefined) throw new ApiFailure('no-cluster', 'there is no cluster', 'skein status');
