@@ -120,3 +120,6 @@ export function without(ranges: readonly Range[], taken: readonly Range[]): read
 export function countOf(ranges: readonly Range[]): bigint {
   return ranges.reduce((sum, { first, last }) => sum + last - first + 1n, 0n);
 }
+
+/** These ask for the next free address: `pool4` for IPv4, `pool6` for IPv6, `pool` for IPv4 if the network has it. */
+export const address_wishes = ['pool', 'pool4', 'pool6'] as const;

@@ -1,14 +1,15 @@
 /**
- * The shape of every command. `checkCommand` is the one gate through which a command enters the state: what passes it
- * has the type that it claims.
+ * The commands that change the replicated state, as schemas from which their types are derived. Each is validated before it
+ * is proposed, and again when it is applied. Times, uuids and every other choice are in the command, so applying it is a pure
+ * function of state and command. A command whose condition does not hold changes nothing and says why.
  */
+
 import * as z from 'zod';
 import { refuse, shown } from './apply/refused.ts';
-import type { Command } from './commands.ts';
 import { limits } from './limits.ts';
 import * as is from './object-schemas.ts';
+import type { Immutable } from './table-schema.ts';
 
-const at = { time: is.time };
 const maybe = z.exactOptional;
 
 function optional<T extends Record<string, z.ZodType>>(
@@ -19,14 +20,16 @@ function optional<T extends Record<string, z.ZodType>>(
   return result as { [K in keyof T]: z.ZodExactOptional<T[K]> };
 }
 
-/** Looked into one by one when they are applied, each with an error of its own. */
+/** Each is checked when it is applied, so that it gets its own error. */
 const innerCommands = z
-  .array(z.custom<Command>((value) => typeof value === 'object' && value !== null))
+  .array(z.custom<object>((value) => typeof value === 'object' && value !== null))
   .max(limits.commands_per_batch);
 
-const dependency = z.strictObject({ job: z.int(), states: z.array(is.opStatus).max(7) });
-const secretHash = z.string().regex(/^[0-9a-f]{64}$/, 'expected a SHA-256 in 64 lower-case hex digits');
 const ifEpoch = z.nullable(is.ordinal);
+const disksInEpoch = z
+  .array(z.strictObject({ uuid: is.id, if_epoch: is.ordinal }))
+  .min(1)
+  .max(limits.disks_per_instance);
 const opAt = {
   job: is.jobId,
   op: z
@@ -36,73 +39,78 @@ const opAt = {
 };
 
 const kept = {
+  /** Serial numbers and times, by uuid, of objects imported from another cluster. Other objects are new at `time`. */
   kept: maybe(z.record(is.id, z.strictObject({ serial_no: is.ordinal, ctime: is.time, mtime: is.time }))),
 };
 
-const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { type: T }>> } = {
-  'cluster-init': z.strictObject({
-    type: z.literal('cluster-init'),
-    ...at,
+/** The fields of each command besides `type` and `time`. The result of a command is null unless its comment names one. */
+const fields = {
+  /** Creates the cluster with its first group and its first node. Result: the cluster's uuid. */
+  'cluster-init': {
     cluster: is.cluster,
     group: is.nodeGroup,
     node: is.node,
-  }),
-  'cluster-set': z.strictObject({
-    type: z.literal('cluster-set'),
-    ...at,
+  },
+  /** Replaces the fields named. `ha` is merged. */
+  'cluster-set': {
     changes: z.strictObject({
       ...optional(is.cluster_fields),
       ha: maybe(z.strictObject(optional(is.ha_fields))),
     }),
-  }),
-  'cluster-destroy': z.strictObject({ type: z.literal('cluster-destroy'), ...at }),
-  'group-set': z.strictObject({
-    type: z.literal('group-set'),
-    ...at,
+  },
+  'cluster-destroy': {},
+  /** Replaces the fields named. */
+  'group-set': {
     uuid: is.id,
     changes: z.strictObject({ ...optional(is.group_fields), ...is.static_state }),
-  }),
-  'group-add': z.strictObject({ type: z.literal('group-add'), ...at, group: is.newGroup, ...kept }),
-  'group-remove': z.strictObject({ type: z.literal('group-remove'), ...at, uuid: is.id }),
-  'cluster-recover': z.strictObject({
-    type: z.literal('cluster-recover'),
-    ...at,
+  },
+  /** Refused if the name is in use. */
+  'group-add': { group: is.newGroup, ...kept },
+  /** Refused if the group has nodes or is the last one. */
+  'group-remove': { uuid: is.id },
+  /** The first command of a new generation. `cluster recover` writes it into the Raft log. */
+  'cluster-recover': {
     generation: is.count,
     node: is.id,
+    /** The nodes that the operator has confirmed to be powered off. */
     words: z.array(is.id).max(1_000),
-  }),
-  'node-seen': z.strictObject({ type: z.literal('node-seen'), ...at, uuid: is.id }),
-  'node-word': z.strictObject({
-    type: z.literal('node-word'),
-    ...at,
+  },
+  /** The node was reachable for the first time in this generation. */
+  'node-seen': { uuid: is.id },
+  /**
+   * An operator confirms that a node is powered off. With `vouch`, the confirmation is for that boot of the node.
+   * Without it, it comes from `cluster recover --off` and is for a node that has not been seen in this generation.
+   */
+  'node-word': {
     uuid: is.id,
     vouch: maybe(z.strictObject({ boot: is.count, by: is.name, text: is.text })),
-  }),
-  'node-word-drop': z.strictObject({
-    type: z.literal('node-word-drop'),
-    ...at,
+  },
+  /** Drops a fence confirmation, because the node sent a heartbeat in that boot. Does nothing if there is none. */
+  'node-word-drop': {
     uuid: is.id,
     boot: is.count,
-  }),
-  'ha-disarm': z.strictObject({
-    type: z.literal('ha-disarm'),
-    ...at,
+  },
+  /** Turns high availability off on every node for a limited time. */
+  'ha-disarm': {
     id: is.id,
     for_s: z.int().min(1).max(86_400),
-  }),
-  'ha-arm': z.strictObject({ type: z.literal('ha-arm'), ...at, id: is.id }),
-  'node-armed': z.strictObject({ type: z.literal('node-armed'), ...at, uuid: is.id, id: is.id }),
-  'instances-released': z.strictObject({
-    type: z.literal('instances-released'),
-    ...at,
+  },
+  /** Turns high availability on again. Does nothing unless the disarming `id` is in effect. */
+  'ha-arm': { id: is.id },
+  /** The node's keeper fences its guests again after the disarming `id`. Refused while that is in effect. */
+  'node-armed': { uuid: is.id, id: is.id },
+  /**
+   * The node has stopped these instances and will never start them again under these epochs. Instances that it does
+   * not own under that epoch are left unchanged.
+   */
+  'instances-released': {
     node: is.id,
     boot: is.count,
     epochs: z.array(z.strictObject({ uuid: is.id, epoch: is.ordinal })).max(2_000),
     text: is.text,
-  }),
-  'node-watchdog': z.strictObject({
-    type: z.literal('node-watchdog'),
-    ...at,
+  },
+  /** Records the watchdog that the node's keeper reports; null if there is none. Refused in any other boot. */
+  'node-watchdog': {
     uuid: is.id,
     boot: is.count,
     watchdog: z.nullable(
@@ -113,55 +121,44 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
         test: z.nullable(is.watchdogTest),
       }),
     ),
-  }),
-  'node-hooks': z.strictObject({
-    type: z.literal('node-hooks'),
-    ...at,
+  },
+  /** Records the operations for which the node has hook scripts. */
+  'node-hooks': {
     uuid: is.id,
     hooks: is.hookNames,
-  }),
-  'token-add': z.strictObject({
-    type: z.literal('token-add'),
-    ...at,
+  },
+  'token-add': {
     id: is.id,
-    secret_hash: secretHash,
+    secret_hash: is.secretHash,
     expires: is.time,
     group: is.id,
     master_capable: z.boolean(),
     vm_capable: z.boolean(),
-    node: maybe(
-      z.strictObject({ secondary_ip: maybe(is.ip), ndparams: maybe(is.params), ...is.static_state }),
-    ),
-  }),
-  'api-token-add': z.strictObject({
-    type: z.literal('api-token-add'),
-    ...at,
-    token: z.strictObject({
-      name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'expected at most 63 of a-z, 0-9 and -'),
-      uuid: is.id,
-      secret_hash: secretHash,
-      rights: z.array(z.string().max(512)).min(1).max(limits.rights_per_token),
-      expires: z.nullable(is.time),
-    }),
-  }),
-  'api-token-remove': z.strictObject({ type: z.literal('api-token-remove'), ...at, name: is.id }),
-  'token-revoke': z.strictObject({ type: z.literal('token-revoke'), ...at, id: is.id }),
-  'node-join': z.strictObject({
-    type: z.literal('node-join'),
-    ...at,
+    node: maybe(is.joinSettings),
+  },
+  'api-token-add': {
+    token: is.apiToken,
+  },
+  'api-token-remove': { name: is.id },
+  'token-revoke': { id: is.id },
+  /**
+   * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same peer has
+   * used it before, in the same `life`, the result is the same member again. A host whose peer id already belongs to
+   * a node replaces that node (apply-join.ts). Result: `NodeJoined`.
+   */
+  'node-join': {
     token: is.id,
-    secret_hash: secretHash,
+    secret_hash: is.secretHash,
     peer_id: is.id,
     uuid: is.id,
     name: is.hostName,
     addresses: is.addresses,
     primary_ip: is.ip,
     boot: is.count,
+    /** Identifies the run of the joining agent, which started as a non-member. Absent in entries of early versions. */
     life: maybe(is.id),
-  }),
-  'node-set': z.strictObject({
-    type: z.literal('node-set'),
-    ...at,
+  },
+  'node-set': {
     uuid: is.id,
     changes: z.strictObject({
       offline: maybe(z.boolean()),
@@ -177,54 +174,53 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
       group: maybe(is.id),
       powered: maybe(z.boolean()),
       secrets_key: maybe(is.text),
+      /** null: the host is not shutting down, or is back. */
       returns: maybe(z.nullable(is.returns)),
     }),
-  }),
-  'node-remove': z.strictObject({ type: z.literal('node-remove'), ...at, uuid: is.id }),
-  'node-boot': z.strictObject({ type: z.literal('node-boot'), ...at, uuid: is.id, boot: is.count }),
-  'node-renew': z.strictObject({
-    type: z.literal('node-renew'),
-    ...at,
+  },
+  /** Refused while the node owns an instance. */
+  'node-remove': { uuid: is.id },
+  /** Records a higher boot number, seen in a lease renewal. Does nothing for a lower or equal one. */
+  'node-boot': { uuid: is.id, boot: is.count },
+  /**
+   * Gives the node a new member number if its present one is `if_member`, because its replica has lost its vote and
+   * must rejoin. Nothing else changes. Result: the new number.
+   */
+  'node-renew': {
     uuid: is.id,
     if_member: is.count,
-  }),
-  'node-health': z.strictObject({
-    type: z.literal('node-health'),
-    ...at,
+  },
+  'node-health': {
     uuid: is.id,
     health: is.nodeHealth,
     reason: is.text,
     if_boot: is.count,
-  }),
-  'node-power-off': z.strictObject({
-    type: z.literal('node-power-off'),
-    ...at,
+  },
+  /**
+   * `begun`: the leader is about to power off an unreachable node, and `text` says why; refused if that was already
+   * done in this boot. `done` and `failed` record the outcome of that attempt.
+   */
+  'node-power-off': {
     uuid: is.id,
     if_boot: is.count,
     state: is.powerOffState,
     text: is.text,
-  }),
-  'nodes-noted': z.strictObject({
-    type: z.literal('nodes-noted'),
-    ...at,
-    notes: z.array(z.strictObject({ uuid: is.id, condition: is.nodeCondition, reason: is.text })),
-  }),
-  'node-ailing': z.strictObject({
-    type: z.literal('node-ailing'),
-    ...at,
+  },
+  'nodes-noted': {
+    notes: z.array(is.nodeNote),
+  },
+  /** Marks the node as degraded for the reason `text`, or as healthy if that is ''. */
+  'node-ailing': {
     uuid: is.id,
     text: is.text,
     clock_off: z.exactOptional(z.number()),
-  }),
-  'network-add': z.strictObject({
-    type: z.literal('network-add'),
-    ...at,
+  },
+  'network-add': {
     network: is.newNetwork,
     ...kept,
-  }),
-  'network-set': z.strictObject({
-    type: z.literal('network-set'),
-    ...at,
+  },
+  /** Replaces the fields named. The addresses in `release` are freed first, then those in `reserve` are reserved. */
+  'network-set': {
     uuid: is.id,
     changes: z.strictObject({
       name: maybe(is.network_fields.name),
@@ -235,32 +231,32 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     }),
     reserve: is.ranges,
     release: is.ranges,
-  }),
-  'network-remove': z.strictObject({ type: z.literal('network-remove'), ...at, uuid: is.id }),
-  'network-connect': z.strictObject({
-    type: z.literal('network-connect'),
-    ...at,
+  },
+  /** Refused while a node group is connected to the network. */
+  'network-remove': { uuid: is.id },
+  /** Does nothing if the group is already connected with these parameters. */
+  'network-connect': {
     uuid: is.id,
     group: is.id,
     nicparams: is.params,
-  }),
-  'network-disconnect': z.strictObject({
-    type: z.literal('network-disconnect'),
-    ...at,
+  },
+  /** Refused while an instance of the group uses the network. Does nothing if the group is not connected. */
+  'network-disconnect': {
     uuid: is.id,
     group: is.id,
-  }),
-  'instance-add': z.strictObject({
-    type: z.literal('instance-add'),
-    ...at,
+  },
+  /**
+   * Creates the instance, with epoch 1, and its disks. Refused if a name, MAC address, uuid or network address is in
+   * use. The addresses `pool`, `pool4` and `pool6` stand for the next free address of the NIC's network. Result: the
+   * `Owner`.
+   */
+  'instance-add': {
     instance: is.newInstance,
     disks: z.array(is.newDisk).max(limits.disks_per_instance),
     boot: is.count,
     ...kept,
-  }),
-  'instance-set': z.strictObject({
-    type: z.literal('instance-set'),
-    ...at,
+  },
+  'instance-set': {
     uuid: is.id,
     if_epoch: ifEpoch,
     changes: z.strictObject({
@@ -271,36 +267,50 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
       osparams: maybe(is.params),
       osparams_private: maybe(is.sealedParams),
       os: maybe(is.text),
+      /** null: the instance belongs where it is. */
       home: maybe(z.nullable(is.id)),
     }),
-  }),
-  'instance-disks': z.strictObject({
-    type: z.literal('instance-disks'),
-    ...at,
+  },
+  /**
+   * Replaces the instance's disks with others that are complete, or new and empty. Without `owner`, the instance
+   * stays on its node and must not be up. With `owner`, it moves to that node, which is refused unless its old data
+   * is given up (`isDataLost` in protected.ts). Result: the `Owner`.
+   */
+  'instance-disks': {
     uuid: is.id,
     if_epoch: is.ordinal,
     disk_template: is.name,
     disks: z.array(is.newDisk).min(1).max(limits.disks_per_instance),
     owner: maybe(z.strictObject({ node: is.id, boot: is.count, evidence: is.evidence })),
-  }),
-  'instance-rename': z.strictObject({
-    type: z.literal('instance-rename'),
-    ...at,
+  },
+  /** Refused if the name is in use. The disks stay where they are. */
+  'instance-rename': {
     uuid: is.id,
     if_epoch: is.ordinal,
     name: is.instanceName,
-  }),
-  'disks-set': z.strictObject({
-    type: z.literal('disks-set'),
-    ...at,
+  },
+  /**
+   * Sets the instance's disks and their order. New ones are added, and those left out are deleted from the state.
+   * The name, mode and size of an existing disk may change.
+   */
+  'disks-set': {
     uuid: is.id,
     if_epoch: is.ordinal,
     disks: z.array(is.newDisk).max(limits.disks_per_instance),
+    /**
+     * Those of `disks` that were detached, and have not changed since they had that serial number. For a mirrored
+     * instance, `copy` is the new disk in `disks` that has the data, and the detached disk is deleted from the
+     * state.
+     */
     attach: maybe(
       z
         .array(z.strictObject({ uuid: is.id, if_serial: is.count, copy: maybe(is.id) }))
         .max(limits.disks_per_instance),
     ),
+    /**
+     * Disks that are left out but kept, detached, with that name and mode. A mirrored disk is deleted from the
+     * state, and `copy` is the `file` disk with the data of the owner's replica that is kept instead.
+     */
     detach: maybe(
       z
         .array(
@@ -313,201 +323,200 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
         )
         .max(limits.disks_per_instance),
     ),
-  }),
-  'disk-remove': z.strictObject({ type: z.literal('disk-remove'), ...at, uuid: is.id, if_serial: is.count }),
-  'instance-nics': z.strictObject({
-    type: z.literal('instance-nics'),
-    ...at,
+  },
+  /** Deletes a detached disk from the state, unless it has changed since it had that serial number. */
+  'disk-remove': { uuid: is.id, if_serial: is.count },
+  /** Sets the instance's NICs. Addresses are as in `instance-add`. Result: the NICs. */
+  'instance-nics': {
     uuid: is.id,
     nics: is.nics,
-  }),
-  'devices-retire': z.strictObject({
-    type: z.literal('devices-retire'),
-    ...at,
+  },
+  /** Keeps these disks and NICs, as they are now, for the guest that is still running with them. */
+  'devices-retire': {
     uuid: is.id,
     if_epoch: is.ordinal,
     disks: z.array(z.strictObject({ uuid: is.id, keep: z.boolean() })).max(limits.disks_per_instance),
     nics: z.array(is.id).max(limits.nics_per_instance),
-  }),
-  'devices-release': z.strictObject({ type: z.literal('devices-release'), ...at, uuid: is.id }),
-  'instance-owner': z.strictObject({
-    type: z.literal('instance-owner'),
-    ...at,
+  },
+  /** Frees everything that `devices-retire` has kept. */
+  'devices-release': { uuid: is.id },
+  /**
+   * Gives the instance to `node` for its boot `boot`, under an epoch that was never used before, and ends any
+   * migration. Refused unless the epoch is `if_epoch` and `boot` is the node's current boot. With the evidence
+   * `migrated`, the node must also be the target of the migration. Result: the new `Owner`.
+   */
+  'instance-owner': {
     uuid: is.id,
     if_epoch: is.ordinal,
     node: is.id,
     boot: is.count,
     evidence: is.evidence,
+    /** After a migration: only the new owner's replicas count as in sync, although the others are complete too. */
     alone: z.exactOptional(z.literal(true)),
+    /** An operator has decided to continue from replicas whose state is uncertain since a recovery. */
     doubted: z.exactOptional(z.literal(true)),
+    /** After a migration: not all memory has arrived, so the source process must stay until `migration-end`. */
     postcopy: z.exactOptional(z.literal(true)),
-  }),
-  'migration-begin': z.strictObject({
-    type: z.literal('migration-begin'),
-    ...at,
+  },
+  /** Records that the guest is about to be migrated to `node`, in its boot `boot`. Result: the `Migration`. */
+  'migration-begin': {
     uuid: is.id,
     if_epoch: is.ordinal,
     node: is.id,
     boot: is.count,
     job: is.jobId,
-  }),
-  'migration-end': z.strictObject({
-    type: z.literal('migration-end'),
-    ...at,
+  },
+  /**
+   * Before the switch: the guest stays where it is, and the target can never take it over. After the switch: the
+   * source process is no longer needed. Does nothing unless this job has a migration.
+   */
+  'migration-end': {
     uuid: is.id,
     job: is.jobId,
-  }),
-  'mirror-alone': z.strictObject({
-    type: z.literal('mirror-alone'),
-    ...at,
+  },
+  /**
+   * Only the owner's replicas of these disks are in sync from now on, each under a new epoch. Refused unless the
+   * instance and every disk are in the epochs named.
+   */
+  'mirror-alone': {
     uuid: is.id,
     if_epoch: is.ordinal,
-    disks: z
-      .array(z.strictObject({ uuid: is.id, if_epoch: is.ordinal }))
-      .min(1)
-      .max(limits.disks_per_instance),
-  }),
-  'disk-grow': z.strictObject({
-    type: z.literal('disk-grow'),
-    ...at,
+    disks: disksInEpoch,
+  },
+  /** Records a larger size for a disk of the instance `uuid`. Its replicas are grown afterwards (apply-disk.ts). */
+  'disk-grow': {
     uuid: is.id,
     if_epoch: is.ordinal,
     disk: is.id,
+    /** MiB. */
     size: z.int().min(1).max(limits.disk_mib),
-  }),
-  'mirror-even': z.strictObject({
-    type: z.literal('mirror-even'),
-    ...at,
+  },
+  /** Both replicas of these disks are identical: the guest was paused with no write in flight, and has stopped. */
+  'mirror-even': {
     uuid: is.id,
     if_epoch: is.ordinal,
-    disks: z
-      .array(z.strictObject({ uuid: is.id, if_epoch: is.ordinal }))
-      .min(1)
-      .max(limits.disks_per_instance),
-  }),
-  'mirror-failed': z.strictObject({
-    type: z.literal('mirror-failed'),
-    ...at,
+    disks: disksInEpoch,
+  },
+  /** The owner's replica of this disk has returned an I/O error. */
+  'mirror-failed': {
     uuid: is.id,
     if_epoch: is.ordinal,
     disk: is.id,
-  }),
-  'mirror-in-sync': z.strictObject({
-    type: z.literal('mirror-in-sync'),
-    ...at,
+  },
+  /** Both replicas have every acknowledged write, and in this epoch no write is acknowledged before both have it. */
+  'mirror-in-sync': {
     uuid: is.id,
     if_epoch: is.ordinal,
     disk: is.id,
     if_disk_epoch: is.ordinal,
-  }),
-  'mirror-secondary': z.strictObject({
-    type: z.literal('mirror-secondary'),
-    ...at,
+  },
+  /**
+   * Moves the secondary replicas of all the instance's disks to `node`, or drops them if that is null. The new
+   * replicas start out of sync.
+   */
+  'mirror-secondary': {
     uuid: is.id,
     if_epoch: is.ordinal,
     node: z.nullable(is.id),
-  }),
-  'mirror-copy-gone': z.strictObject({
-    type: z.literal('mirror-copy-gone'),
-    ...at,
+  },
+  /** The node has removed its stale replica of the disk. Does nothing if it had none, or the disk is gone. */
+  'mirror-copy-gone': {
     disk: is.id,
     node: is.id,
-  }),
-  'instance-remove': z.strictObject({
-    type: z.literal('instance-remove'),
-    ...at,
+  },
+  'instance-remove': {
     uuid: is.id,
     if_epoch: ifEpoch,
-  }),
-  tags: z.strictObject({
-    type: z.literal('tags'),
-    ...at,
+  },
+  /** Adds first, then removes. Ganeti's limits apply. */
+  tags: {
     kind: z.enum(['cluster', 'nodegroup', 'node', 'instance', 'network']),
     uuid: z.union([z.literal(''), is.id]),
     add: is.tags,
     remove: is.tags,
-  }),
-  'job-submit': z.strictObject({
-    type: z.literal('job-submit'),
-    ...at,
+  },
+  /**
+   * Result: the job ids, in order; for a known request id, the same ids as before. A negative `depends[].job` counts
+   * back within this request, so -1 is the previous job.
+   */
+  'job-submit': {
     request_id: is.id,
     jobs: z
       .array(
         z.strictObject({
           ops: z.array(is.opInput).min(1).max(limits.ops_per_job),
           priority: is.priority,
-          depends: z.array(dependency).max(limits.depends_per_job),
+          depends: z.array(is.dependency).max(limits.depends_per_job),
           reason: is.reasonTrail,
         }),
       )
       .min(1)
       .max(limits.jobs_per_submit),
-  }),
-  'job-start': z.strictObject({
-    type: z.literal('job-start'),
-    ...at,
+  },
+  /** Starts a queued or waiting job, and records its locks. */
+  'job-start': {
     job: is.jobId,
     locks: z.array(is.lockRequest).max(limits.locks_per_job),
-  }),
-  'job-cancel': z.strictObject({
-    type: z.literal('job-cancel'),
-    ...at,
+  },
+  'job-cancel': {
     job: is.jobId,
+    /** A job that has already ended is left unchanged, without an error. */
     or_ended: maybe(z.literal(true)),
+    /** A job that has started is left unchanged, as in Ganeti. */
     unless_begun: maybe(z.literal(true)),
+    /** Becomes the result of the opcodes that never started. */
     why: maybe(is.text),
-  }),
-  'filter-set': z.strictObject({ type: z.literal('filter-set'), ...at, filter: is.newFilter }),
-  'filter-remove': z.strictObject({ type: z.literal('filter-remove'), ...at, uuid: is.id }),
-  'queue-drain': z.strictObject({ type: z.literal('queue-drain'), ...at, drained: z.boolean() }),
-  'job-priority': z.strictObject({
-    type: z.literal('job-priority'),
-    ...at,
+  },
+  /** Creates a job filter, or replaces the one with this uuid. Result: the uuid. */
+  'filter-set': { filter: is.newFilter },
+  'filter-remove': { uuid: is.id },
+  /** Sets whether new jobs are refused. Jobs that the cluster submits itself are still accepted. */
+  'queue-drain': { drained: z.boolean() },
+  'job-priority': {
     job: is.jobId,
     priority: is.priority,
-  }),
-  'jobs-wait': z.strictObject({
-    type: z.literal('jobs-wait'),
-    ...at,
+  },
+  /** Marks jobs that have not started as `waiting` for locks, or as `queued` again. */
+  'jobs-wait': {
     jobs: z.array(is.jobId).max(limits.pending_jobs),
     waiting: z.boolean(),
-  }),
-  'job-unlock': z.strictObject({
-    type: z.literal('job-unlock'),
-    ...at,
+  },
+  /** A running job releases these locks. */
+  'job-unlock': {
     job: is.jobId,
     locks: z.array(is.text),
-  }),
-  'job-hold': z.strictObject({
-    type: z.literal('job-hold'),
-    ...at,
+  },
+  /**
+   * Makes a job wait at its next hold point, for the reason `why`; null lets it continue. Only some opcodes have
+   * hold points.
+   */
+  'job-hold': {
     job: is.jobId,
     why: z.nullable(is.text),
-  }),
-  'op-start': z.strictObject({ type: z.literal('op-start'), ...at, ...opAt, version: is.ordinal }),
-  'op-log': z.strictObject({ type: z.literal('op-log'), ...at, ...opAt, kind: is.name, text: is.anything }),
-  'op-end': z.strictObject({
-    type: z.literal('op-end'),
-    ...at,
+  },
+  'op-start': { ...opAt, version: is.ordinal },
+  'op-log': { ...opAt, kind: is.name, text: is.anything },
+  'op-end': {
     ...opAt,
     status: z.enum(['success', 'error', 'canceled']),
     result: is.anything,
-  }),
-  'job-end': z.strictObject({
-    type: z.literal('job-end'),
-    ...at,
+  },
+  /** Ends the job and removes its steps. Opcodes that have not ended become `canceled` or `error`. */
+  'job-end': {
     job: is.jobId,
     status: z.enum(['success', 'error', 'canceled']),
-  }),
-  'job-archive': z.strictObject({
-    type: z.literal('job-archive'),
-    ...at,
+  },
+  /** Refused for a job that has not ended. */
+  'job-archive': {
     jobs: z.array(is.jobId).max(limits.finished_jobs + limits.pending_jobs),
-  }),
-  'step-begin': z.strictObject({ type: z.literal('step-begin'), ...at, step: is.newStep }),
-  'step-end': z.strictObject({
-    type: z.literal('step-end'),
-    ...at,
+  },
+  'step-begin': { step: is.newStep },
+  /**
+   * Records the step's result together with its changes: either all `commands` are applied and the step has its
+   * result, or nothing changes. A step that only changes the configuration or records a value begins and ends in one
+   * entry, and is then given in `begin`.
+   */
+  'step-end': {
     ...opAt,
     step: z
       .int()
@@ -517,20 +526,46 @@ const schemas: { readonly [T in Command['type']]: z.ZodType<Extract<Command, { t
     status: z.enum(['done', 'failed', 'node-lost', 'undone']),
     result: is.anything,
     commands: innerCommands,
-  }),
-  batch: z.strictObject({ type: z.literal('batch'), ...at, commands: innerCommands }),
+  },
+  /** Applies all of the commands or none. */
+  batch: { commands: innerCommands },
 };
+
+type Fields = typeof fields;
+
+/** zod's type for an object without fields allows no other fields either. */
+type Checked<T extends keyof Fields> = Immutable<
+  { type: T; time: number } & (keyof Fields[T] extends never ? unknown : z.output<z.ZodObject<Fields[T]>>)
+>;
+
+// A schema cannot have a type that is derived from itself, so the nested commands get their type here.
+interface StepEnd extends Checked<'step-end'> {
+  readonly commands: readonly Command[];
+}
+interface Batch extends Checked<'batch'> {
+  readonly commands: readonly Command[];
+}
+type Simple = Exclude<keyof Fields, 'step-end' | 'batch'>;
+
+export type Command = { [T in Simple]: Checked<T> }[Simple] | StepEnd | Batch;
+
+const schemas: ReadonlyMap<unknown, z.ZodType> = new Map(
+  Object.entries(fields).map(([type, own]) => [
+    type,
+    z.strictObject({ type: z.literal(type), time: is.time, ...own }),
+  ]),
+);
 
 /** Throws `Refused` ('invalid') naming the field, its value and what was expected. */
 export function checkCommand(value: unknown): Command {
   const type = typeof value === 'object' && value !== null && 'type' in value ? value.type : undefined;
-  if (typeof type !== 'string' || !Object.hasOwn(schemas, type)) {
+  const schema = schemas.get(type);
+  if (schema === undefined)
     return refuse(
       'invalid',
-      `unknown command ${shown(type)}: expected one of ${Object.keys(schemas).join(', ')}`,
+      `unknown command ${shown(type)}: expected one of ${[...schemas.keys()].join(', ')}`,
     );
-  }
-  checkShape(schemas[type as Command['type']], value, type);
+  checkShape(schema, value, String(type));
   return value as Command;
 }
 

@@ -9,8 +9,40 @@
 import { shown } from './apply/refused.ts';
 import { policy_template_names } from './disk-templates.ts';
 import { limits } from './limits.ts';
-import type { Cluster, InstanceSpec, IPolicy, NodeGroup, SpecRange } from './model.ts';
 import type { Verdict } from './validate.ts';
+
+/** The resources of an instance, with Ganeti's names; sizes in MiB. */
+export interface InstanceSpec {
+  readonly 'memory-size': number;
+  readonly 'cpu-count': number;
+  readonly 'disk-count': number;
+  /** The size of each disk. */
+  readonly 'disk-size': number;
+  readonly 'nic-count': number;
+  readonly 'spindle-use': number;
+}
+
+export interface SpecRange {
+  readonly min: InstanceSpec;
+  readonly max: InstanceSpec;
+}
+
+/** An instance policy, in Ganeti's wire form. */
+export interface IPolicy {
+  /** An instance has to fit one of them. */
+  readonly minmax: readonly SpecRange[];
+  /** The instance size in which capacity is counted. */
+  readonly std: InstanceSpec;
+  readonly 'disk-templates': readonly string[];
+  /** Virtual CPUs for each CPU of a node. */
+  readonly 'vcpu-ratio': number;
+  readonly 'spindle-ratio': number;
+  /** Guest memory for each MiB of a node's memory; 1 means no overcommit. Ganeti does not have it. */
+  readonly 'memory-ratio': number;
+}
+
+/** A group has no standard spec of its own. */
+export type GroupIPolicy = Partial<Omit<IPolicy, 'std'>>;
 
 /** In the order in which Ganeti names them. */
 export const spec_names: readonly (keyof InstanceSpec)[] = [
@@ -82,8 +114,8 @@ export const loose_ipolicy: Partial<IPolicy> = {
 
 /** The policy in force in a group (null: the cluster's own), complete. Built-in, cluster, group; later ones win. */
 export function fillIPolicy(
-  cluster: Pick<Cluster, 'ipolicy' | 'enabled_disk_templates'>,
-  group: Pick<NodeGroup, 'ipolicy'> | null,
+  cluster: { readonly ipolicy?: Partial<IPolicy>; readonly enabled_disk_templates: readonly string[] },
+  group: { readonly ipolicy?: GroupIPolicy } | null,
 ): IPolicy {
   return {
     ...default_ipolicy,
@@ -176,7 +208,7 @@ function checkTemplates(value: unknown): Verdict {
 export function checkIPolicy(
   policy: IPolicy,
   enabled_templates: readonly string[],
-  owner: 'the cluster' | Pick<NodeGroup, 'name'>,
+  owner: 'the cluster' | { readonly name: string },
 ): Verdict {
   const whose = ownerText(owner);
   for (const [at, { min, max }] of policy.minmax.entries()) {
@@ -201,7 +233,7 @@ function outside(spec: InstanceSpec, { min, max }: SpecRange): Verdict {
 }
 
 /** `the cluster`, or `group web`. */
-export function ownerText(owner: 'the cluster' | Pick<NodeGroup, 'name'>): string {
+export function ownerText(owner: 'the cluster' | { readonly name: string }): string {
   return owner === 'the cluster' ? owner : `group ${owner.name}`;
 }
 

@@ -6,12 +6,11 @@
  */
 import { RE2JS } from 're2js';
 import { refuse, shown } from './apply/refused.ts';
-import type { Job, JobFilter } from './model.ts';
-import { opcodeReasons } from './reason-trail.ts';
+import { opcodeReasons, type ReasonTrail, type SubmittedJob } from './reason-trail.ts';
 
 type Fields = { readonly [name: string]: unknown };
 type Test = (fields: Fields) => boolean;
-type Subject = Pick<Job, 'id' | 'ops' | 'reason' | 'received_timestamp'>;
+type Subject = SubmittedJob & { readonly reason: ReasonTrail };
 
 const most_levels = 20;
 const most_parts = 1_000;
@@ -46,7 +45,10 @@ function invalid(part: unknown, expected: string): never {
 export function compileJobFilter({
   predicates,
   watermark,
-}: Pick<JobFilter, 'predicates' | 'watermark'>): (job: Subject) => boolean {
+}: {
+  readonly predicates: readonly (readonly [string, unknown])[];
+  readonly watermark: number;
+}): (job: Subject) => boolean {
   let parts = 0;
 
   function compile(part: unknown, level: number): Test {

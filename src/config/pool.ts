@@ -3,6 +3,7 @@
  * nothing that is kept beside them.
  */
 import {
+  address_wishes,
   addressText,
   contains,
   countOf,
@@ -17,8 +18,6 @@ import {
 import { shown } from './apply/refused.ts';
 import type { Instance, Network, Nic } from './model.ts';
 
-/** Stand for the next free address: of IPv4 where the network has it, of IPv4, of IPv6. */
-export const address_wishes = ['pool', 'pool4', 'pool6'] as const;
 export type AddressWish = (typeof address_wishes)[number];
 
 export function isWish(address: string): address is AddressWish {

@@ -1,8 +1,15 @@
 /** Ganeti's queue adds a line to the reasons of each opcode. All of it follows from the job, so it is not kept. */
-import type { Job } from './model.ts';
+
+export type ReasonTrail = readonly (readonly [source: string, reason: string, time_ns: number])[];
+
+export interface SubmittedJob {
+  readonly id: number;
+  readonly ops: readonly { readonly input: { readonly OP_ID: string } }[];
+  readonly received_timestamp: number;
+}
 
 /** That of each of its opcodes, in order. */
-export function opcodeReasons(job: Pick<Job, 'id' | 'ops' | 'received_timestamp'>): Job['reason'] {
+export function opcodeReasons(job: SubmittedJob): ReasonTrail {
   return job.ops.map(({ input }, index) => [
     `gnt:opcode:${input.OP_ID.replace(/^OP_/, '').toLowerCase()}`,
     `job=${job.id};index=${index}`,

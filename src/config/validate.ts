@@ -5,7 +5,6 @@
 
 import { isIP } from 'node:net';
 import { shown } from './apply/refused.ts';
-import type { TagKind } from './commands.ts';
 import { limits } from './limits.ts';
 
 export type Verdict = string | null;
@@ -91,7 +90,7 @@ export function checkDirectory(path: string): Verdict {
   return `${shown(path)} is no directory: expected an absolute path without '.', '..' or a slash at its end`;
 }
 
-export function checkTagCount(kind: TagKind, count: number): Verdict {
+export function checkTagCount(kind: string, count: number): Verdict {
   if (count <= limits.tags_per_object) return null;
   return `the ${kind} would have ${count} tags: expected ${limits.tags_per_object} at most`;
 }

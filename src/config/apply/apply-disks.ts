@@ -4,9 +4,10 @@ import type { Command } from '../commands.ts';
 import { hasDisks, isReplicated } from '../disk-templates.ts';
 import type { Disk } from '../model.ts';
 import { attachDisk, detachDisk } from './apply-detached.ts';
-import { checkEpoch, checkNewDisks } from './apply-instance.ts';
+import { checkNewDisks } from './apply-instance.ts';
 import { keepSoundCopy } from './apply-mirror.ts';
 import { type Draft, touched } from './draft.ts';
+import { checkEpoch } from './epoch.ts';
 import { refuse } from './refused.ts';
 
 /** Value: null. */

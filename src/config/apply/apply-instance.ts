@@ -3,7 +3,7 @@
  * raises the epoch and is conditional on the old one (docs/ha.md, node lease, rule 8).
  */
 
-import type { Command, OwnerResult } from '../commands.ts';
+import type { Command } from '../commands.ts';
 import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
 import { isToBeGuarded } from '../ha/protected.ts';
 import { isActive } from '../job-status.ts';
@@ -17,12 +17,13 @@ import { refuseUnreached, withGivenAddresses } from './apply-network.ts';
 import { refuseUnseen } from './apply-recover.ts';
 import { detachRetired } from './apply-retired.ts';
 import { born, type Draft, touched } from './draft.ts';
+import { checkEpoch } from './epoch.ts';
 import { refuse, shown } from './refused.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
 /** Creates instance and disks, owned under epoch 1. Value: the {@link Owner}. */
-export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): OwnerResult {
+export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Owner {
   const { instance, disks, time } = command;
   const cluster = draft.cluster();
   if (!cluster.enabled_hypervisors.includes(instance.hypervisor)) {
@@ -96,7 +97,7 @@ export function applyInstanceNics(draft: Draft, command: Of<'instance-nics'>): r
 }
 
 /** Value: the new {@link Owner}. */
-export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>): OwnerResult {
+export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>): Owner {
   const before = draft.instance(command.uuid);
   checkEpoch(before, command.if_epoch);
   refuseUnseen(draft, before.owner.node, command.evidence);
@@ -218,12 +219,6 @@ export function applyInstanceRemove(draft: Draft, command: Of<'instance-remove'>
   for (const { uuid } of instance.retired?.disks ?? []) detachRetired(draft, instance, uuid, command.time);
   draft.delete('instances', instance.uuid);
   return null;
-}
-
-export function checkEpoch(instance: Instance, if_epoch: number | null): void {
-  if (if_epoch !== null && instance.owner.epoch !== if_epoch) {
-    refuse('stale', `instance ${instance.name} is in epoch ${instance.owner.epoch}: expected ${if_epoch}`);
-  }
 }
 
 /** A node that may own an instance, in that very boot: an epoch is good for one boot. */

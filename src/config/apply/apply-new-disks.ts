@@ -6,9 +6,10 @@
 import type { Command } from '../commands.ts';
 import { isDataLost } from '../ha/protected.ts';
 import type { Evidence, Instance, Owner } from '../model.ts';
-import { checkEpoch, checkNewDisks, giveTo, ownerNode } from './apply-instance.ts';
+import { checkNewDisks, giveTo, ownerNode } from './apply-instance.ts';
 import { refuseUnseen } from './apply-recover.ts';
 import { type Draft, touched } from './draft.ts';
+import { checkEpoch } from './epoch.ts';
 import { refuse } from './refused.ts';
 
 /** Value: the {@link Owner}. */

@@ -7,8 +7,8 @@ import type { Command } from '../commands.ts';
 import { isShared, usesDiskGate } from '../disk-templates.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
-import { checkEpoch } from './apply-instance.ts';
 import { type Draft, touched } from './draft.ts';
+import { checkEpoch } from './epoch.ts';
 import { refuse } from './refused.ts';
 
 /** Comes before the `disks-set` and `instance-nics` that take them, in the same entry. Value: null. */

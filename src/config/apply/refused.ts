@@ -2,7 +2,12 @@
  * How the apply functions say no. Thrown inside `config/` only; `State.apply` turns it into a result, so that it never
  * reaches a caller.
  */
-import type { Refusal } from '../commands.ts';
+
+/** Why a command changed nothing. The codes follow Ganeti's error classes where it has one. */
+export interface Refusal {
+  readonly code: 'not-found' | 'exists' | 'stale' | 'in-use' | 'invalid' | 'denied' | 'full' | 'no-cluster';
+  readonly message: string;
+}
 
 export class Refused extends Error {
   readonly refusal: Refusal;
