@@ -11,80 +11,89 @@ import { adviceOfCode, CliError, errorText, exit_status, exitOfCode } from './ru
 import { help_layout } from './runtime/help.ts';
 import type { Action, Group, Register, Wrap } from './runtime/register.ts';
 import { type GlobalOptions, Session } from './runtime/session.ts';
+import { usageProblem } from './runtime/suggestions.ts';
 import { escaping, type Terminal } from './runtime/terminal.ts';
 
 /** Every first word, with how to load its commands. */
 export const groups: readonly Group[] = [
   {
     name: 'instance',
-    summary: 'virtual machines',
+    summary: 'create, start, stop and migrate virtual machines',
     load: async () => (await import('./commands/instance/instance.ts')).register,
   },
   {
     name: 'node',
-    summary: 'hosts of the cluster',
+    summary: 'add, inspect, drain and remove the cluster’s hosts',
     load: async () => (await import('./commands/node/node.ts')).register,
   },
   {
     name: 'job',
-    summary: 'what was asked for and what became of it',
+    summary: 'list, inspect and cancel jobs',
     load: async () => (await import('./commands/job.ts')).register,
   },
   {
     name: 'cluster',
-    summary: 'the cluster as a whole',
+    summary: 'create, configure and verify the cluster',
     load: async () => (await import('./commands/cluster/cluster.ts')).register,
   },
-  { name: 'group', summary: 'node groups', load: async () => (await import('./commands/group.ts')).register },
+  {
+    name: 'group',
+    summary: 'manage node groups',
+    load: async () => (await import('./commands/group.ts')).register,
+  },
   {
     name: 'tag',
-    summary: 'tags of the cluster, groups, nodes, instances and networks',
+    summary: 'tag the cluster, groups, nodes, instances and networks',
     load: async () => (await import('./commands/tag.ts')).register,
   },
   {
     name: 'filter',
-    summary: 'rules of the job queue: hold, refuse, or so many at a time',
+    summary: 'pause, reject or rate-limit jobs by rule',
     load: async () => (await import('./commands/filter.ts')).register,
   },
   {
     name: 'token',
-    summary: 'tokens of the remote API, and their rights',
+    summary: 'manage access tokens for the remote API',
     load: async () => (await import('./commands/token.ts')).register,
   },
   {
     name: 'repair',
-    summary: 'what the cluster repairs by itself: suspend it, let it go on',
+    summary: 'show, suspend and resume automatic repair',
     load: async () => (await import('./commands/repair.ts')).register,
   },
   {
     name: 'maintenance',
-    summary: 'reboot hosts group after group',
+    summary: 'reboot hosts in turn (rolling maintenance)',
     load: async () => (await import('./commands/maintenance.ts')).register,
   },
   {
     name: 'disk',
-    summary: 'disks, attached or not',
+    summary: 'list disks and remove detached ones',
     load: async () => (await import('./commands/disk.ts')).register,
   },
   {
     name: 'network',
-    summary: 'networks and their addresses',
+    summary: 'manage networks and their IP address pools',
     load: async () => (await import('./commands/network.ts')).register,
   },
   {
     name: 'backup',
-    summary: 'backups of instances, and instances made from them',
+    summary: 'back up and restore instances',
     load: async () => (await import('./commands/backup.ts')).register,
   },
-  { name: 'os', summary: 'OS definitions', load: async () => (await import('./commands/os.ts')).register },
+  {
+    name: 'os',
+    summary: 'list and configure OS definitions',
+    load: async () => (await import('./commands/os.ts')).register,
+  },
   {
     name: 'join',
-    summary: 'make this host a member, with a token from `skein node add`',
+    summary: 'add this host to a cluster, with a token from `skein node add`',
     load: async () => (await import('./commands/join.ts')).register,
   },
   {
     name: 'status',
-    summary: 'this host’s agent: role, leader, lease, guests',
+    summary: 'show this host’s role, leader, lease and guests',
     load: async () => (await import('./commands/status.ts')).register,
   },
   {
@@ -99,7 +108,7 @@ export const groups: readonly Group[] = [
   },
   {
     name: 'watch',
-    summary: 'events of the cluster as they happen',
+    summary: 'print cluster events as they happen',
     load: async () => (await import('./commands/watch.ts')).register,
   },
   {
@@ -109,42 +118,42 @@ export const groups: readonly Group[] = [
   },
   {
     name: 'ha',
-    summary: 'high availability: its state; off for a while, for work on the network',
+    summary: 'show the state of high availability, or suspend it',
     load: async () => (await import('./commands/ha.ts')).register,
   },
   {
     name: 'raft',
-    summary: 'the consensus group',
+    summary: 'show the Raft state and transfer leadership',
     load: async () => (await import('./commands/raft.ts')).register,
   },
   {
     name: 'lab',
-    summary: 'a cluster of several agents on this one machine, to try and to hurt',
+    summary: 'run a test cluster on this machine',
     load: async () => (await import('./lab/command.ts')).register,
   },
   {
     name: 'sim',
-    summary: 'a simulated cluster in virtual time, with faults',
+    summary: 'simulate a cluster and inject faults',
     load: async () => (await import('./commands/sim.ts')).register,
   },
   {
     name: 'htools',
-    summary: 'hbal, hail, hspace, hroller, hcheck, hinfo: Ganeti’s placement tools',
+    summary: 'run Ganeti’s placement tools (hbal, hspace and others)',
     load: async () => (await import('./commands/htools.ts')).register,
   },
   {
     name: 'import',
-    summary: 'take over the configuration of a Ganeti cluster',
+    summary: 'import the configuration of a Ganeti cluster',
     load: async () => (await import('./commands/import.ts')).register,
   },
   {
     name: 'export',
-    summary: 'this cluster for Ganeti’s tools',
+    summary: 'export the configuration for Ganeti’s tools',
     load: async () => (await import('./commands/export.ts')).register,
   },
   {
     name: 'completion',
-    summary: 'shell completion: bash, zsh or fish',
+    summary: 'print a completion script for bash, zsh or fish',
     load: async () => (await import('./completion/completion.ts')).registerWith(allPrograms),
   },
   { name: '__complete', summary: '', load: async () => (await import('./completion/complete.ts')).register },
@@ -169,9 +178,9 @@ export function createProgram(terminal: Terminal): Command {
     .description('Manages virtual machines on any number of hosts, without a master.')
     .option(
       '--socket <path>',
-      'the agent’s socket (default: SKEIN_SOCKET, /run/skein/api.sock, or the lab’s here)',
+      'the agent’s socket (default: $SKEIN_SOCKET, /run/skein/api.sock, or the lab in ./.lab)',
     )
-    .option('-N, --on <node>', 'ask this node of the lab')
+    .option('-N, --on <node>', 'send the command to this node of the lab')
     .option('--json', 'print JSON')
     .helpCommand(false)
     .showHelpAfterError(false)
@@ -298,11 +307,9 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
     if (error.exitCode === 0) return exit_status.ok;
     // Help printed because a group was given without a command.
     if (error.code === 'commander.help') return exit_status.usage;
-    report(
-      terminal,
-      error.message.replace(/^error: /, '').replaceAll('\n', ' '),
-      `${commandPath(commandOf(program, typed))} --help`,
-    );
+    const command = commandOf(program, typed);
+    const { message, next } = usageProblem(error.message, command);
+    report(terminal, message, next ?? `${commandPath(command)} --help`);
     return exit_status.usage;
   }
   throw error;

@@ -37,13 +37,13 @@ test('error codes have their exit status, and advice even if the agent gives non
   }
 });
 
-test('usage errors: status 2, one line what, one line what to try, nothing sent', async () => {
+test('usage errors: status 2, one line what, at most one line what to try, nothing sent', async () => {
   const table: readonly [string, RegExp][] = [
     ['nosuch', /unknown command 'nosuch'/],
     ['instance nosuch', /unknown command 'nosuch'/],
     ['instance list --nosuch', /unknown option '--nosuch'/],
     ['instance info --socket', /argument missing/],
-    ['instance startup', /nothing was named/],
+    ['instance startup', /no instance was given/],
     ['instance reboot web1 -t gently', /"gently"/],
     ['instance modify web1', /nothing to change/],
     ['instance modify web1 --disk 0', /"0" changes nothing/],
@@ -56,12 +56,12 @@ test('usage errors: status 2, one line what, one line what to try, nothing sent'
     ['node modify n1', /nothing to change/],
     ['node add --expires soon', /"soon"/],
     ['job watch x', /"x"/],
-    ['job cancel', /no job was named/],
+    ['job cancel', /no job was given/],
     ['tag add disk d1 x', /"disk"/],
     ['tag add instance web1', /no tag/],
     ['tag search (', /"\("/],
     ['cluster modify', /nothing to change/],
-    ['cluster modify -H acpi=no', /names no hypervisor/],
+    ['cluster modify -H acpi=no', /does not begin with a hypervisor name/],
     ['completion tcsh', /"tcsh"/],
     ['watch --since then', /"then"/],
     ['instance console web1 --seconds x', /"x"/],
@@ -71,7 +71,7 @@ test('usage errors: status 2, one line what, one line what to try, nothing sent'
     const { status, err } = await run(...line.split(' '));
     assert.equal(status, 2, `${line}: ${status} ${err}`);
     assert.match(err, message, line);
-    assert.match(err, /^skein: [^\n]+\nTry: [^\n]+\n$/, line);
+    assert.match(err, /^skein: [^\n]+\n(Try: [^\n]+\n)?$/, line);
     assert.deepEqual(agent.requests, [], line);
   }
 });
@@ -93,6 +93,23 @@ test('a mistake leads to the help of the command that was typed, and help is rea
   }
 });
 
+test('common mistakes get an answer that helps, and no guess that misleads', async () => {
+  const table: readonly [string, RegExp][] = [
+    ['vm list', /'vm' \(Did you mean instance\?\)/],
+    ['instance restart web1', /'restart' \(Did you mean reboot\?\)/],
+    ['instance top', /unknown command 'top'\n/],
+    ['instance create new1 --memory=1g', /^Try: -B memory=1g$/m],
+    ['instance create new1 -o noop --disk size=1g', /^Try: --disk 0:size=1g$/m],
+    ['instance modify web1 --disk size=1g', /^Try: --disk add:size=1g$/m],
+    ['instance create new1 -o noop -s 1g -t drbd', /^Try: -t mirror$/m],
+    ['instance create new1 -o noop -s 10 -B memory=4', /size 10 has no unit.*\n.*size 4 has no unit/],
+    ['instance grow-disk web1 1g 0', /^Try: skein instance grow-disk web1 INDEX AMOUNT$/m],
+    ['instance migrate -n n1 web1', /^skein: instance web1 is already on node n1$/m],
+    ['instance delete web1', /This will remove instance web1/],
+  ];
+  for (const [line, answer] of table) assert.match((await run(...line.split(' '))).err, answer, line);
+});
+
 test('whoever sits at a terminal is told that an answer takes long, and scripts are not', async () => {
   for (const tty of [true, false]) {
     const asked = Promise.withResolvers<void>();
@@ -107,7 +124,7 @@ test('whoever sits at a terminal is told that an answer takes long, and scripts 
       await asked.promise;
       mock.timers.tick(3_000);
       answer.resolve({});
-      assert.equal(/no answer yet/.test((await command).err), tty);
+      assert.equal(/still waiting for an answer/.test((await command).err), tty);
     } finally {
       mock.timers.reset();
     }

@@ -20,7 +20,7 @@ runCommandLine(process.argv.slice(2), processTerminal()).then(
   },
   (error: unknown) => {
     process.stderr.write(
-      `skein: defect: ${printable(String(error instanceof Error ? error.stack : error))}\nTry: report this\n`,
+      `skein: internal error: ${printable(String(error instanceof Error ? error.stack : error))}\nTry: report this as a bug\n`,
     );
     process.exitCode = 70;
   },

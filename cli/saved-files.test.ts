@@ -91,7 +91,7 @@ for (const command of [...readers.map(([command]) => command), 'import ganeti FI
 
 test('a secret that could be meant in two ways is refused, and not repeated', async () => {
   for (const [command, content, cause] of [
-    [private_file, '\npassword=hunter2 \n', /line 2 of .* ends with a blank/],
+    [private_file, '\npassword=hunter2 \n', /line 2 of .* ends with a space/],
     [private_file, 'password=hunter2\npassword=hunter3\n', /line 2 of .* repeats/],
     [domain_secret, 'hunter2 hunter2 hunter2 \n', /ends with a blank/],
   ] as const) {

@@ -6,28 +6,24 @@ import type { OpInput } from '../../src/config/model.ts';
 import { collect } from '../options/collect.ts';
 import { parseIndexed } from '../options/key-values.ts';
 import { addOsParameterOptions, type OsParameterOptions, osParametersOf } from '../options/os-parameters.ts';
+import { diskTemplateOption } from '../options/own-templates.ts';
 import { parseBackendParams } from '../options/param-types.ts';
 import { parseDuration } from '../options/sizes.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
 import { confirm } from '../runtime/confirm.ts';
-import { usageError } from '../runtime/exit-status.ts';
+import { addExamples } from '../runtime/examples.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 import { disksOf } from './instance/instance-add.ts';
 
 interface ExportOptions extends SubmitOptions {
-  readonly node?: string;
+  readonly node: string;
   readonly force?: boolean;
   readonly shutdownTimeout?: string;
   readonly shutdown?: boolean;
 }
 
 export function exportOp(name: string, options: ExportOptions): OpInput {
-  if (options.node === undefined)
-    throw usageError(
-      `no node was given to keep the backup of ${name}`,
-      `skein backup export -n NODE ${name}`,
-    );
   return {
     ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: name, target_node: options.node },
     ...(options.shutdownTimeout === undefined
@@ -61,7 +57,7 @@ export function importOp(name: string, options: ImportOptions): OpInput {
     pnode,
     snode,
     group_name: options.nodeGroup,
-    disk_template: options.diskTemplate,
+    disk_template: diskTemplateOption(options.diskTemplate),
     disks: options.disk === undefined && options.osSize === undefined ? undefined : disksOf(options),
     skein_no_nics: options.nics === false ? true : undefined,
     beparams:
@@ -79,13 +75,16 @@ export function importOp(name: string, options: ImportOptions): OpInput {
 }
 
 function addCommands(backup: Command, wrap: Wrap): void {
-  addSubmitOptions(backup.command('export'))
-    .description('write a backup of an instance on a node; its guest is down meanwhile')
+  addSubmitOptions(addExamples(backup.command('export'), 'skein backup export -n n3 web1'))
+    .description('back up an instance to a node; the instance is stopped during the backup')
     .argument('<instance>')
-    .option('-n, --node <node>', 'where it is kept')
-    .option('-f, --force', 'do not ask')
-    .option('--shutdown-timeout <time>', 'how long the guest may take to power off (2m)')
-    .option('--noshutdown', 'only if it is down already')
+    .requiredOption('-n, --node <node>', 'node that stores the backup')
+    .option('-f, --force', 'do not ask for confirmation')
+    .option(
+      '--shutdown-timeout <time>',
+      'time for the guest to shut down before it is powered off (default: 2m)',
+    )
+    .option('--noshutdown', 'do not shut the instance down; it must already be stopped')
     .action(
       wrap(async (session, name: string, options: ExportOptions & { readonly noshutdown?: boolean }) => {
         const op = exportOp(name, { ...options, shutdown: options.noshutdown !== true });
@@ -104,32 +103,51 @@ function addCommands(backup: Command, wrap: Wrap): void {
         return submitJobs(session, [[op]], options);
       }),
     );
-  addOsParameterOptions(addSubmitOptions(backup.command('import')), 'for its scripts', true)
-    .description('create an instance from a backup, as it was but for what is said here; it is not started')
+  addOsParameterOptions(
+    addSubmitOptions(
+      addExamples(
+        backup.command('import'),
+        { note: 'Restore an instance that was removed', line: 'skein backup import web1' },
+        {
+          note: 'Restore it under another name, without network interfaces',
+          line: 'skein backup import --src-dir web1 --no-nics web1-copy',
+        },
+      ),
+    ),
+    true,
+  )
+    .description('create a stopped instance from a backup; options override the saved settings')
     .argument('<new-name>')
-    .option('--src-node <node>', 'that has the backup; left out: the only one that has')
-    .option('--src-dir <name>', 'whose backup; left out: that of the same name')
-    .option('-n, --node <node>', 'where it is to be; left out: the cluster chooses')
-    .option('-g, --node-group <group>', 'choose within this group')
+    .option('--src-node <node>', 'node that stores the backup (needed only if several do)')
+    .option('--src-dir <name>', 'name of the instance that was backed up (default: the new name)')
+    .option(
+      '-n, --node <node>',
+      'node to create it on, or PRIMARY:SECONDARY for replicated disks (default: chosen automatically)',
+    )
+    .option('-g, --node-group <group>', 'choose a node in this node group')
     .option('-t, --disk-template <template>', listTemplates(hasDisks))
     .option(
       '--net <index:params>',
-      'other NICs than it had, e.g. 0:network=net1,ip=pool; repeat for more',
+      'replace the saved NICs, such as 0:network=net1,ip=pool; can be repeated',
       collect,
     )
-    .option('--no-nics', 'none of the NICs that it had')
-    .option('--disk <index:params>', 'larger or more disks than it had, e.g. 0:size=20g; name all', collect)
-    .option('-s, --os-size <size>', 'its one disk, larger than it was')
-    .option('-B, --backend-parameters <params>', 'memory=256m,vcpus=1,…')
-    .option('--no-conflicts-check', 'do not look for an address already in use')
-    .option('--ignore-ipolicy', 'beyond the limits of the instance policy')
-    .option('--tags <tags>', 'a,b')
+    .option('--no-nics', 'do not restore the NICs')
+    .option(
+      '--disk <index:params>',
+      'larger or additional disks, such as 0:size=20g; repeat it for every disk',
+      collect,
+    )
+    .option('-s, --os-size <size>', 'new, larger size of its only disk')
+    .option('-B, --backend-parameters <params>', 'memory and CPUs, such as memory=2g,vcpus=2')
+    .option('--no-conflicts-check', 'do not check for IP address conflicts')
+    .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
+    .option('--tags <tags>', 'tags, separated by commas')
     .action(
       wrap((session, name: string, options: ImportOptions) =>
         submitJobs(session, [[importOp(name, options)]], options),
       ),
     );
-  addSubmitOptions(backup.command('remove'))
+  addSubmitOptions(addExamples(backup.command('remove').alias('delete'), 'skein backup remove web1'))
     .description('remove the backups of an instance from all nodes')
     .argument('<instance>')
     .action(
@@ -137,9 +155,9 @@ function addCommands(backup: Command, wrap: Wrap): void {
         submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: name }]], options),
       ),
     );
-  addListOptions(backup.command('list'))
-    .description('table of backups')
-    .option('-n, --node <node>', 'only those on this node')
+  addListOptions(addExamples(backup.command('list'), 'skein backup list'))
+    .description('list backups')
+    .option('-n, --node <node>', 'only backups on this node')
     .action(
       wrap((session, options: ListOptions & { readonly node?: string }) =>
         printList(
@@ -155,4 +173,4 @@ function addCommands(backup: Command, wrap: Wrap): void {
 }
 
 export const register: Register = (program, wrap) =>
-  addCommands(program.command('backup').description('backups of instances'), wrap);
+  addCommands(program.command('backup').description('back up and restore instances'), wrap);

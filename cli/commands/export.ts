@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { exportDocument, type Release, releases } from '../../src/ganeti/export-document.ts';
 import { formatTextCluster } from '../../src/placement/formats/text-format-write.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -19,7 +20,10 @@ const isRelease = (text: string): text is Release => Object.hasOwn(releases, tex
 async function exportGaneti(session: Session, options: ExportOptions): Promise<void> {
   const { release, output, master = null } = options;
   if (!isRelease(release))
-    throw usageError(`--release ${release} is not known`, `one of ${Object.keys(releases).join(', ')}`);
+    throw usageError(
+      `--release: unsupported version "${release}"`,
+      `one of ${Object.keys(releases).join(', ')}`,
+    );
   if (options.text) {
     const { cluster } = await session.call('placement.cluster', {});
     write(session, output, formatTextCluster(cluster));
@@ -47,14 +51,15 @@ function write(session: Session, path: string | undefined, text: string): void {
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('export')
-    .description('this cluster for another cluster manager’s tools')
-    .command('ganeti')
-    .description('as Ganeti’s config.data, or as its htools’ text format')
-    .option('-o, --output <path>', 'a new file (default: the standard output)')
-    .option('--release <release>', `of Ganeti: ${Object.keys(releases).join(', ')}`, '3.0')
-    .option('--master <node>', 'who is to be Ganeti’s master (default: the first master candidate)')
-    .option('--text', 'for htools -t: what instances and hosts have and use now')
+  const parent = program.command('export').description('export the configuration for Ganeti’s tools');
+  addExamples(parent.command('ganeti'), 'skein export ganeti -o config.data', {
+    note: 'Write a file for `hbal -t`',
+    line: 'skein export ganeti --text -o cluster.txt',
+  })
+    .description('write the configuration as Ganeti’s config.data, or in the text format of its htools')
+    .option('-o, --output <path>', 'file to create; it must not exist (default: standard output)')
+    .option('--release <release>', `Ganeti version to write for: ${Object.keys(releases).join(', ')}`, '3.0')
+    .option('--master <node>', 'node to record as Ganeti’s master (default: the first master candidate)')
+    .option('--text', 'write the current resources and their use in the format of htools -t')
     .action(wrap(exportGaneti));
 };

@@ -53,10 +53,10 @@ test('rules are made, replaced, listed and deleted', async () => {
 
 test('a rule that cannot be read is not sent', async () => {
   for (const [option, text, error] of [
-    ['--action', 'STOP', /--action "STOP" is not known/],
-    ['--action', 'RATE_LIMIT 0', /no whole number of at least 1/],
+    ['--action', 'STOP', /--action: invalid value "STOP"/],
+    ['--action', 'RATE_LIMIT 0', /expected a whole number of at least 1/],
     ['--predicates', '{', /--predicates: /],
-    ['--predicates', '{}', /"\{\}" is no list/],
+    ['--predicates', '{}', /expected a JSON list, but got "\{\}"/],
   ] as const) {
     const { status, err } = await run('filter', 'add', option, text);
     assert.equal(status, 2);

@@ -4,6 +4,7 @@ import type { JobFilter } from '../../src/config/model.ts';
 import { parseJson } from '../../src/text/decode.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -22,7 +23,7 @@ function parseAction(text: string): JobFilter['action'] {
   const word = text.trim().toUpperCase();
   if (word === 'ACCEPT' || word === 'PAUSE' || word === 'REJECT' || word === 'CONTINUE') return word;
   const [, most] = /^RATE_LIMIT (\d+)$/.exec(word) ?? [];
-  if (most === undefined) throw usageError(`--action "${text}" is not known`, actions);
+  if (most === undefined) throw usageError(`--action: invalid value "${text}"`, actions);
   return ['RATE_LIMIT', parseWhole(most, '--action RATE_LIMIT', 1)];
 }
 
@@ -34,7 +35,8 @@ function parsePredicates(text: string): readonly unknown[] {
   } catch (error) {
     throw usageError(`--predicates: ${(error as Error).message}`, example);
   }
-  if (!Array.isArray(value)) throw usageError(`--predicates "${text}" is no list`, example);
+  if (!Array.isArray(value))
+    throw usageError(`--predicates: expected a JSON list, but got "${text}"`, example);
   return value;
 }
 
@@ -62,39 +64,40 @@ async function rulesOf(session: Session, uuids: readonly string[]): Promise<read
 
 function addRuleOptions(command: Command): Command {
   return command
-    .option('--priority <n>', 'the lowest is looked at first (default: 0)')
-    .option('--predicates <json>', 'which jobs it is about; all must hold (default: every job)')
+    .option('--priority <n>', 'rules with lower numbers are evaluated first (default: 0)')
+    .option('--predicates <json>', 'conditions that a job must all meet (default: every job matches)')
     .option('--action <action>', `${actions} (default: CONTINUE)`)
-    .option('--reason <text>', 'kept with it');
+    .option('--reason <text>', 'a note to record with the rule');
 }
 
 export const register: Register = (program, wrap) => {
-  const filter = program
-    .command('filter')
-    .description('rules of the job queue: hold, refuse, or so many at a time');
-  addRuleOptions(filter.command('add'))
-    .description('make a rule; prints its UUID')
+  const filter = program.command('filter').description('pause, reject or rate-limit jobs by rule');
+  addRuleOptions(
+    addExamples(filter.command('add').alias('create'), {
+      note: 'Pause all jobs that are submitted from now on',
+      line: 'skein filter add --action PAUSE --predicates \'[["jobid", [">", "id", "watermark"]]]\'',
+    }),
+  )
+    .description('create a rule and print its UUID')
     .action(wrap((session, options: RuleOptions) => set(session, null, options)));
-  addRuleOptions(filter.command('replace'))
-    .description('make a rule anew, for the jobs after now')
+  addRuleOptions(addExamples(filter.command('replace'), "skein filter replace --action 'RATE_LIMIT 3' UUID"))
+    .description('replace a rule, and move its watermark to the latest job')
     .argument('<uuid>')
     .action(wrap((session, uuid: string, options: RuleOptions) => set(session, uuid, options)));
-  filter
-    .command('delete')
+  addExamples(filter.command('delete').alias('remove'), 'skein filter delete UUID')
     .description('remove a rule')
     .argument('<uuid>')
     .action(wrap((session, uuid: string) => session.call('filter.delete', { uuid })));
-  addListOptions(filter.command('list'))
-    .description('table of rules, in the order in which they are looked at')
+  addListOptions(addExamples(filter.command('list'), 'skein filter list'))
+    .description('list the rules in the order of evaluation')
     .argument('[uuids...]')
     .action(
       wrap((session, uuids: string[], options: ListOptions) => printList(session, 'filter', uuids, options)),
     );
   addListFields(filter, wrap, 'filter');
-  filter
-    .command('info')
+  addExamples(filter.command('info'), 'skein filter info UUID')
     .alias('show')
-    .description('everything about rules')
+    .description('show the details of rules')
     .argument('[uuids...]')
     .action(
       wrap(async (session, uuids: string[]) => {

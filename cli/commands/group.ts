@@ -13,6 +13,7 @@ import { parseKeyValues } from '../options/key-values.ts';
 import { diskParams } from '../options/param-types.ts';
 import { printInfo } from '../output/info.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
@@ -28,7 +29,10 @@ function groupParams(options: ParamOptions): Readonly<Record<string, unknown>> {
   const { allocPolicy, nodeParameters, diskParameters } = options;
   const ipolicy = ipolicyOf(options);
   if (allocPolicy !== undefined && !['preferred', 'last_resort', 'unallocable'].includes(allocPolicy))
-    throw usageError(`--alloc-policy "${allocPolicy}" is not known`, 'preferred, last_resort or unallocable');
+    throw usageError(
+      `--alloc-policy: invalid value "${allocPolicy}"`,
+      'preferred, last_resort or unallocable',
+    );
   return {
     ...(allocPolicy === undefined ? {} : { alloc_policy: allocPolicy }),
     ...(ipolicy === undefined ? {} : { ipolicy }),
@@ -43,7 +47,7 @@ export function groupModifyOp(name: string, options: ParamOptions): OpInput {
   const changes = groupParams(options);
   if (Object.keys(changes).length === 0 && !options.params)
     throw usageError(
-      `nothing to change on ${name} was given`,
+      `nothing to change on ${name}: no option was given`,
       '--alloc-policy last_resort, --ipolicy-vcpu-ratio 4 or --help',
     );
   return { OP_ID: 'OP_GROUP_SET_PARAMS', group_name: name, ...changes };
@@ -51,26 +55,29 @@ export function groupModifyOp(name: string, options: ParamOptions): OpInput {
 
 function addParamOptions(command: Command): Command {
   return addSubmitOptions(addIPolicyOptions(command, false))
-    .option('--alloc-policy <policy>', 'whether placement uses it: preferred, last_resort or unallocable')
-    .option('--node-parameters <params>', 'of its nodes: key=value,…')
+    .option(
+      '--alloc-policy <policy>',
+      'whether new instances are placed in the group: preferred, last_resort or unallocable',
+    )
+    .option('--node-parameters <params>', 'default parameters of its nodes: key=value,…')
     .option(
       '-D, --disk-parameters <template:params>',
-      'of its disks: mirror:resync-rate=KIB_A_SECOND',
+      'parameters of its disks, such as mirror:resync-rate=10240 (KiB/s)',
       collect,
     );
 }
 
 export const register: Register = (program, wrap) => {
-  const group = program.command('group').description('node groups');
-  addListOptions(group.command('list'))
-    .description('table of node groups')
+  const group = program.command('group').description('manage node groups');
+  addListOptions(addExamples(group.command('list'), 'skein group list'))
+    .description('list node groups')
     .argument('[groups...]')
     .action(
       wrap((session, names: string[], options: ListOptions) => printList(session, 'group', names, options)),
     );
   addListFields(group, wrap, 'group');
-  addParamOptions(group.command('add'))
-    .description('make a node group, with a policy of its own at once')
+  addParamOptions(addExamples(group.command('add').alias('create'), 'skein group add rack2'))
+    .description('create a node group')
     .argument('<name>')
     .action(
       wrap((session, name: string, options: ParamOptions) =>
@@ -81,16 +88,16 @@ export const register: Register = (program, wrap) => {
         ),
       ),
     );
-  addParamOptions(group.command('modify'))
-    .description('change parameters of a node group; `default` takes one back')
+  addParamOptions(addExamples(group.command('modify'), 'skein group modify --alloc-policy last_resort rack2'))
+    .description('change the parameters of a node group; the value `default` resets a parameter')
     .argument('<group>')
     .action(
       wrap((session, name: string, options: ParamOptions) =>
         submitJobs(session, [[groupModifyOp(name, options)]], options),
       ),
     );
-  addSubmitOptions(group.command('rename'))
-    .description('give a node group another name')
+  addSubmitOptions(addExamples(group.command('rename'), 'skein group rename rack2 room-b'))
+    .description('rename a node group')
     .argument('<group>')
     .argument('<new-name>')
     .action(
@@ -98,7 +105,7 @@ export const register: Register = (program, wrap) => {
         submitJobs(session, [[{ OP_ID: 'OP_GROUP_RENAME', group_name, new_name }]], options),
       ),
     );
-  addSubmitOptions(group.command('remove'))
+  addSubmitOptions(addExamples(group.command('remove').alias('delete'), 'skein group remove rack2'))
     .description('remove a node group that has no nodes')
     .argument('<group>')
     .action(
@@ -106,11 +113,11 @@ export const register: Register = (program, wrap) => {
         submitJobs(session, [[{ OP_ID: 'OP_GROUP_REMOVE', group_name }]], options),
       ),
     );
-  addSubmitOptions(group.command('assign-nodes'))
-    .description('put nodes into a group')
+  addSubmitOptions(addExamples(group.command('assign-nodes'), 'skein group assign-nodes rack2 n4 n5'))
+    .description('move nodes into a node group')
     .argument('<group>')
     .argument('<nodes...>')
-    .option('-f, --force', 'even if copies of an instance come to be in different groups')
+    .option('-f, --force', 'continue even if the replicas of an instance end up in different groups')
     .action(
       wrap(
         (
@@ -128,11 +135,10 @@ export const register: Register = (program, wrap) => {
         },
       ),
     );
-  group
-    .command('show-ispecs-cmd')
-    .description('the commands that set the specs of the groups’ own instance policies as they are')
+  addExamples(group.command('show-ispecs-cmd'), 'skein group show-ispecs-cmd rack2')
+    .description('print the commands that reproduce the size limits of the groups’ instance policies')
     .argument('[groups...]')
-    .option('--include-defaults', 'also what they inherit')
+    .option('--include-defaults', 'include the limits inherited from the cluster')
     .action(
       wrap(async (session, names: string[], options: { readonly includeDefaults?: boolean }) => {
         for (const row of await session.query('group', names, false)) {
@@ -143,12 +149,11 @@ export const register: Register = (program, wrap) => {
         }
       }),
     );
-  group
-    .command('info')
+  addExamples(group.command('info'), 'skein group info rack2')
     .alias('show')
-    .description('everything about node groups')
+    .description('show the details of node groups')
     .argument('[groups...]')
-    .option('--stale', 'answer from this node’s own copy')
+    .option('--stale', 'use this node’s local data, which may be out of date')
     .action(
       wrap((session, names: string[], options: { readonly stale?: boolean }) =>
         printInfo(session, 'group', names, true, options.stale === true),

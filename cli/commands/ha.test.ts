@@ -22,7 +22,10 @@ test('disarming asks first, and takes a time as people write it', async () => {
     agent.requests.map(({ params }) => params),
     [{ for_s: 1800 }],
   );
-  assert.match((await runCli(agent.socket, ['ha', 'disarm', '--for', 'long'])).err, /"long" is no duration/);
+  assert.match(
+    (await runCli(agent.socket, ['ha', 'disarm', '--for', 'long'])).err,
+    /invalid duration "long"/,
+  );
 });
 
 test('the status says what holds, and whose silence proves nothing', () => {

@@ -78,11 +78,11 @@ async function check(session: Session, options: CheckOptions): Promise<ExitStatu
 }
 
 export const register: Register = (program, wrap) => {
-  const host = program.command('host').description('check this host, with or without a cluster');
+  const host = program.command('host').description('check whether this host is ready to run guests');
   addExamples(host.command('check'), 'skein host check --bridge vmbr0')
     .description('check whether this host is ready to run guests, and show how to fix what is missing')
     .option('--bridge <name>', 'the bridge for guests (default: the cluster’s, or br0)')
-    .option('--file-storage-dir <dir>', 'for file and mirror disks (default: the cluster’s)')
-    .option('--shared-file-storage-dir <dir>', 'for sharedfile disks (default: the cluster’s)')
+    .option('--file-storage-dir <dir>', 'directory for file and mirror disks (default: the cluster’s)')
+    .option('--shared-file-storage-dir <dir>', 'directory for sharedfile disks (default: the cluster’s)')
     .action(wrap(check));
 };

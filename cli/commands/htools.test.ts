@@ -62,7 +62,7 @@ test('a tool has all that follows its name, and its output and status are those 
 });
 
 test('help and completion know the tools', async () => {
-  assert.match((await run('--help')).out, /\n {2}htools +hbal, hail, hspace, hroller, hcheck, hinfo/);
+  assert.match((await run('--help')).out, /\n {2}htools +run Ganeti’s placement tools/);
   const help = (await run('htools', '--help')).out;
   const script = (await run('completion', 'bash')).out;
   assert.match(script, /'htools'\) subs='hail hbal hcheck hspace hinfo hroller'/);

@@ -6,17 +6,18 @@ import type { Command } from 'commander';
 import type { World } from '../htools/program.ts';
 import { programs } from '../htools/programs.ts';
 import { real_world } from '../htools/world.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { agentOf } from '../runtime/htools-agent.ts';
 import type { Register } from '../runtime/register.ts';
 import { Session } from '../runtime/session.ts';
 
 const summaries: Readonly<Record<string, string>> = {
-  hbal: 'which moves would balance a group of nodes; -L -X makes them',
-  hail: 'an allocator’s answer to a request in a file',
-  hspace: 'how many more instances fit',
-  hroller: 'which nodes can be rebooted together',
-  hcheck: 'whether a cluster is balanced and bears the loss of a node',
-  hinfo: 'what a cluster looks like to the others',
+  hbal: 'plan the moves that balance a node group; -L -X executes them',
+  hail: 'answer an allocator request from a file',
+  hspace: 'compute how many more instances fit',
+  hroller: 'compute which nodes can be rebooted together',
+  hcheck: 'check the balance and N+1 redundancy of a cluster',
+  hinfo: 'show the cluster as the other htools see it',
 };
 
 function worldOf({ terminal, globals }: Session): World {
@@ -41,9 +42,7 @@ export const register: Register = (program, wrap) => {
   program.enablePositionalOptions();
   const htools = program
     .command('htools')
-    .description(
-      'Ganeti’s placement tools, as under their own names; `skein htools hbal --help` is hbal’s own',
-    )
+    .description('run Ganeti’s placement tools; each has its own --help')
     .helpCommand(false)
     .enablePositionalOptions();
   for (const [name, start] of Object.entries(programs)) {
@@ -54,6 +53,7 @@ export const register: Register = (program, wrap) => {
       .allowUnknownOption()
       .helpOption(false)
       .passThroughOptions();
+    addExamples(tool, `skein htools ${name} ${name === 'hail' ? 'request.json' : '-L'}`);
     tool.action(wrap((session) => start(typed(tool, program), worldOf(session))));
   }
 };

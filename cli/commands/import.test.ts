@@ -61,7 +61,7 @@ test('without --yes it only says what would be', async () => {
     out,
     /^ {2}the cluster: zeroing_image is left out: set it anew, to a raw image that boots from virtio$/m,
   );
-  assert.match(err, /Nothing was changed. To enter it: the same with --yes/);
+  assert.match(err, /Nothing was changed. To import, run the same command with --yes/);
   const both = await run('import', 'ganeti', '--yes', '--dry-run', 'config.data');
   assert.match(both.err, /Nothing was changed/);
   assert.equal(submitted(), 0);
@@ -79,12 +79,12 @@ test('--json shows the jobs without what is private in them', async () => {
 test('--yes enters it, once; --steps tells how its guests come', async () => {
   const { status, err } = await run('import', 'ganeti', '--yes', 'config.data');
   assert.equal(status, 0, err);
-  assert.match(err, /Everything is entered; 5 guests are still Ganeti's/);
+  assert.match(err, /Everything was imported. Guests still under Ganeti: 5/);
   assert.equal(world.state.count('instances'), 5);
   const jobs = submitted();
   const again = await run('import', 'ganeti', '--yes', 'config.data');
   assert.equal(again.status, 0, again.err);
-  assert.match(again.out, /There is nothing to enter/);
+  assert.match(again.out, /There is nothing to import/);
   assert.equal(submitted(), jobs);
 
   const steps = await run('import', 'ganeti', '--steps', '--node', 'n2', 'config.data');
@@ -116,7 +116,10 @@ test('a job that fails ends it, and what was entered stays', async () => {
   const { status, err } = await run('import', 'ganeti', '--yes', 'config.data');
   assert.equal(status, 1);
   assert.match(err, /there is an instance vm1.example.com already/);
-  assert.match(err, /the import stopped at job \d+ of \d+, "5 instances": what was entered before stays/);
+  assert.match(
+    err,
+    /the import stopped at job \d+ of \d+, "5 instances": the earlier jobs are not rolled back/,
+  );
   assert.equal(world.state.count('instances'), 1);
   assert.equal(world.state.count('networks'), 1);
 });
@@ -136,7 +139,7 @@ test('a broken file is told where, and nothing is asked of the cluster', async (
   const missing = await run('import', 'ganeti', 'nothing.here');
   assert.deepEqual([missing.status, /nothing.here cannot be read/.test(missing.err)], [1, true]);
   const size = await run('import', 'ganeti', '--extent-size', '4m', 'config.data');
-  assert.deepEqual([size.status, /--extent-size 4m is no size/.test(size.err)], [2, true]);
+  assert.deepEqual([size.status, /--extent-size: invalid size "4m"/.test(size.err)], [2, true]);
   assert.equal(agent.requests.length, 0);
 });
 
@@ -158,7 +161,7 @@ test('what was imported is exported, and known again', async () => {
   const [had] = Object.values(before.networks);
   assert.equal(net?.reservations, had?.reservations);
   assert.equal(net?.ext_reservations, had?.ext_reservations);
-  assert.match((await run('import', 'ganeti', 'out.data')).out, /There is nothing to enter/);
+  assert.match((await run('import', 'ganeti', 'out.data')).out, /There is nothing to import/);
 
   const over = await run('export', 'ganeti', '-o', 'out.data');
   assert.deepEqual([over.status, /out.data cannot be written/.test(over.err)], [1, true]);
@@ -203,7 +206,7 @@ test('job filters come when they are asked for, in their order, and go out again
     a: { ...filters.a, uuid: 'a', watermark, priority: 4 },
     b: { ...filters.b, uuid: 'b', watermark },
   });
-  assert.match((await run('import', 'ganeti', file)).out, /There is nothing to enter\./);
+  assert.match((await run('import', 'ganeti', file)).out, /There is nothing to import\./);
 });
 
 test('an instance whose network the imported group lacks: a refusal that says what to do', async () => {

@@ -8,6 +8,7 @@ import { oneLine } from '../../src/text/escape.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';
 import { formatTable } from '../output/table.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -28,7 +29,7 @@ const last_step = '# When all guests are here, its job filters: skein import gan
 const most_names = 4;
 const columns = [
   { title: '', align: 'left' },
-  ...['to take over', 'here already', 'left out'].map((title) => ({ title, align: 'right' }) as const),
+  ...['to import', 'already present', 'skipped'].map((title) => ({ title, align: 'right' }) as const),
 ] as const;
 
 function readDocument(path: string, cwd: string): GanetiDocument {
@@ -44,8 +45,8 @@ function readDocument(path: string, cwd: string): GanetiDocument {
     if (!(error instanceof DocumentError)) throw error;
     const problems = error.problems.map((problem) => `\n  ${oneLine(problem)}`).join('');
     throw usageError(
-      `${path} is no configuration of Ganeti's that can be read:${problems}`,
-      "/var/lib/ganeti/config.data of the cluster's master; cfgverify there may say more",
+      `${path} is not a valid Ganeti configuration:${problems}`,
+      '/var/lib/ganeti/config.data from the Ganeti master node; run cfgverify there for details',
     );
   }
 }
@@ -57,16 +58,16 @@ function reportLines(document: GanetiDocument, plan: ImportPlan): readonly strin
     ...[taken, there, left_out].map(String),
   ]);
   return [
-    `Cluster ${document.cluster.cluster_name} of Ganeti ${releaseOf(document)}, ${plan.nodes.length} nodes, ${plan.nodes.length - missing.length} of them members here`,
-    ...(missing.length === 0 ? [] : [`  no members yet: ${some(missing)} (skein node add)`]),
+    `Cluster ${document.cluster.cluster_name} of Ganeti ${releaseOf(document)}, ${plan.nodes.length} node${plan.nodes.length === 1 ? '' : 's'}, ${plan.nodes.length - missing.length} of them members here`,
+    ...(missing.length === 0 ? [] : [`  not members yet: ${some(missing)} (skein node add)`]),
     '',
     ...formatTable(columns, kinds, { headers: true, separator: null }),
     '',
-    ...(plan.notes.length === 0 ? [] : ['What will be otherwise:']),
+    ...(plan.notes.length === 0 ? [] : ['Differences after the import:']),
     ...plan.notes.map(({ about, text }) => `  ${some(about)}: ${text}`),
     ...(plan.notes.length === 0 ? [] : ['']),
     plan.steps.length === 0
-      ? `There is nothing to enter${plan.filters.length === 0 ? '' : ' but job filters'}.`
+      ? `There is nothing to import${plan.filters.length === 0 ? '' : ' except job filters'}.`
       : `Jobs (${plan.steps.length}):`,
     ...plan.steps.map(({ title }) => `  ${title}`),
   ];
@@ -81,8 +82,8 @@ function readExtent(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   if (/^[1-9]\d{0,4}$/.test(text)) return Number(text);
   throw usageError(
-    `--extent-size ${text} is no size`,
-    '--extent-size 4 (MiB; `vgs -o vg_extent_size` tells)',
+    `--extent-size: invalid size "${text}": expected a whole number of MiB`,
+    '--extent-size 4 (see `vgs -o vg_extent_size`)',
   );
 }
 
@@ -103,7 +104,9 @@ async function refusedByQemu(
   guests: readonly WaitingGuest[],
 ): Promise<ReadonlySet<string>> {
   if (guests.length > 0)
-    session.terminal.err(`Checking ${guests.length} instances with QEMU on their nodes\n`);
+    session.terminal.err(
+      `Checking ${guests.length} instance${guests.length === 1 ? ' with QEMU on its node' : 's with QEMU on their nodes'}\n`,
+    );
   const { refused, lines } = await checkGuests(session, guests);
   for (const line of lines) session.terminal.err(`${oneLine(line)}\n`);
   return refused;
@@ -135,7 +138,7 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
   }
   if (!session.globals.json) session.printLines(reportLines(document, plan).map(oneLine));
   if (!real) {
-    session.terminal.err('Nothing was changed. To enter it: the same with --yes\n');
+    session.terminal.err('Nothing was changed. To import, run the same command with --yes.\n');
     return exit_status.ok;
   }
   for (const [at, { title, ops }] of plan.steps.entries()) {
@@ -143,8 +146,8 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
     const status = await submitJobs(session, [ops], { reason: `import of ${document.cluster.cluster_name}` });
     if (status === exit_status.ok) continue;
     throw new CliError(
-      `the import stopped at job ${at + 1} of ${plan.steps.length}, "${title}": what was entered before stays`,
-      'mend what the job says, and the same command again: it goes on from there',
+      `the import stopped at job ${at + 1} of ${plan.steps.length}, "${title}": the earlier jobs are not rolled back`,
+      'fix the error above and run the same command again; it continues where it stopped',
       status,
     );
   }
@@ -152,29 +155,35 @@ async function importGaneti(session: Session, path: string, options: ImportOptio
   if (refused.size > 0) throw notStartable(refused, 'they are imported, but leave them running under Ganeti');
   for (const { reason_trail, ...rule } of options.filters ? plan.filters : []) {
     await session.call('filter.set', { ...rule, reason: reason_trail });
-    session.terminal.err(`job filter ${oneLine(rule.uuid)} is in force\n`);
+    session.terminal.err(`job filter ${oneLine(rule.uuid)} is active\n`);
   }
-  const but = options.filters || plan.filters.length === 0 ? '' : ' but job filters';
+  const but = options.filters || plan.filters.length === 0 ? '' : ' except job filters';
   session.terminal.err(
-    `Everything${but} is entered; ${plan.guests.length} guests are still Ganeti's. How to take them over: the same with --steps\n`,
+    `Everything${but} was imported. Guests still under Ganeti: ${plan.guests.length}. To take them over, run the same command with --steps.\n`,
   );
   return exit_status.ok;
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('import')
-    .description('take over another cluster manager’s configuration')
-    .command('ganeti')
+  const parent = program.command('import').description('import the configuration of a Ganeti cluster');
+  addExamples(
+    parent.command('ganeti'),
+    { note: 'Preview the import', line: 'skein import ganeti config.data' },
+    { note: 'Import the configuration', line: 'skein import ganeti --yes config.data' },
+    {
+      note: 'Print the commands that take over the guests of n2',
+      line: 'skein import ganeti --steps --node n2 config.data',
+    },
+  )
     .description(
-      'show what a Ganeti cluster (2.16 to 3.1) would be here; with --yes, enter it. No disk and no guest is touched',
+      'preview the import of a Ganeti cluster (2.16 to 3.1), or import it with --yes; disks and guests are not touched',
     )
-    .argument('<file>', 'its config.data; - for the standard input')
-    .option('--yes', 'enter it; what is here already is left as it is')
-    .option('--filters', 'with --yes: its job filters, too, last of all; for when the guests are here')
-    .option('--dry-run', 'only show it, as without --yes')
-    .option('--steps', 'print the commands that take its guests over, node by node')
-    .option('--node <node>', 'with --steps: only the guests of this one')
-    .option('--extent-size <mib>', 'of the LVM volume groups that its disks are on (default: 4)')
+    .argument('<file>', 'Ganeti’s config.data; - is standard input')
+    .option('--yes', 'import the configuration; objects that already exist are not changed')
+    .option('--filters', 'with --yes: also import the job filters; do this last, after all guests have moved')
+    .option('--dry-run', 'only preview the import (the default without --yes)')
+    .option('--steps', 'print the commands that take over the guests, node by node')
+    .option('--node <node>', 'with --steps: only the guests of this node')
+    .option('--extent-size <mib>', 'extent size of Ganeti’s LVM volume groups, in MiB (default: 4)')
     .action(wrap(importGaneti));
 };

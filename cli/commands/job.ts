@@ -1,4 +1,4 @@
-/** `skein job`: what was asked for, how far it is, and what became of it. */
+/** `skein job`: lists, follows, cancels and archives jobs. */
 import type { Job } from '../../src/config/model.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { parseDuration } from '../options/sizes.ts';
@@ -8,6 +8,7 @@ import { printInfo } from '../output/info.ts';
 import { reportEnd, watchJob } from '../output/job-view.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
 import { confirmAsGaneti } from '../runtime/confirm.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -55,9 +56,13 @@ async function selectJobs(
   verb: string,
 ): Promise<readonly number[]> {
   const by_state = options.pending || options.queued || options.waiting;
-  if (by_state && args.length > 0) throw usageError(`job ${args[0]} was named beside a state`, 'one of both');
+  if (by_state && args.length > 0)
+    throw usageError(
+      `a job ID (${args[0]}) cannot be combined with --pending, --queued or --waiting`,
+      'only one of them',
+    );
   if (!by_state) {
-    if (args.length === 0) throw usageError('no job was named', 'a job id, or --pending');
+    if (args.length === 0) throw usageError('no job was given', 'a job ID, or --pending');
     return args.map(jobId);
   }
   const rows = await session.query('job', [], false);
@@ -82,7 +87,7 @@ async function cancel(
 ): Promise<ExitStatus> {
   const { kill, confirmed } = options.params ?? {};
   if (kill && !confirmed)
-    throw new CliError('--kill stops and undoes jobs that run', 'the same with --yes-do-it');
+    throw new CliError('--kill stops running jobs and rolls them back', 'the same command with --yes-do-it');
   const only = session.globals.ganeti && !kill ? { unless_begun: true } : {};
   const answers = [];
   for (const job of await selectJobs(session, args, options, 'cancel'))
@@ -111,27 +116,31 @@ async function watch(session: Session, id: number, announce: boolean): Promise<E
 }
 
 export const register: Register = (program, wrap) => {
-  const job = program.command('job').description('what was asked for and what became of it');
-  addListOptions(job.command('list'))
-    .description('table of jobs')
+  const job = program.command('job').description('list, inspect and cancel jobs');
+  addListOptions(
+    addExamples(job.command('list'), 'skein job list', {
+      note: 'List failed jobs',
+      line: 'skein job list --error',
+    }),
+  )
+    .description('list jobs')
     .argument('[jobs...]')
-    .option('--pending', 'only those that have not begun')
-    .option('--running', 'only those that run')
-    .option('--error', 'only those that failed')
-    .option('--finished', 'only those that have ended')
-    .option('--archived', 'also those in this node’s archive')
+    .option('--pending', 'only jobs that have not started')
+    .option('--running', 'only running jobs')
+    .option('--error', 'only failed jobs')
+    .option('--finished', 'only finished jobs')
+    .option('--archived', 'include the jobs in this node’s archive')
     .action(
       wrap((session, args: string[], options: JobListOptions) =>
         printList(session, 'job', args, options, statusFilter(options)),
       ),
     );
   addListFields(job, wrap, 'job');
-  job
-    .command('info')
+  addExamples(job.command('info'), 'skein job info 42')
     .alias('show')
-    .description('everything about jobs')
+    .description('show the details and logs of jobs')
     .argument('<jobs...>')
-    .option('--stale', 'answer from this node’s own copy')
+    .option('--stale', 'use this node’s local data, which may be out of date')
     .action(
       wrap(async (session, ids: string[], options: { readonly stale?: boolean }) => {
         const names = ids.map((id) => String(jobId(id)));
@@ -142,36 +151,31 @@ export const register: Register = (program, wrap) => {
         );
       }),
     );
-  job
-    .command('watch')
+  addExamples(job.command('watch'), 'skein job watch 42')
     .alias('wait')
-    .description('follow a job to its end; its exit status is the job’s')
+    .description('follow a job until it finishes; the exit status shows whether it succeeded')
     .argument('<job>')
     .action(
       wrap((session, id: string) =>
         watch(session, jobId(id), !(session.globals.ganeti && job.args[0] === 'wait')),
       ),
     );
-  job
-    .command('cancel')
-    .description(
-      'cancel jobs: a waiting one at once; a running one is undone (gnt-job: with --kill --yes-do-it)',
-    )
+  addExamples(job.command('cancel'), 'skein job cancel 42')
+    .description('cancel jobs; a running job is rolled back (gnt-job needs --kill --yes-do-it for that)')
     .argument('[jobs...]')
-    .option('-f, --force', 'gnt-job does not ask about jobs chosen by their state')
-    .option('--pending', 'all that have not begun')
-    .option('--queued', 'all that are queued')
-    .option('--waiting', 'all that wait for locks')
+    .option('-f, --force', 'gnt-job only: do not ask for confirmation when selecting jobs by state')
+    .option('--pending', 'select all jobs that have not started')
+    .option('--queued', 'select all queued jobs')
+    .option('--waiting', 'select all jobs that are waiting for locks')
     .action(wrap((session, ids: string[], options: CancelOptions) => cancel(session, ids, options)));
-  job
-    .command('change-priority')
-    .description('low, normal or high')
+  addExamples(job.command('change-priority'), 'skein job change-priority --priority high 42')
+    .description('change the priority of jobs')
     .argument('[jobs...]')
     .requiredOption('--priority <priority>', 'low, normal or high')
-    .option('-f, --force', 'gnt-job does not ask about jobs chosen by their state')
-    .option('--pending', 'all that have not begun')
-    .option('--queued', 'all that are queued')
-    .option('--waiting', 'all that wait for locks')
+    .option('-f, --force', 'gnt-job only: do not ask for confirmation when selecting jobs by state')
+    .option('--pending', 'select all jobs that have not started')
+    .option('--queued', 'select all queued jobs')
+    .option('--waiting', 'select all jobs that are waiting for locks')
     .action(
       wrap(async (session, ids: string[], options: SelectOptions & { readonly priority: string }) => {
         const priority = parsePriority(options.priority);
@@ -179,9 +183,8 @@ export const register: Register = (program, wrap) => {
           await session.call('job.priority', { job: id, priority });
       }),
     );
-  job
-    .command('archive')
-    .description('move jobs that have ended to the archive, which keeps them for 21 days')
+  addExamples(job.command('archive'), 'skein job archive 41 42')
+    .description('move finished jobs to the archive, which keeps them for 21 days')
     .argument('<jobs...>')
     .action(
       wrap(async (session, ids: string[]) => {
@@ -192,10 +195,9 @@ export const register: Register = (program, wrap) => {
         return archived === ids.length ? exit_status.ok : exit_status.failure;
       }),
     );
-  job
-    .command('autoarchive')
-    .description('archive jobs that ended so long ago; after 6 hours they go by themselves')
-    .argument('<age>', '30m, 6h, 2d, or all')
+  addExamples(job.command('autoarchive'), 'skein job autoarchive 1h')
+    .description('archive finished jobs older than the given age; this happens automatically after 6 hours')
+    .argument('<age>', 'a duration such as 30m, 6h or 2d, or `all`')
     .action(
       wrap(async (session, age: string) => {
         const age_s = age === 'all' ? 0 : parseDuration(age, 'age');
@@ -205,15 +207,17 @@ export const register: Register = (program, wrap) => {
         else session.print(`${archived} archived`);
       }),
     );
-  job
-    .command('why')
-    .description('what a job waits for, or what it is at')
+  addExamples(job.command('why'), 'skein job why 42')
+    .description('show what a job is waiting for or working on')
     .argument('<job>')
     .action(
       wrap(async (session, id: string) => {
         const answer = await session.call('job.why', { job: jobId(id) });
         if (session.globals.json) session.printJson(answer);
-        else session.print(answer.why ?? `job ${id} waits for nothing; more: skein job info ${id}`);
+        else
+          session.print(
+            answer.why ?? `job ${id} is not waiting for anything. For details: skein job info ${id}`,
+          );
       }),
     );
 };

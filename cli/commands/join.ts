@@ -1,6 +1,7 @@
 /** `skein join TOKEN`: makes this host a member of the cluster that made the token. */
 
 import { parseDuration } from '../options/sizes.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import { warnOfHostProblems } from './host.ts';
@@ -12,20 +13,19 @@ interface JoinOptions {
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('join')
-    .description('make this host a member, with a token from `skein node add`')
+  addExamples(program.command('join'), 'skein join skein-join-1:TOKEN')
+    .description('add this host to a cluster, with a token from `skein node add`')
     .argument('<token>')
     .option('--name <name>', 'name of this node (default: its host name)')
     .option(
       '--primary-ip <address>',
-      'where other nodes reach this host (default: its address in their subnet)',
+      'address at which other nodes reach this host (default: its address in their subnet)',
     )
-    .option('--timeout <time>', 'how long to wait until it has caught up', '60s')
+    .option('--timeout <time>', 'how long to wait for this node to receive the cluster’s state', '60s')
     .action(
       wrap(async (session, token: string, options: JoinOptions) => {
         const timeout_ms = parseDuration(options.timeout, '--timeout') * 1000;
-        if (timeout_ms === 0) throw usageError('--timeout 0 leaves no time', '--timeout 60s');
+        if (timeout_ms === 0) throw usageError('--timeout must be greater than 0', '--timeout 60s');
         const params = {
           token,
           timeout_ms,

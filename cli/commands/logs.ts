@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiMethods } from '../../src/node/api/api-types.ts';
 import { parseWhole } from '../options/key-values.ts';
+import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 
@@ -53,12 +54,13 @@ async function showLog(session: Session, node: string | undefined, options: Logs
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('logs')
+  addExamples(program.command('logs'), 'skein logs', {
+    note: 'Follow the log of n2',
+    line: 'skein logs -f n2',
+  })
     .description('show the log of a node’s agent')
     .argument('[node]', 'default: this node')
     .option('-f, --follow', 'keep printing new lines')
     .option('-n, --lines <count>', 'how many of the last lines to print', '50')
-    .addHelpText('after', '\nExample:\n  skein logs host2 -f')
     .action(wrap(showLog));
 };

@@ -79,9 +79,9 @@ test('each command makes the opcodes that Ganeti’s would', async () => {
 
 test('what says nothing, or too little, is refused before anything is sent', async () => {
   for (const [line, message] of [
-    ['network add net1', /no addresses were given/],
+    ['network add net1', /no subnet was given/],
     ['network modify net1', /nothing to change on net1/],
-    ['network connect --nic-parameters bridge=br0 net1', /"bridge" is not known/],
+    ['network connect --nic-parameters bridge=br0 net1', /unknown parameter "bridge"/],
   ] as const) {
     const { status, err } = await run(...line.split(' '));
     assert.equal(status, 2, line);

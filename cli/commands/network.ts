@@ -5,6 +5,7 @@ import { collect } from '../options/collect.ts';
 import { parseKeyValues } from '../options/key-values.ts';
 import { printInfo } from '../output/info.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -41,7 +42,7 @@ function parametersOf(options: NetworkOptions): Record<string, unknown> {
 
 export function networkAddOp(name: string, options: NetworkOptions): OpInput {
   if (options.network === undefined && options.network6 === undefined)
-    throw usageError('no addresses were given', '--network 10.0.0.0/24, --network6 2001:db8::/64, or both');
+    throw usageError('no subnet was given', '--network 10.0.0.0/24, --network6 2001:db8::/64, or both');
   return {
     OP_ID: 'OP_NETWORK_ADD',
     network_name: name,
@@ -58,7 +59,7 @@ export function networkModifyOp(name: string, options: NetworkOptions): OpInput 
     ...(removeReservedIps && { remove_reserved_ips: commaList(removeReservedIps) }),
   };
   if (Object.keys(changes).length === 0)
-    throw usageError(`nothing to change on ${name} was given`, '--gateway 10.0.0.1 or --help');
+    throw usageError(`nothing to change on ${name}: no option was given`, '--gateway 10.0.0.1 or --help');
   return { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: name, ...changes };
 }
 
@@ -78,7 +79,7 @@ async function connect(session: Session, network: string, groups: string[], opti
   const [unknown] = Object.keys(rest);
   if (unknown !== undefined)
     throw usageError(
-      `--nic-parameters: "${unknown}" is not known`,
+      `--nic-parameters: unknown parameter "${unknown}"`,
       '--nic-parameters mode=bridged,link=br0,vlan=',
     );
   const jobs = (await groupsOf(session, groups)).map((group): readonly OpInput[] => [
@@ -102,41 +103,58 @@ async function disconnect(session: Session, network: string, groups: string[], o
   return submitJobs(session, jobs, options);
 }
 
-const addresses = 'A, A-B or A/LENGTH, with commas; may be repeated';
+const addresses = 'ADDRESS, FIRST-LAST or ADDRESS/LENGTH, separated by commas; can be repeated';
 
 function addAddressOptions(command: Command, unset: string): Command {
   return addSubmitOptions(command)
     .option('--gateway <address>', `IPv4 gateway${unset}`)
-    .option('--network6 <prefix>', `IPv6 addresses, such as 2001:db8::/64${unset}`)
+    .option('--network6 <prefix>', `IPv6 subnet, such as 2001:db8::/64${unset}`)
     .option('--gateway6 <address>', `IPv6 gateway${unset}`)
-    .option('-m, --mac-prefix <prefix>', `of the MAC addresses in it, such as aa:00:07${unset}`)
-    .option('--add-reserved-ips <addresses>', `no instance is to be given these: ${addresses}`, collect);
+    .option('-m, --mac-prefix <prefix>', `prefix of generated MAC addresses, such as aa:00:07${unset}`)
+    .option(
+      '--add-reserved-ips <addresses>',
+      `never assign these addresses to instances: ${addresses}`,
+      collect,
+    );
 }
 
 function registerChanges(network: Command, wrap: Wrap): void {
-  addAddressOptions(network.command('add'), '')
+  addAddressOptions(
+    addExamples(network.command('add'), 'skein network add --network 192.0.2.0/24 --gateway 192.0.2.1 net1'),
+    '',
+  )
     .alias('create')
-    .description('make a network of IPv4 addresses, IPv6 addresses or both')
+    .description('create a network with an IPv4 subnet, an IPv6 subnet or both')
     .argument('<new-name>')
-    .option('--network <prefix>', 'IPv4 addresses, such as 10.0.0.0/24')
-    .option('--no-conflicts-check', 'do not reserve the addresses of hosts')
-    .option('--tags <tags>', 'a,b')
+    .option('--network <prefix>', 'IPv4 subnet, such as 10.0.0.0/24; --network or --network6 is required')
+    .option('--no-conflicts-check', 'do not reserve the addresses of the cluster’s hosts')
+    .option('--tags <tags>', 'tags, separated by commas')
     .action(
       wrap((session, name: string, options: NetworkOptions) =>
         submitJobs(session, [[networkAddOp(name, options)]], options),
       ),
     );
-  addAddressOptions(network.command('modify'), '; none: take it away')
-    .description('change gateways, IPv6 addresses, MAC prefix and reserved addresses')
+  addAddressOptions(
+    addExamples(
+      network.command('modify'),
+      'skein network modify --add-reserved-ips 192.0.2.2-192.0.2.9 net1',
+    ),
+    '; `none` removes it',
+  )
+    .description('change the gateways, IPv6 subnet, MAC prefix or reserved addresses')
     .argument('<network>')
-    .option('--remove-reserved-ips <addresses>', `instances may be given these again: ${addresses}`, collect)
+    .option(
+      '--remove-reserved-ips <addresses>',
+      `allow these addresses to be assigned again: ${addresses}`,
+      collect,
+    )
     .action(
       wrap((session, name: string, options: NetworkOptions) =>
         submitJobs(session, [[networkModifyOp(name, options)]], options),
       ),
     );
-  addSubmitOptions(network.command('rename'))
-    .description('give a network another name')
+  addSubmitOptions(addExamples(network.command('rename'), 'skein network rename net1 dmz'))
+    .description('rename a network')
     .argument('<network>')
     .argument('<new-name>')
     .action(
@@ -144,45 +162,52 @@ function registerChanges(network: Command, wrap: Wrap): void {
         submitJobs(session, [[{ OP_ID: 'OP_NETWORK_RENAME', network_name, new_name }]], options),
       ),
     );
-  addSubmitOptions(network.command('remove'))
+  addSubmitOptions(addExamples(network.command('remove').alias('delete'), 'skein network remove net1'))
     .description('remove a network that is not connected')
     .argument('<network>')
-    .option('-f, --force', 'as without it: a network that is connected is never removed')
+    .option('-f, --force', 'has no effect: a connected network is never removed')
     .action(
       wrap((session, network_name: string, options: SubmitOptions) =>
         submitJobs(session, [[{ OP_ID: 'OP_NETWORK_REMOVE', network_name }]], options),
       ),
     );
-  addSubmitOptions(network.command('connect'))
-    .description('let instances of node groups be in a network; of all groups if none is named')
+  addSubmitOptions(
+    addExamples(
+      network.command('connect'),
+      'skein network connect --nic-parameters mode=bridged,link=br1 net1',
+    ),
+  )
+    .description('make a network available in node groups (default: all groups)')
     .argument('<network>')
     .argument('[groups...]')
-    .option('--nic-parameters <params>', 'how they reach it there (default: mode=bridged,link=br0)')
-    .option('--no-conflicts-check', 'do not look for instances that have its addresses without being in it')
+    .option(
+      '--nic-parameters <params>',
+      'how NICs attach to the network in these groups (default: mode=bridged,link=br0)',
+    )
+    .option('--no-conflicts-check', 'do not check for instances outside the network that use its addresses')
     .action(wrap(connect));
-  addSubmitOptions(network.command('disconnect'))
-    .description('undo connect; refused while instances of the group are in the network')
+  addSubmitOptions(addExamples(network.command('disconnect'), 'skein network disconnect net1 rack2'))
+    .description('disconnect a network from node groups, if none of their instances uses it')
     .argument('<network>')
     .argument('[groups...]')
     .action(wrap(disconnect));
 }
 
 export const register: Register = (program, wrap) => {
-  const network = program.command('network').description('networks and their addresses');
+  const network = program.command('network').description('manage networks and their IP address pools');
   registerChanges(network, wrap);
-  addListOptions(network.command('list'))
-    .description('table of networks')
+  addListOptions(addExamples(network.command('list'), 'skein network list'))
+    .description('list networks')
     .argument('[networks...]')
     .action(
       wrap((session, names: string[], options: ListOptions) => printList(session, 'network', names, options)),
     );
   addListFields(network, wrap, 'network');
-  network
-    .command('info')
+  addExamples(network.command('info'), 'skein network info net1')
     .alias('show')
-    .description('everything about networks')
+    .description('show the details of networks')
     .argument('[networks...]')
-    .option('--stale', 'answer from this node’s own copy')
+    .option('--stale', 'use this node’s local data, which may be out of date')
     .action(
       wrap((session, names: string[], options: { readonly stale?: boolean }) =>
         printInfo(session, 'network', names, true, options.stale === true),

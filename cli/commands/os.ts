@@ -7,6 +7,7 @@ import { hvParams } from '../options/param-types.ts';
 import type { Row } from '../output/fields.ts';
 import { printInfo } from '../output/info.ts';
 import { addListFields } from '../output/list.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -59,33 +60,39 @@ function modifyOp(name: string, options: ModifyOptions): OpInput {
     ...(osparams_private && { osparams_private_cluster: { [name]: osparams_private } }),
   };
   if (Object.keys(changes).length === 0 && !options.params)
-    throw usageError(`nothing to change on ${name} was given`, '--hidden yes, -O key=value or --help');
+    throw usageError(
+      `nothing to change on ${name}: no option was given`,
+      '--hidden yes, -O key=value or --help',
+    );
   return { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes, ...(options.force && { force: true }) };
 }
 
 export const register: Register = (program, wrap) => {
-  const os = program.command('os').description('OS definitions');
-  os.command('list')
-    .description('what instance add -o takes: valid on all nodes')
-    .option('--no-headers', 'no title')
+  const os = program.command('os').description('list and configure OS definitions');
+  addExamples(os.command('list'), 'skein os list')
+    .description('list the OS definitions that are valid on all nodes, for `instance add -o`')
+    .option('--no-headers', 'do not print the header')
     .action(wrap((session, options: { readonly headers: boolean }) => list(session, options.headers)));
   addListFields(os, wrap, 'os');
-  os.command('info')
+  addExamples(os.command('info'), 'skein os info debootstrap')
     .alias('show')
-    .description('everything about OS definitions, invalid ones too')
+    .description('show the details of OS definitions, including invalid ones')
     .argument('[os...]')
     .action(wrap((session, names: string[]) => printInfo(session, 'os', names, true, false)));
-  addOsParameterOptions(addSubmitOptions(os.command('modify')), 'for its scripts', false)
-    .description('what the cluster says of an OS: whether it is offered, and parameters of its instances')
+  addOsParameterOptions(
+    addSubmitOptions(addExamples(os.command('modify'), 'skein os modify --hidden yes debootstrap')),
+    false,
+  )
+    .description('hide or blacklist an OS, or set default parameters for its instances')
     .argument('<os>')
-    .option('--hidden <yes|no>', 'listings leave it out')
-    .option('--blacklisted <yes|no>', 'no instance is installed with it any more')
+    .option('--hidden <yes|no>', 'hide the OS from `os list`')
+    .option('--blacklisted <yes|no>', 'refuse new installations of the OS')
     .option(
       '-H, --hypervisor-parameters <hv:params>',
-      'kvm:key=value,…, or -kvm for none; repeat for more',
+      'kvm:key=value,… (see `skein instance list-parameters`), or -kvm to clear them; can be repeated',
       collect,
     )
-    .option('-f, --force', 'only warn of what nodes lack for -H')
+    .option('-f, --force', 'only warn if a node does not support the values of -H')
     .action(
       wrap((session, name: string, options: ModifyOptions) =>
         submitJobs(session, [[modifyOp(name, options)]], options),

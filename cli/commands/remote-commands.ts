@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { Job } from '../../src/config/model.ts';
 import { collect } from '../options/collect.ts';
 import { parseWhole } from '../options/key-values.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -32,7 +33,7 @@ async function chosenNodes(session: Session, { node = [], nodeGroup }: Choice): 
   const offline = meant.filter((row) => row.offline === true).map(({ name }) => name);
   if (offline.length > 0) session.terminal.err(`Note: skipping offline node(s): ${offline.join(', ')}\n`);
   const names = meant.filter((row) => row.offline !== true).map(({ name }) => String(name));
-  if (names.length === 0) throw usageError('no node is meant that is not offline', 'skein node list');
+  if (names.length === 0) throw usageError('no online node was selected', 'skein node list');
   const { name: own } = await session.call('status', {});
   return [...names.filter((name) => name !== own), ...names.filter((name) => name === own)];
 }
@@ -106,25 +107,25 @@ async function copyFile(session: Session, file: string, choice: Choice): Promise
 
 function addChoice(made: Command): Command {
   return made
-    .option('-n, --node <node>', 'only there; repeat for more', collect)
+    .option('-n, --node <node>', 'only this node; can be repeated', collect)
     .option('-g, --node-group <group>', 'only nodes of this group');
 }
 
 export function registerRemoteCommands(cluster: Command, wrap: Wrap): void {
   // What follows the first word of a command is its own.
   cluster.enablePositionalOptions();
-  addChoice(cluster.command('command'))
-    .description('run a command line on all nodes, in a shell, as root; of its output the end is kept')
+  addChoice(addExamples(cluster.command('command'), 'skein cluster command -M uptime'))
+    .description('run a shell command as root on all nodes; only the end of a long output is shown')
     .argument('<command...>')
-    .option('-M, --show-machine-names', 'the name of the node before each line')
-    .option('--failure-only', 'say nothing of nodes where it succeeded')
-    .option('--timeout <seconds>', 'after which it is killed', '600')
+    .option('-M, --show-machine-names', 'prefix each line with the node name')
+    .option('--failure-only', 'show only the nodes where the command failed')
+    .option('--timeout <seconds>', 'kill the command after this many seconds', '600')
     .passThroughOptions()
     .action(wrap((session, words: string[], options: CommandOptions) => command(session, words, options)));
-  addChoice(cluster.command('copyfile'))
-    .description('put a file of this host on all nodes, under the same path')
+  addChoice(addExamples(cluster.command('copyfile'), 'skein cluster copyfile /etc/hosts'))
+    .description('copy a file from this host to the same path on all nodes')
     .argument('<file>')
-    .option('--use-replication-network', 'accepted for Ganeti’s sake: the mesh has one network')
+    .option('--use-replication-network', 'accepted for compatibility with Ganeti; has no effect')
     .action(wrap((session, file: string, choice: Choice) => copyFile(session, file, choice)));
 }
 
@@ -141,7 +142,7 @@ async function restricted(
   options: RestrictedOptions,
 ): Promise<ExitStatus> {
   if (named.length === 0 && options.nodeGroup === undefined)
-    throw usageError('no node was named', `skein node restricted-command ${name} NODE, or -g GROUP`);
+    throw usageError('no node was given', `skein node restricted-command ${name} NODE, or -g GROUP`);
   const { nodeGroup } = options;
   const choice = { node: named, ...(nodeGroup === undefined ? {} : { nodeGroup }) };
   const nodes = [...(await chosenNodes(session, choice))].sort();
@@ -162,13 +163,15 @@ async function restricted(
 }
 
 export function registerRestricted(node: Command, wrap: Wrap): void {
-  addSubmitOptions(node.command('restricted-command'))
-    .description('run a program of /etc/ganeti/restricted-commands on nodes')
+  addSubmitOptions(
+    addExamples(node.command('restricted-command'), 'skein node restricted-command check-raid n2 n3'),
+  )
+    .description('run a script from /etc/ganeti/restricted-commands on nodes')
     .argument('<name>')
     .argument('[nodes...]')
     .option('-g, --node-group <group>', 'only nodes of this group')
-    .option('-M, --show-machine-names', 'the name of the node before each line')
-    .option('--sync', 'while no other job changes these nodes')
+    .option('-M, --show-machine-names', 'prefix each line with the node name')
+    .option('--sync', 'lock the nodes, so that no other job changes them meanwhile')
     .action(
       wrap((session, name: string, nodes: string[], options: RestrictedOptions) =>
         restricted(session, name, nodes, options),

@@ -27,7 +27,7 @@ test('the program is found in a checkout; elsewhere it says what is missing', ()
   const inside = join(dir, 'node_modules', 'skein');
   mkdirSync(join(inside, 'sim'), { recursive: true });
   writeFileSync(join(inside, 'sim', 'run-swarm.ts'), '');
-  assert.throws(() => simProgram(inside), /inside of node_modules/);
+  assert.throws(() => simProgram(inside), /inside node_modules/);
 });
 
 const secret = 'topsecret';

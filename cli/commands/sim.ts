@@ -1,5 +1,5 @@
 /**
- * `skein sim`: the whole cluster in one process and virtual time, hurt in every way it must stand. Only starts the
+ * `skein sim`: the whole cluster in one process and virtual time, with every fault that it must survive. Only starts the
  * simulator of a checkout; no agent is asked or touched, unless its shape is to be read.
  */
 import { spawn } from 'node:child_process';
@@ -7,6 +7,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join, sep } from 'node:path';
 import { packageRoot } from '../lab/host.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -39,7 +40,7 @@ export function simProgram(root = packageRoot()): string {
     );
   if (program.split(sep).includes('node_modules'))
     throw new CliError(
-      `${program} is inside of node_modules, where Node runs no TypeScript`,
+      `${program} is inside node_modules, where Node does not run TypeScript`,
       'a checkout of skein: npm ci there, then bin/skein sim',
     );
   return program;
@@ -88,25 +89,41 @@ async function sim(session: Session, options: SimOptions): Promise<number> {
   if (options.fromCluster !== true) return run(program, argumentsOf(session, options));
   const shape = options.shape ?? default_shape_file;
   writeFileSync(shape, `${JSON.stringify(await readShape(session), null, 1)}\n`);
-  session.terminal.err(`skein: the shape of this cluster is in ${shape}; --shape ${shape} takes it again\n`);
+  session.terminal.err(
+    `skein: saved the sizes and settings of this cluster in ${shape}; reuse them with --shape ${shape}\n`,
+  );
   return run(program, argumentsOf(session, { ...options, shape }));
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('sim')
-    .description('a simulated cluster in virtual time, with faults: one run, or seed after seed')
-    .option('--nodes <n>', 'hosts at the beginning (default: 3 to 7, from the seed)')
+  addExamples(program.command('sim'), 'skein sim --nodes 5 --hours 2', {
+    note: 'Try one seed after another for 30 minutes',
+    line: 'skein sim --budget 30m --jobs 2',
+  })
+    .description('simulate a cluster in virtual time and inject faults, with one random seed or many')
+    .option('--nodes <n>', 'initial number of hosts (default: 3 to 7, depending on the seed)')
     .option('--hours <h>', 'simulated hours of load and faults in one run (default: 1)')
-    .option('--seed <seed>', 'what decides everything; of many runs the base (default: a new one, printed)')
-    .option('--budget <time>', 'seed after seed for so long: 90s, 30m, 2h; 0 is --forever')
-    .option('--forever', 'seed after seed until SIGINT or SIGTERM')
-    .option('--resume <file>', 'keep account in this file, and go on from it')
-    .option('--jobs <n>', 'processes at a time (default: 1)')
-    .option('--keep-going', 'do not stop at the first seed that breaks a rule')
-    .option('--shrink <time>', 'for making a scenario of such a seed; 0: none (default: 10m)')
-    .option('--protection-changes', 'instances become protected, and cease to be, while they run')
-    .option('--from-cluster', 'a cluster shaped like this one: sizes and settings, no names')
-    .option('--shape <file>', `what --from-cluster read; written there (default: ${default_shape_file})`)
+    .option(
+      '--seed <seed>',
+      'random seed, or the base seed of many runs (default: a new one, which is printed)',
+    )
+    .option('--budget <time>', 'run new seeds for this long, such as 90s, 30m or 2h; 0 means --forever')
+    .option('--forever', 'run new seeds until SIGINT or SIGTERM')
+    .option('--resume <file>', 'save the progress in this file, and resume from it')
+    .option('--jobs <n>', 'number of parallel processes (default: 1)')
+    .option('--keep-going', 'do not stop at the first failing seed')
+    .option(
+      '--shrink <time>',
+      'time limit for reducing a failing seed to a short scenario; 0 skips this (default: 10m)',
+    )
+    .option('--protection-changes', 'also switch HA on and off for running instances')
+    .option(
+      '--from-cluster',
+      'simulate a cluster with the sizes and settings of this one; names are not copied',
+    )
+    .option(
+      '--shape <file>',
+      `file with the cluster’s sizes and settings, which --from-cluster writes (default: ${default_shape_file})`,
+    )
     .action(wrap(sim));
 };

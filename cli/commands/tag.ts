@@ -6,6 +6,7 @@ import { decodeStream, filledLines } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import type { Row } from '../output/fields.ts';
 import { formatTable } from '../output/table.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -35,10 +36,10 @@ export function targetOf(words: readonly string[]): Target {
   const [word = '', ...rest] = words;
   const found = kinds[word];
   if (!found)
-    throw usageError(`"${word}" is nothing that has tags`, `one of cluster, group, node, instance, network`);
+    throw usageError(`invalid object type "${word}"`, `one of cluster, group, node, instance, network`);
   if (found.kind === 'cluster') return { ...found, name: null, rest };
   const [name, ...tags] = rest;
-  if (name === undefined) throw usageError(`no ${word} was named`, `skein tag … ${word} NAME`);
+  if (name === undefined) throw usageError(`no ${word} was given`, `skein tag … ${word} NAME`);
   return { ...found, name, rest: tags };
 }
 
@@ -68,7 +69,10 @@ export async function listTags(session: Session, words: readonly string[]): Prom
   const target = targetOf(words);
   const { resource, name, rest } = target;
   if (rest.length > 0)
-    throw usageError(`"${rest[0]}" is too much`, `skein tag list ${resource} ${name ?? ''}`.trimEnd());
+    throw usageError(
+      `unexpected argument "${rest[0]}"`,
+      `skein tag list ${resource} ${name ?? ''}`.trimEnd(),
+    );
   const tags = await tagsOfTarget(session, target);
   if (session.globals.json) session.printJson(tags);
   else session.printLines(tags);
@@ -80,7 +84,7 @@ export async function searchTags(session: Session, pattern: string): Promise<Exi
   try {
     regex = new RegExp(pattern);
   } catch {
-    throw usageError(`"${pattern}" is no regular expression`, 'skein tag search ^web');
+    throw usageError(`invalid regular expression "${pattern}"`, 'skein tag search ^web');
   }
   const found: [string, string][] = [];
   for (const resource of ['cluster', 'group', 'node', 'instance', 'network'] as const) {
@@ -120,7 +124,7 @@ async function tagsIn(session: Session, path: string): Promise<readonly string[]
   const content = await decodeStream(source, input_limits.small_file).catch((error: Error) => {
     throw new CliError(
       `--from ${path}: ${error.message}`,
-      'a file with one tag a line, or - for standard input',
+      'a file with one tag per line, or - for standard input',
     );
   });
   return filledLines(content).map(({ line }) => line.trim());
@@ -128,7 +132,10 @@ async function tagsIn(session: Session, path: string): Promise<readonly string[]
 
 /** Adds Ganeti's `list-tags`, `add-tags` and `remove-tags` to a noun; the cluster needs no name. */
 export function registerTags(noun: Command, wrap: Wrap, word: TaggedResource): void {
-  const list = noun.command('list-tags').description(`tags of a ${word}`);
+  const example = (verb: string): string => `skein ${word} ${verb}-tags${word === 'cluster' ? '' : ' NAME'}`;
+  const list = addExamples(noun.command('list-tags'), example('list')).description(
+    `list the tags of the ${word}`,
+  );
   if (word === 'cluster') list.action(wrap((session) => listTags(session, [word])));
   else list.argument(`<${word}>`).action(wrap((session, name: string) => listTags(session, [word, name])));
   for (const verb of ['add', 'remove'] as const) {
@@ -136,9 +143,9 @@ export function registerTags(noun: Command, wrap: Wrap, word: TaggedResource): v
       const more = options.from === undefined ? [] : await tagsIn(session, options.from);
       return changeTags(session, verb, [word, ...names, ...tags, ...more], options);
     };
-    const command = addSubmitOptions(noun.command(`${verb}-tags`))
+    const command = addSubmitOptions(addExamples(noun.command(`${verb}-tags`), `${example(verb)} prod`))
       .description(`${verb} tags`)
-      .option('--from <file>', 'also those in this file, one a line; - is standard input');
+      .option('--from <file>', 'also read tags from this file, one per line; - is standard input');
     if (word === 'cluster')
       command
         .argument('[tags...]')
@@ -157,16 +164,16 @@ export function registerTags(noun: Command, wrap: Wrap, word: TaggedResource): v
   }
 }
 
-const what = 'cluster, or group|node|instance|network and its name';
+const what = '`cluster`, or `group`, `node`, `instance` or `network` and a name';
 
 function addChange(parent: Command, verb: 'add' | 'remove'): Command {
-  return addSubmitOptions(parent.command(verb)).argument('<what...>', `${what}, then the tags`);
+  const command = parent.command(verb).alias(verb === 'add' ? 'create' : 'delete');
+  addExamples(command, `skein tag ${verb} instance web1 prod`);
+  return addSubmitOptions(command).argument('<what...>', `${what}, then the tags`);
 }
 
 export const register: Register = (program, wrap) => {
-  const tag = program
-    .command('tag')
-    .description('tags of the cluster, groups, nodes, instances and networks');
+  const tag = program.command('tag').description('tag the cluster, groups, nodes, instances and networks');
   for (const verb of ['add', 'remove'] as const) {
     addChange(tag, verb)
       .description(`${verb} tags`)
@@ -174,14 +181,12 @@ export const register: Register = (program, wrap) => {
         wrap((session, words: string[], options: SubmitOptions) => changeTags(session, verb, words, options)),
       );
   }
-  tag
-    .command('list')
-    .description('tags of one object')
+  addExamples(tag.command('list'), 'skein tag list instance web1')
+    .description('list the tags of an object')
     .argument('<what...>', what)
     .action(wrap((session, words: string[]) => listTags(session, words)));
-  tag
-    .command('search')
-    .description('all tags that match a regular expression, with what they are on')
+  addExamples(tag.command('search'), "skein tag search '^prod'")
+    .description('find tags that match a regular expression, and the objects that have them')
     .argument('<pattern>')
     .action(wrap((session, pattern: string) => searchTags(session, pattern)));
 };

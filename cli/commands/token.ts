@@ -2,6 +2,7 @@
 
 import { parseDuration } from '../options/sizes.ts';
 import { formatTable } from '../output/table.ts';
+import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 
@@ -30,21 +31,28 @@ async function list(session: Session): Promise<void> {
 }
 
 export const register: Register = (program, wrap) => {
-  const token = program.command('token').description('tokens of the remote API, and their rights');
-  token
-    .command('add')
-    .description('make a token; prints it, this once')
+  const token = program.command('token').description('manage access tokens for the remote API');
+  addExamples(
+    token.command('add').alias('create'),
+    { note: 'Allow reading everything', line: "skein token add monitoring '*:read'" },
+    {
+      note: 'Allow starting and stopping some instances',
+      line: "skein token add --expires 30d shop 'instance:read,power:*.shop.example.com'",
+    },
+  )
+    .description('create a token and print it; it cannot be shown again')
     .argument('<name>')
     .argument(
       '<rights...>',
-      "each KIND:VERB,…[:NAME], such as '*:read' or 'instance:read,power:*.example.com'",
+      "permissions of the form KIND:VERB,…[:NAME], such as '*:read' or 'instance:read,power:*.example.com'",
     )
-    .option('--expires <time>', 'such as 12h, or never', '90d')
+    .option('--expires <time>', 'lifetime of the token, such as 12h, or `never`', '90d')
     .action(wrap(add));
-  token.command('list').description('table of tokens, also those that have expired').action(wrap(list));
-  token
-    .command('remove')
-    .description('revoke a token, on every node at once')
+  addExamples(token.command('list'), 'skein token list')
+    .description('list tokens, including expired ones')
+    .action(wrap(list));
+  addExamples(token.command('remove').alias('delete'), 'skein token remove monitoring')
+    .description('revoke a token on all nodes')
     .argument('<name>')
     .action(wrap((session, name: string) => session.call('api-token.remove', { name })));
 };

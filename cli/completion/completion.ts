@@ -5,6 +5,7 @@
 
 import type { Command } from 'commander';
 import { ganeti_nouns } from '../ganeti/nouns.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Terminal } from '../runtime/terminal.ts';
@@ -168,17 +169,20 @@ ${program_names.map((name) => `complete -c ${name} -f -a '(__skein_complete)'`).
 export const registerWith =
   (allPrograms: (terminal: Terminal) => Promise<readonly Command[]>): Register =>
   (program, wrap) => {
-    program
-      .command('completion')
-      .description('shell completion: bash, zsh or fish')
-      .argument('<shell>', 'bash: source <(skein completion bash); fish: skein completion fish | source')
+    addExamples(
+      program.command('completion'),
+      { note: 'Install completion for bash', line: 'skein completion bash > /etc/bash_completion.d/skein' },
+      { note: 'Load completion into the current fish shell', line: 'skein completion fish | source' },
+    )
+      .description('print a completion script for bash, zsh or fish')
+      .argument('<shell>', 'bash, zsh or fish')
       .action(
         wrap(async (session, shell: string) => {
           const tree = commandTree(await allPrograms(session.terminal));
           if (shell === 'bash') session.terminal.out(bashScript(tree));
           else if (shell === 'zsh') session.terminal.out(zshScript(tree));
           else if (shell === 'fish') session.terminal.out(fishScript(tree));
-          else throw usageError(`shell "${shell}" is not known`, 'skein completion bash, zsh or fish');
+          else throw usageError(`unsupported shell "${shell}"`, 'skein completion bash, zsh or fish');
         }),
       );
   };

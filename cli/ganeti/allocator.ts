@@ -40,26 +40,26 @@ function opOf(names: readonly string[], options: Options): OpInput {
 export function addAllocatorCommand(debug: Command, wrap: Wrap): void {
   addSubmitOptions(debug.command('iallocator'))
     .alias('allocator')
-    .description('what an allocator would be asked about this cluster, or what hail answers')
+    .description('print an allocator request for this cluster, or hail’s answer to it')
     .argument('<instances...>')
-    .option('--dir <direction>', 'in: the request; out: the answer', 'in')
+    .option('--dir <direction>', '`in` prints the request, `out` the answer', 'in')
     .option('-I, --iallocator <name>', 'hail')
     .option(
       '-m, --mode <mode>',
       'allocate, multi-allocate, allocate-secondary, relocate, node-evacuate or change-group',
       'relocate',
     )
-    .option('--memory <size>', 'of a new instance', '128')
-    .option('-p, --vcpus <n>', 'its CPUs', '1')
-    .option('-t, --disk-template <template>', 'of its disks')
+    .option('--memory <size>', 'memory of the new instance', '128')
+    .option('-p, --vcpus <n>', 'number of virtual CPUs', '1')
+    .option('-t, --disk-template <template>', 'disk template')
     .option('--disks <sizes>', 'SIZE,…', '4096,4096')
-    .option('--nics <nics>', 'MAC,…; only their number counts', 'auto')
+    .option('--nics <nics>', 'MAC addresses, separated by commas; only their number matters', 'auto')
     .option('--tags <tags>', 'TAG,…')
-    .option('--spindle-use <n>', 'how much it asks of disks', '1')
-    .option('-o, --os-type <os>', 'accepted for Ganeti’s sake')
-    .option('--count <n>', 'of instances in multi-allocate', '2')
+    .option('--spindle-use <n>', 'spindle use of the instance', '1')
+    .option('-o, --os-type <os>', 'accepted for compatibility with Ganeti; has no effect')
+    .option('--count <n>', 'number of instances for multi-allocate', '2')
     .option('--evac-mode <mode>', 'primary-only, secondary-only or all', 'all')
-    .option('--target-groups <groups>', 'of change-group: GROUP,…')
+    .option('--target-groups <groups>', 'target groups for change-group, separated by commas')
     .action(
       wrap((session, names: string[], options: Options) =>
         submitJobs(session, [[opOf(names, options)]], options, {

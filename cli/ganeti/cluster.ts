@@ -14,7 +14,10 @@ import { addEpo } from './epo.ts';
 async function leaderOf(session: Session): Promise<string> {
   const [row] = await session.query('cluster', [], false, ['master']);
   if (typeof row?.master === 'string') return row.master;
-  throw new CliError('no node leads at this moment', 'the same again in a second, or skein raft status');
+  throw new CliError(
+    'the cluster has no leader at the moment',
+    'again in a few seconds, or skein raft status',
+  );
 }
 
 interface FailoverOptions {
@@ -25,15 +28,15 @@ interface FailoverOptions {
 async function masterFailover(session: Session, { voting }: FailoverOptions): Promise<ExitStatus> {
   if (!voting)
     throw new CliError(
-      'without votes nobody leads here: two halves of a cluster would',
-      'skein cluster recover, if a majority of the nodes is gone for good',
+      '--no-voting is not supported: it could give the cluster two leaders',
+      'skein cluster recover, if a majority of the nodes is permanently lost',
     );
   session.terminal.err(
-    'If the node that leads is lost, the others elect another by themselves: this command is only needed to choose.\n',
+    'Note: a new leader is elected automatically when the leader fails. This command is only needed to choose a specific node.\n',
   );
   const { name } = await session.call('status', {});
   await session.call('raft.transfer', { to: name });
-  session.print(`${name} leads.`);
+  session.print(`${name} is the leader.`);
   return exit_status.ok;
 }
 
@@ -45,7 +48,7 @@ async function pausedUntil(session: Session): Promise<number | null> {
 
 async function watcher(session: Session, word: string, duration: string | undefined): Promise<ExitStatus> {
   if (word === 'pause') {
-    if (duration === undefined) throw usageError('watcher pause: for how long?', 'watcher pause 1h');
+    if (duration === undefined) throw usageError('watcher pause: no duration was given', 'watcher pause 1h');
     const status = await suspendRepair(session, [], { for: duration, pause_watcher: true });
     if (status !== exit_status.ok) return status;
   } else if (word === 'continue') {
@@ -56,7 +59,7 @@ async function watcher(session: Session, word: string, duration: string | undefi
     session.print('The watcher is no longer paused.');
     return exit_status.ok;
   } else if (word !== 'info') {
-    throw usageError(`watcher "${word}" is not known`, 'pause TIME, continue or info');
+    throw usageError(`unknown watcher command "${word}"`, 'pause TIME, continue or info');
   }
   const until_s = await pausedUntil(session);
   if (until_s === null) session.print('The watcher is not paused.');
@@ -92,7 +95,7 @@ async function verifyDisks(
     if (!Array.isArray(ops[0]?.result)) return;
     const [silent, , missing] = ops[0].result as unknown as Missing;
     const lines = [
-      ...Object.entries(silent).map(([node, why]) => `Node ${node} could not be asked: ${why}`),
+      ...Object.entries(silent).map(([node, why]) => `Node ${node} could not be queried: ${why}`),
       ...Object.entries(missing).flatMap(([instance, disks]) =>
         disks.map(([node, disk]) => `Instance ${instance}: disk ${disk} is missing on ${node}`),
       ),
@@ -112,37 +115,37 @@ async function verifyDisks(
 export function addClusterCommands(cluster: Command, wrap: Wrap): void {
   cluster
     .command('getmaster')
-    .description('name of the node that leads')
+    .description('print the name of the leader')
     .action(wrap(async (session) => session.print(await leaderOf(session))));
   cluster
     .command('master-ping')
-    .description('whether the cluster takes commands: by the exit status')
+    .description('check whether the cluster accepts commands; the exit status is the answer')
     .action(wrap(async (session) => void (await leaderOf(session))));
   cluster
     .command('master-failover')
     .alias('masterfailover')
-    .description('have this node lead; when the leader is lost, another is elected without this')
-    .option('--no-voting', 'refused: see skein cluster recover')
-    .option('--yes-do-it', 'accepted for Ganeti’s sake')
+    .description('make this node the leader; a failed leader is replaced automatically')
+    .option('--no-voting', 'not supported; see `skein cluster recover`')
+    .option('--yes-do-it', 'accepted for compatibility with Ganeti; has no effect')
     .action(wrap((session, options: FailoverOptions) => masterFailover(session, options)));
   cluster
     .command('watcher')
-    .description('what the cluster repairs by itself: pause it, let it go on, see which')
+    .description('pause or resume automatic repair, or show whether it is paused')
     .argument('<pause|continue|info>')
-    .argument('[time]', 'such as 1h')
+    .argument('[time]', 'how long to pause, such as 1h')
     .action(wrap((session, word: string, time: string | undefined) => watcher(session, word, time)));
   addEpo(cluster, wrap);
   cluster
     .command('version')
-    .description('of the Ganeti whose commands these are, and of this software')
+    .description('print the version of Skein and of the Ganeti that it is compatible with')
     .action(wrap((session) => version(session)));
   cluster
     .command('search-tags')
-    .description('all tags that match a regular expression, with what they are on')
+    .description('find tags that match a regular expression, and the objects that have them')
     .argument('<pattern>')
     .action(wrap((session, pattern: string) => searchTags(session, pattern)));
   addSubmitOptions(cluster.command('repair-disk-sizes'))
-    .description('record the sizes of disks whose files were made larger by hand')
+    .description('update the recorded sizes of disks that were enlarged manually')
     .argument('[instances...]')
     .action(
       wrap((session, instances: string[], options: SubmitOptions) =>
@@ -150,8 +153,8 @@ export function addClusterCommands(cluster: Command, wrap: Wrap): void {
       ),
     );
   addSubmitOptions(cluster.command('verify-disks'))
-    .description('which disks are not where they should be')
-    .option('-g, --node-group <group>', 'only of its nodes')
+    .description('check for missing disks')
+    .option('-g, --node-group <group>', 'only nodes of this group')
     .action(
       wrap((session, options: SubmitOptions & { readonly nodeGroup?: string }) =>
         verifyDisks(session, options),

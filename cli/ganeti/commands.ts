@@ -43,7 +43,7 @@ export function addGanetiCommands(program: Command, noun: GanetiNoun, wrap: Wrap
     for (const [name, [why, next]] of Object.entries(missing[noun]))
       made
         .command(name)
-        .description(`not there: ${why}`)
+        .description(`not supported: ${why}`)
         .argument('[words...]')
         .allowUnknownOption()
         .action(() => {

@@ -24,7 +24,7 @@ interface DelayOptions extends SubmitOptions {
 function delayOp(text: string, { master, node, repeat, locks }: DelayOptions): OpInput {
   const duration = /^\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
   if (!Number.isFinite(duration))
-    throw usageError(`"${text}" is no number of seconds`, 'gnt-debug delay 1.5');
+    throw usageError(`invalid duration "${text}": expected a number of seconds`, 'gnt-debug delay 1.5');
   return {
     OP_ID: 'OP_TEST_DELAY',
     duration,
@@ -58,24 +58,24 @@ async function submitFiles(session: Session, paths: readonly string[], options: 
 }
 
 export function addDebugCommands(debug: Command, wrap: Wrap): void {
-  debug.description('tests and looks inside');
+  debug.description('test and debug the cluster');
   addAllocatorCommand(debug, wrap);
   addSubmitOptions(debug.command('delay'))
-    .description('a job that only waits')
+    .description('run a job that only waits')
     .argument('<seconds>')
-    .option('--no-master', 'not on the node that leads')
-    .option('-n, --node <node>', 'also on this node; repeat for more', collect)
-    .option('-r, --repeat <n>', 'so many times')
-    .option('-i, --interruptible', 'accepted for Ganeti’s sake')
-    .option('-l, --no-locks', 'take no locks of nodes')
+    .option('--no-master', 'do not wait on the leader')
+    .option('-n, --node <node>', 'also wait on this node; can be repeated', collect)
+    .option('-r, --repeat <n>', 'number of repetitions')
+    .option('-i, --interruptible', 'accepted for compatibility with Ganeti; has no effect')
+    .option('-l, --no-locks', 'do not lock the nodes')
     .action(
       wrap((session, text: string, options: DelayOptions) =>
         submitJobs(session, [[delayOp(text, options)]], options),
       ),
     );
   addListOptions(debug.command('locks'))
-    .description('what jobs have locked')
-    .option('--interval <seconds>', 'again and again, until Ctrl-C')
+    .description('list the locks that jobs hold')
+    .option('--interval <seconds>', 'repeat at this interval until Ctrl-C')
     .action(
       wrap((session, options: ListOptions & { readonly interval?: string }) => {
         const print = () => printList(session, 'lock', [], options);
@@ -84,10 +84,10 @@ export function addDebugCommands(debug: Command, wrap: Wrap): void {
     );
   debug
     .command('test-jobqueue')
-    .description('whether the job queue does what is promised of it; leaves a few ended jobs')
+    .description('test the job queue; leaves a few finished jobs')
     .action(wrap((session) => testJobQueue(session)));
   addSubmitOptions(debug.command('test-osparams'))
-    .description('whether secret OS parameters reach a node that can read them')
+    .description('test that secret OS parameters reach a node that can read them')
     .option('--os-parameters-secret <params>', 'key=value,… or @FILE')
     .action(
       wrap((session, options: SubmitOptions & OsParameterOptions) => {
@@ -96,10 +96,10 @@ export function addDebugCommands(debug: Command, wrap: Wrap): void {
       }),
     );
   addSubmitOptions(debug.command('submit-job'))
-    .description('hand in the opcodes of files, each file as a job')
+    .description('submit the opcodes in files, one job per file')
     .argument('<files...>')
-    .option('--op-repeat <n>', 'the opcodes of a file so many times', '1')
-    .option('--job-repeat <n>', 'all files so many times', '1')
-    .option('--each', 'accepted for Ganeti’s sake')
+    .option('--op-repeat <n>', 'repeat the opcodes of each file this many times', '1')
+    .option('--job-repeat <n>', 'submit all files this many times', '1')
+    .option('--each', 'accepted for compatibility with Ganeti; has no effect')
     .action(wrap((session, paths: string[], options: FileOptions) => submitFiles(session, paths, options)));
 }

@@ -57,12 +57,12 @@ test('a host that does not go down stays on', async () => {
 
 test('refused: the leader by name, so many that nobody could switch them on, hosts without a program', async () => {
   const cases: readonly (readonly [string, number, RegExp])[] = [
-    ['-f n1', 1, /n1 leads/],
+    ['-f n1', 1, /n1 is the leader/],
     ['-f --all', 1, /1 of 3 voting nodes would be left/],
     ['-f --groups default', 1, /1 of 3 voting/],
-    ['n3', 13, /will shut down web1, and switch off n3/],
+    ['n3', 13, /will shut down web1, and power off n3/],
     ['-f --all n3', 2, /--all alone/],
-    ['-f', 2, /expected names/],
+    ['-f', 2, /expected node names/],
   ];
   for (const [line, status, message] of cases) {
     const answer = await epo(line);
@@ -70,6 +70,6 @@ test('refused: the leader by name, so many that nobody could switch them on, hos
     assert.match(answer.err, message);
   }
   serveRows(agent, { node: [...nodes.slice(0, 2), node('n3', { ndparams: { oob_program: '' } })], instance });
-  assert.match((await epo('-f n3')).err, /n3 has no out-of-band program/);
+  assert.match((await epo('-f n3')).err, /n3 has no out-of-band script/);
   assert.deepEqual(submitted(), []);
 });

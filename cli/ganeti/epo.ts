@@ -31,7 +31,7 @@ async function chosen(
   { groups, all }: EpoOptions,
 ): Promise<readonly Row[]> {
   if (all === true ? names.length > 0 || groups === true : names.length === 0)
-    throw usageError('expected names of nodes, --groups and names of groups, or --all alone', 'one of them');
+    throw usageError('expected node names, --groups with group names, or --all alone', 'only one of them');
   if (!groups) return session.query('node', names, false, fields);
   const found = (await session.query('group', names, false, ['name'])).map(({ name }) => name);
   return (await session.query('node', [], false, fields)).filter(({ group }) => found.includes(group));
@@ -43,13 +43,13 @@ async function checkOff(session: Session, off: readonly Row[]): Promise<void> {
   const left = voters.filter(({ name }) => !off.some((node) => node.name === name));
   if (2 * left.length <= voters.length)
     throw new CliError(
-      `${left.length} of ${voters.length} voting nodes would be left: too few to take any command, also the one to switch on again`,
-      'fewer nodes; or shut the hosts themselves down: when they are back, all starts by itself',
+      `${left.length} of ${voters.length} voting nodes would be left: too few for a quorum, so the cluster could not power the nodes on again`,
+      'select fewer nodes, or shut down the hosts directly; everything restarts automatically when they are back',
     );
   const without = off.find(({ ndparams }) => !(ndparams as Row).oob_program);
   if (without)
     throw new CliError(
-      `node ${without.name} has no out-of-band program`,
+      `node ${without.name} has no out-of-band script`,
       `gnt-node modify --node-parameters oob_program=PATH ${without.name}`,
     );
 }
@@ -67,17 +67,18 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
   if (options.on) {
     // What is marked offline was taken out by somebody, who may be working on it.
     const on = namesOf(nodes.filter(({ offline }) => offline !== true));
-    if (on.length === 0) throw new CliError('no node is meant that is not offline', 'gnt-node power on NODE');
+    if (on.length === 0)
+      throw new CliError('all selected nodes are marked offline', 'gnt-node power on NODE');
     return powerCommand(session, 'on', on, power);
   }
   const named = !options.all && !options.groups;
   const off = namesOf(nodes.filter(({ master }) => named || master !== true));
   if (off.length === 0)
-    throw new CliError('only the node that leads is meant, and it stays', 'gnt-node list');
+    throw new CliError('only the leader was selected, and it is never powered off', 'gnt-node list');
   const master = nodes.find((node) => node.master === true);
   if (named && master)
     throw new CliError(
-      `node ${master.name} leads, and cannot switch itself off`,
+      `node ${master.name} is the leader and cannot power itself off`,
       'gnt-cluster master-failover on another node first',
     );
   await checkOff(
@@ -90,7 +91,7 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
   );
   await confirm(
     session.terminal,
-    `This will shut down ${running.length === 0 ? 'no instances' : running.join(', ')}, and switch off ${off.join(', ')}.`,
+    `This will shut down ${running.length === 0 ? 'no instances' : running.join(', ')}, and power off ${off.join(', ')}.`,
     options.force === true,
   );
   const timeout =
@@ -105,14 +106,17 @@ async function epo(session: Session, names: readonly string[], options: EpoOptio
 export function addEpo(cluster: Command, wrap: Wrap): void {
   cluster
     .command('epo')
-    .description('shut down what runs on nodes and switch them off; or on again')
+    .description('emergency power-off: shut down the instances of nodes and power the nodes off, or on again')
     .argument('[names...]', 'nodes')
-    .option('--on', 'switch them on: what was shut down starts by itself')
+    .option('--on', 'power the nodes on; the instances that were shut down start automatically')
     .option('--groups', 'the names are node groups')
-    .option('--all', 'all nodes; the one that leads is never switched off')
-    .option('-f, --force', 'do not ask')
-    .option('--oob-timeout <seconds>', 'given to the out-of-band program for one node (60)')
-    .option('--shutdown-timeout <time>', 'given to each instance (2m)')
-    .option('--power-delay <seconds>', 'between two nodes that are switched on (2)')
+    .option('--all', 'all nodes; the leader is never powered off')
+    .option('-f, --force', 'do not ask for confirmation')
+    .option('--oob-timeout <seconds>', 'timeout of the out-of-band script for each node (default: 60)')
+    .option(
+      '--shutdown-timeout <time>',
+      'time for the guest to shut down before it is powered off (default: 2m)',
+    )
+    .option('--power-delay <seconds>', 'delay between powering on two nodes (default: 2)')
     .action(wrap((session, names: string[], options: EpoOptions) => epo(session, names, options)));
 }

@@ -22,11 +22,15 @@ function evacuate(session: Session, group_name: string, options: EvacuateOptions
 
 export function addGroupCommands(group: Command, wrap: Wrap): void {
   addSubmitOptions(group.command('evacuate'))
-    .description('take every instance of a node group into another one, while it runs if it can')
+    .description('move all instances of a node group to other groups, by live migration if possible')
     .argument('<group>')
-    .option('--to <group>', 'this one; repeat for more to choose from; left out: any other', collect)
-    .option('--sequential', 'accepted for Ganeti’s sake: they always go one after the other')
-    .option('--force-failover', 'stop and start also what could be migrated')
-    .option('--early-release', 'accepted for Ganeti’s sake')
+    .option(
+      '--to <group>',
+      'target group; can be repeated to offer a choice (default: any other group)',
+      collect,
+    )
+    .option('--sequential', 'has no effect: instances always move one at a time')
+    .option('--force-failover', 'use failover even for instances that could be migrated')
+    .option('--early-release', 'accepted for compatibility with Ganeti; has no effect')
     .action(wrap((session, name: string, options: EvacuateOptions) => evacuate(session, name, options)));
 }

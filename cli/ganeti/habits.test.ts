@@ -176,5 +176,5 @@ test('a group of hosts may be named by its UUID', async () => {
 test('gnt-storage says that it comes later', async () => {
   const { status, err } = await run('gnt-storage diagnose');
   assert.equal(status, 1);
-  assert.match(err, /ext is not in this version yet/);
+  assert.match(err, /does not support the disk template ext/);
 });

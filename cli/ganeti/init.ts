@@ -6,11 +6,14 @@ import { CliError } from '../runtime/exit-status.ts';
 async function addressOf(name: string, option: string): Promise<string> {
   const { lookup } = await import('node:dns/promises');
   const found = await lookup(name).catch((error: Error) => {
-    throw new CliError(`${name} has no address: ${error.message}`, `${option} ADDRESS`);
+    throw new CliError(`cannot resolve ${name}: ${error.message}`, `${option} ADDRESS`);
   });
   // Debian's installer gives the host's own name to 127.0.1.1.
   if (!/^(127\.|::1$)/.test(found.address)) return found.address;
-  throw new CliError(`${name} is ${found.address}, where nobody else reaches it`, `${option} ADDRESS`);
+  throw new CliError(
+    `${name} resolves to ${found.address}, which other hosts cannot reach`,
+    `${option} ADDRESS`,
+  );
 }
 
 export function lookUpAddresses(init: Command | undefined): void {

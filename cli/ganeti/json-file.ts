@@ -17,5 +17,5 @@ export function readJsonList(path: string, example: string): readonly Readonly<R
   const isObject = (one: unknown) => typeof one === 'object' && one !== null && !Array.isArray(one);
   if (Array.isArray(list) && list.length > 0 && list.every(isObject))
     return list as readonly Readonly<Record<string, unknown>>[];
-  throw usageError(`${path} is no list of objects`, example);
+  throw usageError(`${path} must contain a list of objects`, example);
 }

@@ -6,14 +6,14 @@ type Reasons = Readonly<Record<string, readonly [why: string, next: string]>>;
 export const missing: Readonly<Record<GanetiNoun, Reasons>> = {
   cluster: {},
   node: {
-    'list-drbd': ['there is no DRBD: disks of template mirror have no minors', 'gnt-instance info NAME'],
+    'list-drbd': ['Skein does not use DRBD, so mirror disks have no minor numbers', 'gnt-instance info NAME'],
   },
   group: {},
   instance: {},
   backup: {},
   debug: {
-    metad: ['there is no such daemon', 'skein status'],
-    wconfd: ['there is no such daemon', 'skein raft status'],
+    metad: ['Skein does not have this daemon', 'skein status'],
+    wconfd: ['Skein does not have this daemon', 'skein raft status'],
   },
   filter: {},
   job: {},

@@ -18,7 +18,7 @@ async function failover(session: Session, name: string, options: FailoverOptions
   }
   await confirm(
     session.terminal,
-    `This will stop what runs on node ${node.name} and start it on other nodes: ${names.join(', ')}.`,
+    `This will stop the instances of node ${node.name} and start them on other nodes: ${names.join(', ')}.`,
     options.force === true,
   );
   return submitJobs(
@@ -30,9 +30,12 @@ async function failover(session: Session, name: string, options: FailoverOptions
 
 export function addNodeCommands(node: Command, wrap: Wrap): void {
   addSubmitOptions(node.command('failover'))
-    .description('stop every instance of a node and start it on another')
+    .description('stop all instances of a node and start them on other nodes')
     .argument('<node>')
-    .option('-f, --force', 'do not ask')
-    .option('--ignore-consistency', 'after cluster recover: from second copies that may lack the last writes')
+    .option('-f, --force', 'do not ask for confirmation')
+    .option(
+      '--ignore-consistency',
+      'after `cluster recover`: use secondary replicas that may lack the latest writes',
+    )
     .action(wrap((session, name: string, options: FailoverOptions) => failover(session, name, options)));
 }

@@ -95,8 +95,8 @@ const cluster_settings: Effects = {
 };
 
 const own_keys = refused(
-  'there are no shared certificates to renew: each node has a key of its own',
-  'a node gets a new key by leaving and joining again (gnt-node remove, gnt-node add)',
+  'there are no shared certificates to renew: each node has its own key',
+  'to replace a node’s key, remove the node and add it again (gnt-node remove, gnt-node add)',
 );
 
 /** By program, command and option. */
@@ -136,7 +136,7 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
           (option) => [
             option,
             refused(
-              'the cluster makes and keeps no certificate for SPICE',
+              'Skein does not create or store SPICE certificates',
               'put spice.pem and spice-ca.pem into the data directory, then gnt-cluster copyfile',
             ),
           ],
@@ -177,7 +177,7 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       ...Object.fromEntries(
         ['cpu-count', 'disk-count', 'disk-size', 'mem-size', 'nic-count'].map((name) => [
           `--specs-${name} <bounds>`,
-          refused('Ganeti itself has given it up', '--ipolicy-bounds-specs'),
+          refused('this option is obsolete in Ganeti and not supported', '--ipolicy-bounds-specs'),
         ]),
       ),
     },
@@ -220,7 +220,7 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
     },
     reboot: { '--ignore-secondaries': flag('ignore_secondaries') },
     reinstall: {
-      '--select-os': refused('it asks nothing but whether', 'gnt-os list, and -o OS'),
+      '--select-os': refused('interactive OS selection is not supported', 'gnt-os list, and -o OS'),
     },
     rename: { '-f, --force': 'nothing', '--no-name-check': 'nothing', '--no-ip-check': 'nothing' },
     'replace-disks': {

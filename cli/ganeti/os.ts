@@ -42,21 +42,21 @@ async function diagnose(session: Session): Promise<ExitStatus> {
 
 export function addOsCommands(os: Command, wrap: Wrap): void {
   os.command('diagnose')
-    .description('which nodes have which OS definitions')
+    .description('show which nodes have which OS definitions')
     .action(wrap((session) => diagnose(session)));
 }
 
 export function addStorageCommands(storage: Command, wrap: Wrap): void {
-  storage.description('providers of external storage');
+  storage.description('external storage providers');
   for (const name of ['diagnose', 'info'])
     storage
       .command(name)
-      .description('not there yet: it comes with the disk template ext')
+      .description('not supported yet: needs the disk template ext')
       .argument('[providers...]')
       .action(
         wrap(async () => {
           throw new CliError(
-            `gnt-storage ${name}: there are no providers: the disk template ext is not in this version yet`,
+            `gnt-storage ${name}: there are no providers: this version does not support the disk template ext`,
             'gnt-node list-storage',
           );
         }),

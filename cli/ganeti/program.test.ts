@@ -43,7 +43,7 @@ test('every command of Ganeti is known, and every option of those that are there
       .get(program)
       ?.commands.find((one) => one.name() === name || one.aliases().includes(name));
     if (!command) return [`${program} ${name}`];
-    if (command.description().startsWith('not there')) return [];
+    if (command.description().startsWith('not supported')) return [];
     return options
       .filter((text) => {
         const option = command.options.find(({ short, long }) =>
@@ -113,7 +113,7 @@ test('the same commands, options, output and exit statuses as Ganeti’s', async
   assert.equal((await run('gnt-node list -o nosuch')).status, 14);
   assert.equal((await run('gnt-instance remove web1')).status, 13);
   const { err } = await run('gnt-instance remove web1');
-  assert.match(err, /will remove instance web1 .*its disks are lost \(2048 MiB/);
+  assert.match(err, /will remove instance web1 .*its disks will be deleted \(2048 MiB/);
   const { out, status } = await run('gnt-instance start --submit --force-multiple web1 db1');
   assert.deepEqual([status, out], [0, '40: web1\n41: db1\n']);
   assert.equal((await run('gnt-instance start --submit web1')).err, 'JobID: 40\n');
@@ -173,7 +173,7 @@ test('what is not there says so by name, with a reason, and does nothing', async
       'gnt-cluster renew-crypto --new-cluster-certificate',
       /renew-crypto --new-cluster-certificate: there are no shared certificates/,
     ],
-    ['gnt-node list-drbd', /gnt-node list-drbd: there is no DRBD/],
+    ['gnt-node list-drbd', /gnt-node list-drbd: Skein does not use DRBD/],
   ] as const) {
     const { status, err } = await run(line);
     assert.equal(status, 1, line);
@@ -262,7 +262,7 @@ test('gnt-cluster init: addresses are looked up unless given, and never loopback
   agent.handle('cluster.init', () => ({ uuid: 'c' }));
   const { status, err } = await run('gnt-cluster init --primary-ip 192.0.2.1 localhost');
   assert.equal(status, 1);
-  assert.match(err, /localhost is .*, where nobody else reaches it\nTry: --master-ip ADDRESS/);
+  assert.match(err, /localhost resolves to .*, which other hosts cannot reach\nTry: --master-ip ADDRESS/);
   await run('gnt-cluster init --primary-ip 192.0.2.1 192.0.2.9');
   const [, { params }] = agent.requests as [unknown, (typeof agent.requests)[0]];
   assert.deepEqual([params.primary_ip, params.master_ip], ['192.0.2.1', '192.0.2.9']);

@@ -35,7 +35,7 @@ export async function ganetiProgram(name: string, called: Called): Promise<Comma
   const noun = ganeti_nouns.find((known) => name === `gnt-${known}`);
   if (noun === undefined)
     throw usageError(
-      `${name} is no program of Ganeti`,
+      `${name} is not a Ganeti program`,
       ganeti_nouns.map((known) => `gnt-${known}`).join(', '),
     );
   expectCommand(program, asked);
@@ -48,11 +48,11 @@ export async function ganetiProgram(name: string, called: Called): Promise<Comma
   own
     .option('--socket <path>', 'the agent’s socket')
     .option('--json', 'print JSON')
-    .option('-d, --debug', 'accepted for Ganeti’s sake')
+    .option('-d, --debug', 'accepted for compatibility with Ganeti; has no effect')
     .version(
       `${name} (ganeti v${ganeti_version}) ${ganeti_version}`,
       '--version',
-      'of the Ganeti whose commands these are',
+      'print the compatible Ganeti version',
     );
   // What every script calls most has nothing beside it, but for an option of gnt-job's.
   if (asked !== 'list' || noun === 'job' || !group) {

@@ -21,11 +21,11 @@ const checks: Readonly<Record<string, (queue: Queue) => Promise<string | null>>>
     const told = job!.ops.map(({ log }) => log.map(([, , , text]) => text).join(','));
     return differs(`${statuses(job!)}: ${told.join(' ')}`, 'success success success success: one,two  three');
   },
-  async 'an opcode that fails takes the later ones along'({ run }) {
+  async 'a failed opcode fails the later ones'({ run }) {
     const [job] = await run([{ ops: [says([]), says([], true), says(['never'])] }]);
     return differs(`${statuses(job!)} ${job!.ops[2]!.log.length}`, 'error success error error 0');
   },
-  async 'a job waits for another, and for how it ends'({ run }) {
+  async 'a job waits for another job and checks its status'({ run }) {
     const after = (back: number, states: readonly OpStatus[]): Wanted => ({
       ops: [says([])],
       depends: [{ job: -back, states }],
@@ -33,7 +33,7 @@ const checks: Readonly<Record<string, (queue: Queue) => Promise<string | null>>>
     const ended = await run([{ ops: [says([], true)] }, after(1, ['success']), after(2, ['error'])]);
     return differs(ended.map(({ status }) => status).join(' '), 'error error success');
   },
-  async 'a job that waits is canceled before it begins'({ submit, watch, cancel }) {
+  async 'a waiting job can be canceled before it starts'({ submit, watch, cancel }) {
     const waits: Wanted = { ops: [says(['never'])], depends: [{ job: -1, states: [] }] };
     const [first = 0, second = 0] = await submit([
       { ops: [{ OP_ID: 'OP_TEST_DELAY', duration: 600 }] },
@@ -45,10 +45,10 @@ const checks: Readonly<Record<string, (queue: Queue) => Promise<string | null>>>
     const found = `${statuses(job)} ${job.start_timestamp} ${(await watch(first)).status}`;
     return differs(found, 'canceled canceled null canceled');
   },
-  async 'jobs are taken together or not at all'({ submit }) {
+  async 'jobs are accepted together or not at all'({ submit }) {
     const wrong = { OP_ID: 'OP_TEST_JQUEUE', fail: 'perhaps' };
     return submit([{ ops: [says([])] }, { ops: [wrong] }]).then(
-      (ids) => `jobs ${ids.join(', ')} were taken`,
+      (ids) => `jobs ${ids.join(', ')} were accepted`,
       (error: Error) => (/fail is "perhaps"/.test(error.message) ? null : error.message),
     );
   },

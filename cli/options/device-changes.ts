@@ -3,7 +3,7 @@
  * `0:mode=ro`; for the index also -1, the last, a name or a UUID.
  */
 import { usageError } from '../runtime/exit-status.ts';
-import { type KeyValue, parseIdentKeyValues } from './key-values.ts';
+import { type KeyValue, missingIndex, parseIdentKeyValues } from './key-values.ts';
 import { parseSize } from './sizes.ts';
 
 type Change = readonly [verb: string, which: number | string, fields: Readonly<Record<string, unknown>>];
@@ -13,10 +13,11 @@ const verbs = ['add', 'remove', 'modify', 'attach', 'detach'];
 function parseChange(text: string, option: string): Change {
   const { id, values } = parseIdentKeyValues(text, option);
   if (verbs.includes(id)) return [id, -1, fieldsOf(values, option)];
+  if (id.includes('=')) throw missingIndex(text, option, 'add');
   const which = /^-?\d+$/.test(id) ? Number(id) : id;
   const [verb, ...more] = verbs.filter((each) => values[each] === true);
   if (more.length > 0)
-    throw usageError(`${option}: "${text}" says both ${verb} and ${more[0]}`, `${option} ${id}:${verb},…`);
+    throw usageError(`${option}: "${text}" has both ${verb} and ${more[0]}`, `${option} ${id}:${verb},…`);
   const { [verb ?? '']: _verb, ...fields } = values;
   if (verb === undefined && Object.keys(fields).length === 0)
     throw usageError(`${option}: "${text}" changes nothing`, `${option} ${id}:remove, or ${id}:key=value`);
@@ -27,7 +28,7 @@ function fieldsOf(values: Readonly<Record<string, KeyValue>>, option: string): C
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) => [
       key,
-      key === 'size' && typeof value === 'string' ? parseSize(value, `${option}: size`) : value,
+      key === 'size' && typeof value === 'string' ? parseSize(value, option) : value,
     ]),
   );
 }

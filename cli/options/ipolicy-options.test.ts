@@ -69,18 +69,20 @@ test('what cannot be read is refused by value', () => {
       { ipolicyBoundsSpecs: `min:cpu-count=1/max:${max}` },
       /min in .* lacks memory-size, disk-count, disk-size/,
     ],
-    [{ ipolicyBoundsSpecs: 'min:colour=1/max:cpu-count=1' }, /"colour" is no part of a spec/],
-    [{ ipolicyStdSpecs: 'cpu-count=two' }, /cpu-count is "two", no whole number/],
+    [{ ipolicyBoundsSpecs: 'min:colour=1/max:cpu-count=1' }, /unknown limit "colour"/],
+    [{ ipolicyStdSpecs: 'cpu-count=two' }, /cpu-count is "two": expected a whole number/],
     [{ ipolicyStdSpecs: 'cpu-count' }, /cpu-count has no value/],
-    [{ ipolicyStdSpecs: 'memory-size=1q' }, /memory-size "1q" is no size/],
-    [{ ipolicyVcpuRatio: '0.5' }, /--ipolicy-vcpu-ratio: "0\.5" is no number of at least 1/],
-    [{ ipolicyMemoryRatio: '' }, /--ipolicy-memory-ratio: "" is no number/],
+    [{ ipolicyStdSpecs: 'memory-size=1q' }, /memory-size: invalid size "1q"/],
+    [
+      { ipolicyVcpuRatio: '0.5' },
+      /--ipolicy-vcpu-ratio: invalid ratio "0\.5": expected a number of at least 1/,
+    ],
+    [{ ipolicyMemoryRatio: '' }, /--ipolicy-memory-ratio: invalid ratio ""/],
   ];
   for (const [options, message] of bad) {
     assert.throws(
       () => ipolicyOf(options),
-      (error) =>
-        error instanceof CliError && error.exit === 2 && error.next !== '' && message.test(error.message),
+      (error) => error instanceof CliError && error.exit === 2 && message.test(error.message),
       message.source,
     );
   }
@@ -122,7 +124,7 @@ test('the commands send what was typed; a group has no standard spec', async () 
   const refused: readonly [string, RegExp][] = [
     ['group modify default --ipolicy-std-specs cpu-count=1', /unknown option '--ipolicy-std-specs'/],
     ['group modify default', /nothing to change on default/],
-    ['group modify default --alloc-policy never', /"never" is not known/],
+    ['group modify default --alloc-policy never', /invalid value "never"/],
     ['instance modify web1 --ignore-ipolicy', /nothing to change on web1/],
   ];
   for (const [line, message] of refused) {

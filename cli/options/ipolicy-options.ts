@@ -29,26 +29,26 @@ const bounds_example = `${bounds_option} min:memory-size=128m,…/max:memory-siz
 export function addIPolicyOptions(command: Command, std: boolean): Command {
   command.option(
     '--ipolicy-bounds-specs <specs>',
-    'what instances may have: min:memory-size=128m,cpu-count=1,…/max:…; more pairs after //',
+    'allowed instance sizes: min:memory-size=128m,cpu-count=1,…/max:…; separate several ranges with //',
   );
-  if (std) command.option('--ipolicy-std-specs <specs>', 'what a usual instance has: memory-size=1g,…');
+  if (std) command.option('--ipolicy-std-specs <specs>', 'size of a standard instance: memory-size=1g,…');
   return command
-    .option('--ipolicy-disk-templates <list>', 'disk templates that instances may have: a,b')
-    .option('--ipolicy-vcpu-ratio <ratio>', 'virtual CPUs for each CPU of a node, at most')
-    .option('--ipolicy-spindle-ratio <ratio>', 'spindle use for each spindle of a node, at most')
-    .option('--ipolicy-memory-ratio <ratio>', 'memory promised for each MiB of a node, at most');
+    .option('--ipolicy-disk-templates <list>', 'allowed disk templates, separated by commas')
+    .option('--ipolicy-vcpu-ratio <ratio>', 'maximum number of virtual CPUs per physical CPU')
+    .option('--ipolicy-spindle-ratio <ratio>', 'maximum spindle use per spindle of a node')
+    .option('--ipolicy-memory-ratio <ratio>', 'maximum ratio of instance memory to node memory (overcommit)');
 }
 
 function parseSpec(text: string, option: string): Spec {
   const spec: Record<string, number> = {};
   for (const [name, value] of Object.entries(parseKeyValues(text, option))) {
     if (!spec_names.includes(name))
-      throw usageError(`${option}: "${name}" is no part of a spec`, `one of ${spec_names.join(', ')}`);
+      throw usageError(`${option}: unknown limit "${name}"`, `one of ${spec_names.join(', ')}`);
     if (typeof value !== 'string')
       throw usageError(`${option}: ${name} has no value in "${text}"`, `${name}=1`);
     if (sizes.has(name)) spec[name] = parseSize(value, `${option}: ${name}`);
     else if (/^\d+$/.test(value)) spec[name] = Number(value);
-    else throw usageError(`${option}: ${name} is "${value}", no whole number`, `${name}=1`);
+    else throw usageError(`${option}: ${name} is "${value}": expected a whole number`, '');
   }
   return spec;
 }
@@ -75,7 +75,7 @@ export function parseBounds(text: string): readonly { readonly min: Spec; readon
       if (missing.length > 0)
         throw usageError(
           `${bounds_option}: ${end} in "${pair}" lacks ${missing.join(', ')}`,
-          'all six of them',
+          'a value for all six limits, in both min and max',
         );
     }
     return { min, max };
@@ -85,7 +85,10 @@ export function parseBounds(text: string): readonly { readonly min: Spec; readon
 function parseRatio(text: string, option: string): number {
   const value = Number(text);
   if (text.trim() !== '' && Number.isFinite(value) && value >= 1) return value;
-  throw usageError(`${option}: "${text}" is no number of at least 1`, `${option} 4.0, or default`);
+  throw usageError(
+    `${option}: invalid ratio "${text}": expected a number of at least 1`,
+    `${option} 4.0, or default`,
+  );
 }
 
 /** What the options change of a policy; undefined: none was given. `default` takes a part back. */
@@ -109,7 +112,10 @@ export function ipolicyOf(options: IPolicyOptions): Readonly<Record<string, unkn
 export function specOptions(row: Row, key: 'ipolicy' | 'custom_ipolicy'): string {
   const policy = row[key] as { readonly std?: Spec; readonly minmax?: readonly { min: Spec; max: Spec }[] };
   if (typeof policy !== 'object' || policy === null)
-    throw new CliError(`the agent says no ${key} of ${String(row.name)}`, 'a newer agent');
+    throw new CliError(
+      `the agent did not report the field ${key} of ${String(row.name)}`,
+      'upgrade Skein on this host',
+    );
   const text = (spec: Spec): string => spec_names.map((name) => `${name}=${spec[name]}`).join(',');
   const std =
     policy.std && key === 'ipolicy' && row.cluster_name !== undefined

@@ -2,7 +2,7 @@
  * Ganeti's `key=value,…` option syntax: commas separate, a backslash makes the next comma or backslash literal, a bare
  * `key` is true, `no_key` is false, `-key` is null. `ID:key=value,…` and indexed options stand on it.
  */
-import { usageError } from '../runtime/exit-status.ts';
+import { type CliError, usageError } from '../runtime/exit-status.ts';
 
 export type KeyValue = string | boolean | null;
 export type KeyValues = Readonly<Record<string, KeyValue>>;
@@ -35,10 +35,13 @@ export function parseKeyValues(text: string, option: string): KeyValues {
   for (const part of unescapeAndSplit(text)) {
     const [key, value] = splitOne(part);
     if (key === '') {
-      throw usageError(`${option}: "${part}" in "${text}" names no key`, `${option} key=value[,key=value…]`);
+      throw usageError(
+        `${option}: the key is missing in "${part}" (in "${text}")`,
+        `${option} key=value[,key=value…]`,
+      );
     }
     if (Object.hasOwn(values, key)) {
-      throw usageError(`${option}: the key "${key}" is given twice in "${text}"`, `each key once`);
+      throw usageError(`${option}: the key "${key}" is given twice in "${text}"`, '');
     }
     values[key] = value;
   }
@@ -61,7 +64,10 @@ export function parseIdentKeyValues(
   const at = text.indexOf(':');
   const id = at < 0 ? text : text.slice(0, at);
   if (id === '')
-    throw usageError(`${option}: "${text}" names nothing before the colon`, `${option} ID:key=value`);
+    throw usageError(
+      `${option}: the part before the colon is missing in "${text}"`,
+      `${option} ID:key=value`,
+    );
   return { id, values: parseKeyValues(at < 0 ? '' : text.slice(at + 1), option) };
 }
 
@@ -77,13 +83,19 @@ export function parseHypervisorParams(
   return { hypervisor: null, values: parseKeyValues(text, option) };
 }
 
+/** The error for a --disk or --net that does not say which device it means. @param prefix what to suggest instead */
+export function missingIndex(text: string, option: string, prefix: string): CliError {
+  const params = text.replace(/^[^=:]*(:|$)/, '') || 'key=value';
+  return usageError(`${option}: "${text}" does not begin with an index`, `${option} ${prefix}:${params}`);
+}
+
 /** Indexed options such as --disk: sorted by index, 0, 1, 2 … without a gap, as instance creation needs them. */
 export function parseIndexed(texts: readonly string[], option: string): readonly KeyValues[] {
   const found = new Map<number, KeyValues>();
   for (const text of texts) {
     const { id, values } = parseIdentKeyValues(text, option);
     if (!/^\d+$/.test(id)) {
-      throw usageError(`${option}: "${id}" in "${text}" is no index`, `${option} 0:key=value`);
+      throw missingIndex(text, option, String(found.size));
     }
     const index = Number(id);
     if (found.has(index))
@@ -114,10 +126,7 @@ export function parseYesNo(text: string, option: string): boolean {
 export function parseWhole(text: string, option: string, least = 0): number {
   const value = /^\d+$/.test(text) ? Number(text) : Number.NaN;
   if (!Number.isSafeInteger(value) || value < least) {
-    throw usageError(
-      `${option}: "${text}" is no whole number of at least ${least}`,
-      `${option} ${Math.max(least, 1)}`,
-    );
+    throw usageError(`${option}: invalid number "${text}": expected a whole number of at least ${least}`, '');
   }
   return value;
 }

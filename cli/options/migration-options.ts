@@ -13,18 +13,18 @@ export interface MigrationOptions extends SubmitOptions {
 
 export function addMigrationOptions(command: Command): Command {
   return addSubmitOptions(command)
-    .option('-f, --force', 'do not ask')
-    .option('-n, --target-node <node>', 'left out: the cluster chooses')
-    .option('--non-live', 'it stands still from the beginning, as with --migration-mode non-live')
-    .option('--migration-mode <mode>', 'live or non-live; left out: hypervisor parameter migration_mode')
-    .option('--ignore-ipolicy', 'beyond the limits of the instance policy');
+    .option('-f, --force', 'do not ask for confirmation')
+    .option('-n, --target-node <node>', 'node to move to (default: chosen automatically)')
+    .option('--non-live', 'pause the guest during the whole migration; same as --migration-mode non-live')
+    .option('--migration-mode <mode>', 'live or non-live (default: the hypervisor parameter migration_mode)')
+    .option('--ignore-ipolicy', 'ignore the limits of the instance policy');
 }
 
 /** The parameters of the opcode that the options mean. */
 export function migrationParams(options: MigrationOptions): Readonly<Record<string, unknown>> {
   const { targetNode, nonLive, migrationMode, ignoreIpolicy } = options;
   if (nonLive && migrationMode !== undefined)
-    throw usageError('--non-live and --migration-mode exclude each other', 'one of them');
+    throw usageError('--non-live and --migration-mode cannot be used together', 'only one of them');
   const mode = nonLive ? 'non-live' : migrationMode;
   return {
     ...(targetNode === undefined ? {} : { target_node: targetNode }),

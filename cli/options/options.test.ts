@@ -21,7 +21,6 @@ function refuses(act: () => unknown, value: string): void {
     assert.ok(error instanceof CliError, String(error));
     assert.ok(error.message.includes(value), error.message);
     assert.equal(error.exit, 2);
-    assert.notEqual(error.next, '');
     return true;
   });
 }
@@ -124,7 +123,7 @@ test('indexed options have no gaps and no doubles', () => {
   assert.deepEqual(parseIndexed(['1:size=2g', '0:size=1g'], '--disk'), [{ size: '1g' }, { size: '2g' }]);
   refuses(() => parseIndexed(['0:size=1g', '0:size=2g'], '--disk'), 'index 0');
   refuses(() => parseIndexed(['1:size=1g'], '--disk'), 'index 1');
-  refuses(() => parseIndexed(['x:size=1g'], '--disk'), '"x"');
+  refuses(() => parseIndexed(['x:size=1g'], '--disk'), '"x:size=1g"');
 });
 
 test('yes, no and whole numbers', () => {

@@ -12,18 +12,18 @@ export interface OsParameterOptions {
   readonly osParametersSecret?: string;
 }
 
-/** @param secret whether there is an installation that such ones could be for */
-export function addOsParameterOptions(command: Command, what: string, secret: boolean): Command {
+/** @param secret whether the command installs an OS, which is the only use of secret parameters */
+export function addOsParameterOptions(command: Command, secret: boolean): Command {
   command
-    .option('-O, --os-parameters <params>', `key=value,… ${what}`)
+    .option('-O, --os-parameters <params>', 'parameters for the scripts of the OS definition: key=value,…')
     .option(
       '--os-parameters-private <params>',
-      'the same, kept where nobody can read them; @FILE: a line for each',
+      'like -O, but the values are never shown; @FILE reads key=value lines from a file',
     );
   if (secret)
     command.option(
       '--os-parameters-secret <params>',
-      'the same, for this installation alone, and kept nowhere; @FILE: a line for each',
+      'like -O, but used only for this installation and not stored; @FILE reads key=value lines from a file',
     );
   return command;
 }
@@ -56,13 +56,13 @@ function hiddenValues(text: string, option: string): KeyValues {
     const end = line.indexOf('=');
     const key = line.slice(0, Math.max(end, 0)).trimStart();
     const value = line.slice(end + 1);
-    if (key === '') throw usageError(`${where} has no name and value`, 'key=value');
+    if (key === '') throw usageError(`${where} is not of the form key=value`, '');
     if (pairs.has(key)) throw usageError(`${where} repeats an earlier name`, 'one line for each name');
     // Keeping the blank and dropping it could each install a password that nobody knows.
     if (value !== value.trimEnd())
       throw usageError(
-        `${where} ends with a blank, which may or may not be part of the value`,
-        `remove the blank; if it is part of the value: ${option} 'key=value '`,
+        `${where} ends with a space, which may or may not be part of the value`,
+        `remove the space; if it is part of the value: ${option} 'key=value '`,
       );
     pairs.set(key, value);
   }

@@ -68,7 +68,7 @@ function toBoolean(value: KeyValue, name: string): boolean {
 
 function toInteger(value: KeyValue, name: string): number {
   if (typeof value === 'string' && /^-?\d+$/.test(value)) return Number(value);
-  throw usageError(`parameter ${name}: "${value}" is no whole number`, `${name}=1`);
+  throw usageError(`parameter ${name}: invalid number "${value}": expected a whole number`, '');
 }
 
 function isReset(value: KeyValue): value is null | 'default' {
@@ -82,14 +82,14 @@ export function parseBackendParams(text: string): Readonly<Record<string, Value>
     const type = backend_types[name];
     if (!type) {
       throw usageError(
-        `-B: "${name}" is no backend parameter`,
+        `-B: unknown backend parameter "${name}"`,
         `one of ${Object.keys(backend_types).join(', ')}`,
       );
     }
     if (isReset(value)) result[name] = value;
     else if (type === 'boolean') result[name] = toBoolean(value, name);
     else if (type === 'integer') result[name] = toInteger(value, name);
-    else if (typeof value === 'string') result[name] = parseSize(value, `parameter ${name}:`);
+    else if (typeof value === 'string') result[name] = parseSize(value, `parameter ${name}`);
     else throw usageError(`parameter ${name} has no value`, `-B ${name}=512m`);
   }
   return result;
@@ -128,7 +128,8 @@ export function hvParams(texts: readonly string[]): Record<string, Readonly<Reco
   const result: Record<string, Readonly<Record<string, Value>>> = {};
   for (const text of texts) {
     const { hypervisor, values } = parseHypervisorParams(text, '-H');
-    if (hypervisor === null) throw usageError(`-H: "${text}" names no hypervisor`, `-H kvm:${text}`);
+    if (hypervisor === null)
+      throw usageError(`-H: "${text}" does not begin with a hypervisor name`, `-H kvm:${text}`);
     result[hypervisor] = { ...result[hypervisor], ...typeHypervisorParams(values) };
   }
   return result;

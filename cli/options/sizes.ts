@@ -15,8 +15,8 @@ export function parseSize(text: string, what = 'size'): number {
     : Number.NaN;
   if (!Number.isSafeInteger(value)) {
     throw usageError(
-      `${what} "${text}" is no size`,
-      'a number with m, g or t behind it, such as 512m or 10g',
+      `${what}: invalid size "${text}"`,
+      'a number with the unit m, g or t, such as 512m or 10g',
     );
   }
   return value;
@@ -46,8 +46,8 @@ export function parseDuration(text: string, what = 'time'): number {
   const value = match ? Number(match[1]) * factor : Number.NaN;
   if (!Number.isSafeInteger(value)) {
     throw usageError(
-      `${what} "${text}" is no duration`,
-      'a number with s, m, h, d or w behind it, such as 30m',
+      `${what}: invalid duration "${text}"`,
+      'a whole number with the unit s, m, h, d or w, such as 30m',
     );
   }
   return value;

@@ -34,7 +34,7 @@ export async function printInfo(
   between: readonly string[] = [''],
 ): Promise<void> {
   if (names.length === 0 && !all) {
-    throw usageError(`${resource} info: nothing was named`, `skein ${resource} info NAME, or --all`);
+    throw usageError(`no ${resource} was given`, `skein ${resource} info NAME, or --all`);
   }
   const rows = await session.query(resource, names, stale);
   const known = new Set(rows.flatMap((row) => [String(row.name), String(row.uuid), String(row.id)]));

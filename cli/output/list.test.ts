@@ -78,7 +78,7 @@ test('an unknown field is a column of ?? and status 14, an unknown name status 1
     [
       14,
       'Instance colour\ndb1      ??\n',
-      'skein: no field of instances: "colour"\nTry: skein instance list-fields\n',
+      'skein: unknown instance field: "colour"\nTry: skein instance list-fields\n',
     ],
   );
   const name = await run('instance', 'list', 'nosuch');
@@ -99,7 +99,7 @@ test('filters: what no name can be, or anything after -F', async () => {
   assert.match(wrong.err, /^skein: filter, character 8: found "= \\"running\\"", expected/);
   const two = await run('instance', 'list', '-F', 'web1', 'web2');
   assert.equal(two.status, 2);
-  assert.match(two.err, /there are 2 arguments/);
+  assert.match(two.err, /2 arguments were given/);
   assert.equal((await run('job', 'list', '--pending', 'id > 1')).status, 2);
 });
 
@@ -184,7 +184,7 @@ test('info prints every field, times readable', async () => {
   assert.match(out, /^name: lab\n/);
   assert.match(out, /\nctime: 1970-01-01 00:00:00\n/);
   assert.match(out, /\nha:\n {2}lease_ms: 10000\n/);
-  assert.match((await run('instance', 'info', 'web1')).out, /^name: web1\n(.*\n)*disk\.sizes: 2048\n/);
+  assert.match((await run('instance', 'info', 'web1')).out, /^Instance web1\n(.*\n)* {2}Disk 0: +2\.0 GiB\n/);
   assert.match((await run('node', 'info', 'n2')).out, /tags: rack1/);
   assert.equal((await run('instance', 'info')).status, 2);
 });

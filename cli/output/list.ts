@@ -4,6 +4,7 @@
 import type { Command } from 'commander';
 import type { FieldDefinition, FieldKind, QueryKind } from '../../src/node/api/api-types.ts';
 import type { SizeUnit } from '../options/sizes.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -25,13 +26,16 @@ export interface ListOptions {
 /** Adds the options of a list command. */
 export function addListOptions(command: Command): Command {
   return command
-    .option('-o, --output <fields>', 'columns: a,b instead of the usual ones, +a,b beside them')
-    .option('-F, --filter', 'the argument is a filter, even if it looks like a name')
-    .option('--no-headers', 'no titles')
-    .option('--separator <text>', 'between fields, which are then not aligned')
-    .option('--units <unit>', 'h (readable), m, g or t')
-    .option('-v, --verbose', 'say why a field has no value')
-    .option('--stale', 'answer from this node’s own copy, without asking the leader');
+    .option(
+      '-o, --output <fields>',
+      'columns to show, separated by commas; a leading + adds them to the default columns',
+    )
+    .option('-F, --filter', 'treat the argument as a filter, even if it looks like a name')
+    .option('--no-headers', 'do not print column headers')
+    .option('--separator <text>', 'separate the columns with this text instead of aligning them')
+    .option('--units <unit>', 'unit of sizes: h (human-readable), m, g or t')
+    .option('-v, --verbose', 'show why a field has no value')
+    .option('--stale', 'use this node’s local data, which may be out of date; works without a leader');
 }
 
 /** The environment variable that holds the default columns of some lists. */
@@ -45,7 +49,7 @@ const field_variables: Partial<Record<ListResource, string>> = {
 export function parseUnit(text: string | undefined, raw: boolean): SizeUnit {
   if (text === undefined) return raw ? 'm' : 'h';
   if (text === 'h' || text === 'm' || text === 'g' || text === 't') return text;
-  throw usageError(`--units "${text}" is not known`, 'h, m, g or t');
+  throw usageError(`--units: invalid value "${text}"`, 'h, m, g or t');
 }
 
 /** No name has any of these (Ganeti's rule). */
@@ -57,7 +61,7 @@ function filterOf(args: readonly string[], forced: boolean): string | null {
   if (!forced && !(args.length === 1 && in_filters_only.test(first))) return null;
   if (args.length === 1) return first;
   throw usageError(
-    `-F: there are ${args.length} arguments, but a filter is one`,
+    `-F takes the filter as one quoted argument, but ${args.length} arguments were given`,
     `-F 'status == "running" and "web" in tags'`,
   );
 }
@@ -67,7 +71,7 @@ function reportUnknown(session: Session, what: QueryKind, fields: readonly Field
   const unknown = fields.filter(({ kind }) => kind === 'unknown').map(({ name }) => `"${name}"`);
   if (unknown.length === 0) return exit_status.ok;
   session.terminal.err(
-    `skein: no field of ${what}s: ${unknown.join(', ')}\nTry: skein ${what} list-fields\n`,
+    `skein: unknown ${what} field: ${unknown.join(', ')}\nTry: skein ${what === 'export' ? 'backup' : what} list-fields\n`,
   );
   return exit_status.unknown_field;
 }
@@ -93,7 +97,10 @@ export async function printList(
   const chosen = selectFields(what, asked, beside);
   const written = filterOf(args, options.filter === true);
   if (written !== null && only !== null)
-    throw usageError('a filter was given beside an option that is one', 'one of both');
+    throw usageError(
+      'a filter cannot be combined with an option that also filters the list',
+      'only one of them',
+    );
   const everything = session.globals.json === true && output === undefined;
   const { fields, data } = await session.cells({
     what,
@@ -160,12 +167,11 @@ async function printFields(
 
 /** Adds `list-fields` to a noun. */
 export function addListFields(parent: Command, wrap: Wrap, what: QueryKind): void {
-  parent
-    .command('list-fields')
-    .description('what list -o and filters may name')
+  addExamples(parent.command('list-fields'), `skein ${parent.name()} list-fields`)
+    .description('list the fields that `list -o` and filters accept')
     .argument('[fields...]')
-    .option('--no-headers', 'no titles')
-    .option('--separator <text>', 'between fields, which are then not aligned')
+    .option('--no-headers', 'do not print column headers')
+    .option('--separator <text>', 'separate the columns with this text instead of aligning them')
     .action(
       wrap((session, names: string[], options: FieldsOptions) => printFields(session, what, names, options)),
     );

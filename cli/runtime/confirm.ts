@@ -18,12 +18,12 @@ export async function confirm(
   if (force) return;
   if (!terminal.stdin_is_tty) {
     throw new CliError(
-      `${loss} Not done: there is no terminal to ask on`,
-      `the same with ${flag}`,
+      `${loss} Nothing was changed: there is no terminal to ask for confirmation.`,
+      `the same command with ${flag}`,
       exit_status.declined,
     );
   }
-  terminal.err(`${loss}\nGo on? [y/N] `);
+  terminal.err(`${loss}\nContinue? [y/N] `);
   // Loaded when needed: every command would pay for it.
   const { createInterface } = await import('node:readline');
   const lines = createInterface({ input: terminal.stdin, terminal: false });
@@ -40,8 +40,8 @@ export async function confirm(
   });
   if (answer !== 'y' && answer !== 'yes') {
     throw new CliError(
-      'declined: nothing was changed',
-      `the same again and y, or ${flag}`,
+      'not confirmed: nothing was changed',
+      `answer y, or use ${flag}`,
       exit_status.declined,
     );
   }

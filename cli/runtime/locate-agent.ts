@@ -28,7 +28,7 @@ export function labSockets(dir: string): ReadonlyMap<string, string> | null {
 /** Path of the socket. Throws when -N names no node of a lab. */
 export function locateAgent({ socket, on, env, cwd }: Whereabouts): string {
   if (socket !== undefined && on !== undefined)
-    throw usageError('--socket and --on exclude each other', 'one of them');
+    throw usageError('--socket and --on cannot be used together', 'only one of them');
   if (socket !== undefined) return resolve(cwd, socket);
   const lab_dir = resolve(cwd, env.SKEIN_LAB ?? '.lab');
   if (on !== undefined) {

@@ -20,7 +20,7 @@ export interface GlobalOptions {
 export const retry_pauses_ms: readonly number[] = [100, 200, 400, 800, 1_600, 3_200, 5_000, 5_000, 5_000];
 
 const patience_ms = 3_000;
-const patience = 'skein: no answer yet, waiting (who leads, and who is missing: skein status)\n';
+const patience = 'skein: still waiting for an answer (skein status shows the leader and unreachable nodes)\n';
 
 export class Session {
   readonly terminal: Terminal;
@@ -78,7 +78,7 @@ export class Session {
       } catch (error) {
         const pause_ms = retry_pauses_ms[attempt];
         if (this.ended || !mayRetry(error, attempt) || pause_ms === undefined) throw error;
-        this.terminal.err(`skein: ${(error as Error).message}; asking again in ${pause_ms / 1000} s\n`);
+        this.terminal.err(`skein: ${(error as Error).message}; retrying in ${pause_ms / 1000} s\n`);
         await this.disconnect();
         await new Promise((resolve) => setTimeout(resolve, pause_ms));
       }
@@ -120,7 +120,9 @@ export class Session {
 
   private tellAge({ stale_ms }: { readonly stale_ms: number | null }): void {
     if (stale_ms === null) return;
-    this.terminal.err(`skein: answered from this node’s copy, ${(stale_ms / 1000).toFixed(1)} s old\n`);
+    this.terminal.err(
+      `skein: using this node’s local data, which is ${(stale_ms / 1000).toFixed(1)} s old\n`,
+    );
   }
 
   /** The one row of that name. */

@@ -286,7 +286,7 @@ test('several instances are several jobs of one submission, and selectors find t
 test('destructive commands name what is lost, and ask: y goes on, anything else is status 13', async () => {
   const silent = await run('instance', 'remove', 'web1');
   assert.equal(silent.status, 13);
-  assert.match(silent.err, /web1 \(running on n1\); its disks are lost \(2048 MiB, sharedfile\)/);
+  assert.match(silent.err, /web1 \(running on n1\); its disks will be deleted \(2048 MiB, sharedfile\)/);
   const no = await runCli(agent.socket, ['instance', 'remove', 'web1'], { tty: true, input: 'n\n' });
   assert.equal(no.status, 13);
   assert.ok(!agent.requests.some(({ method }) => method === 'submit'));
@@ -300,10 +300,10 @@ test('destructive commands name what is lost, and ask: y goes on, anything else 
 test('a question that was not answered names the option that spares it', async () => {
   assert.match(
     (await run('instance', 'startup', 'web1', 'db1')).err,
-    /^Try: the same with --force-multiple$/m,
+    /^Try: the same command with --force-multiple$/m,
   );
-  assert.match((await run('node', 'powercycle', 'n1')).err, /^Try: the same with --yes$/m);
-  assert.match((await run('instance', 'remove', 'web1')).err, /^Try: the same with --force$/m);
+  assert.match((await run('node', 'powercycle', 'n1')).err, /^Try: the same command with --yes$/m);
+  assert.match((await run('instance', 'remove', 'web1')).err, /^Try: the same command with --force$/m);
 });
 
 test('times for guests to shut down have units', async () => {
@@ -315,7 +315,7 @@ test('a question before a move names what is there: a mistyped name is refused f
   for (const verb of ['migrate', 'failover']) {
     const asked = await run('instance', verb, 'web1');
     assert.equal(asked.status, 13);
-    assert.match(asked.err, /instance web1 from n1 to a node that the cluster chooses/);
+    assert.match(asked.err, /instance web1 from n1 to an automatically chosen node/);
     assert.match((await run('instance', verb, '-n', 'n2', 'web1')).err, /web1 from n1 to n2/);
     const mistyped = await run('instance', verb, 'wbe1');
     assert.equal(mistyped.status, 1);
@@ -375,7 +375,7 @@ test('a submission is retried over a new connection with the same request id, an
   assert.equal(ids.length, 3);
   assert.equal(new Set(ids).size, 1);
   assert.match(String(ids[0]), /^[0-9a-f-]{36}$/);
-  assert.match(err, /asking again in 0\.1 s/);
+  assert.match(err, /retrying in 0\.1 s/);
 });
 
 test('what was refused is not retried', async () => {
@@ -453,10 +453,10 @@ test('batch-create takes the names of the remote API, and says what a file shoul
     agent.handle('job.watch', () => fakeJob(40, 'success', { result: { jobs: [], failed: ['a'] } }));
     const left_out = await run('instance', 'batch-create', file);
     assert.equal(left_out.status, 1);
-    assert.match(left_out.err, /not created, for want of room: a\n/);
+    assert.match(left_out.err, /Not created because of insufficient capacity: a\n/);
     for (const [text, why] of [
-      ['{', /is no JSON/],
-      ['{}', /no list of objects/],
+      ['{', /is not valid JSON/],
+      ['{}', /must contain a list of objects/],
     ] as const) {
       await writeFile(file, text);
       const { status, err } = await run('instance', 'batch-create', file);

@@ -104,7 +104,7 @@ describe('cut links', { timeout: 400_000 }, () => {
       assert.equal(refused.stdout, '', what);
     }
     assert.equal(stale.code, 0, stale.stderr);
-    assert.match(stale.stderr, /answered from this node’s copy, [\d.]+ s old/);
+    assert.match(stale.stderr, /using this node’s local data, which is [\d.]+ s old/);
     assert.match(table.stdout, /n1[\s\S]*n2[\s\S]*n3/);
 
     // The majority does not know of it, nor will it.

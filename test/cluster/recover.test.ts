@@ -97,7 +97,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
       /Here: the log ends at entry \d+ of term \d+, of 2.*Z; known to be committed: to \d+/,
     );
     assert.match(asked.stderr, new RegExp(`gone on ${lost[0]}`));
-    assert.match(asked.stderr, /no terminal to ask on/);
+    assert.match(asked.stderr, /no terminal to ask for confirmation/);
     const wrong = await recover(sure, 'other');
     assert.match(wrong.stderr, /this is cluster lab, not other/);
     assert.equal((await statusOf(lab, survivor))?.role === 'leader', false);

@@ -47,7 +47,7 @@ describe('values as Ganeti reads them', { timeout: 300_000 }, () => {
   });
 
   test('bytes are not MiB, and startup checks its parameters like add', async () => {
-    assert.match(await refusal('instance modify -B maxmem=2048B mail'), /"2048B" is no size/);
+    assert.match(await refusal('instance modify -B maxmem=2048B mail'), /invalid size "2048B"/);
     assert.match(await refusal('instance startup -H nonsense=1 mail'), /unknown fake hypervisor parameter/);
   });
 

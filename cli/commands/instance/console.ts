@@ -7,6 +7,7 @@ import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
 import type { ConsoleData } from '../../../src/node/api/api-types.ts';
 import { shellWord } from '../../../src/text/escape.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { Session } from '../../runtime/session.ts';
@@ -111,12 +112,16 @@ async function printCommands(session: Session, name: string): Promise<ExitStatus
 async function attach(session: Session, name: string, options: ConsoleOptions): Promise<ExitStatus> {
   const seconds = options.seconds === undefined ? null : Number(options.seconds);
   if (seconds !== null && !(seconds > 0))
-    throw usageError(`--seconds: "${options.seconds}" is no time`, '--seconds 5');
+    throw usageError(
+      `--seconds: invalid value "${options.seconds}": expected a number above 0`,
+      '--seconds 5',
+    );
   const { terminal } = session;
   const client = await session.connect();
   const { result, stream } = await client.attachConsole(name, 30_000);
   const typing = options.stdin && !options.follow;
-  if (typing && terminal.stdin_is_tty) terminal.err(`Connected to ${name} on ${result.node}; ^] leaves.\r\n`);
+  if (typing && terminal.stdin_is_tty)
+    terminal.err(`Connected to ${name} on ${result.node}. Press Ctrl-] to exit.\r\n`);
 
   const done = Promise.withResolvers<'guest' | 'user'>();
   const typed = new EscapeFilter();
@@ -138,7 +143,7 @@ async function attach(session: Session, name: string, options: ConsoleOptions): 
     if (result.started_paused) await wake(session, name);
     const who = await done.promise;
     if (typing && terminal.stdin_is_tty)
-      terminal.err(`\r\n${who === 'guest' ? 'The guest’s console ended' : 'Left'}.\r\n`);
+      terminal.err(`\r\n${who === 'guest' ? 'The guest closed the console' : 'Disconnected'}.\r\n`);
     return exit_status.ok;
   } finally {
     undo();
@@ -163,7 +168,7 @@ async function lineOfGaneti(
   if (found === null) {
     // A guest that is just being started is not reported yet: its node knows.
     if (!showCmd) return null;
-    throw new CliError(`instance ${name} is not known to run`, `skein instance why ${name}`);
+    throw new CliError(`instance ${name} is not reported as running`, `skein instance why ${name}`);
   }
   if (found.kind === 'msg') return found.message;
   if (found.kind === 'ssh')
@@ -174,15 +179,17 @@ async function lineOfGaneti(
 }
 
 export function registerConsole(parent: Command, wrap: Wrap): void {
-  parent
-    .command('console')
-    .description('the serial console of a running instance; ^] leaves')
+  addExamples(parent.command('console'), 'skein instance console web1', {
+    note: 'Print the boot messages',
+    line: 'skein instance console --log web1',
+  })
+    .description('connect to the serial console of a running instance; press Ctrl-] to exit')
     .argument('<instance>')
     .option('--show-cmd', 'print the commands that open its serial and graphical consoles')
     .option('--log', 'print the recent output, such as the boot messages, and exit')
-    .option('--no-stdin', 'only show what the guest prints')
-    .option('--follow', 'the same as --no-stdin')
-    .option('--seconds <n>', 'leave after so many seconds')
+    .option('--no-stdin', 'only show the output, and send no input')
+    .option('--follow', 'same as --no-stdin')
+    .option('--seconds <n>', 'disconnect after this many seconds')
     .action(
       wrap(async (session, name: string, options: ConsoleOptions) => {
         if (options.log) return printLog(session, name);

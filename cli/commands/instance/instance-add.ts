@@ -10,8 +10,10 @@ import {
   type OsParameterOptions,
   osParametersOf,
 } from '../../options/os-parameters.ts';
+import { diskTemplateOption } from '../../options/own-templates.ts';
 import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
 import { parseSize } from '../../options/sizes.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -45,7 +47,7 @@ function diskParams(values: KeyValues, index: number): Record<string, unknown> {
   if (typeof size !== 'string' && typeof values.adopt !== 'string') {
     throw usageError(`--disk: disk ${index} has no size`, `--disk ${index}:size=1g`);
   }
-  return { ...(typeof size === 'string' ? { size: parseSize(size, `--disk ${index}: size`) } : {}), ...rest };
+  return { ...(typeof size === 'string' ? { size: parseSize(size, `--disk ${index}`) } : {}), ...rest };
 }
 
 /** The parameter `disks` of --disk or -s. */
@@ -54,10 +56,13 @@ export function disksOf(
 ): readonly Record<string, unknown>[] {
   const { disk = [], osSize, diskTemplate } = options;
   if (disk.length > 0 && osSize !== undefined)
-    throw usageError('--disk and -s exclude each other', 'one of them');
+    throw usageError('--disk and -s cannot be used together', 'only one of them');
   if (diskTemplate !== undefined && !hasDisks(diskTemplate)) {
     if (disk.length > 0 || osSize !== undefined) {
-      throw usageError('an instance with -t diskless has no disks', 'without --disk and -s, or another -t');
+      throw usageError(
+        'an instance with -t diskless has no disks',
+        'leave out --disk and -s, or choose another -t',
+      );
     }
     return [];
   }
@@ -69,7 +74,8 @@ export function disksOf(
 
 function nicsOf(options: InstanceAddOptions): readonly KeyValues[] {
   const { net = [], nics } = options;
-  if (!nics && net.length > 0) throw usageError('--net and --no-nics exclude each other', 'one of them');
+  if (!nics && net.length > 0)
+    throw usageError('--net and --no-nics cannot be used together', 'only one of them');
   if (!nics) return [];
   if (net.length === 0) return options.commit ? [] : [{}];
   return parseIndexed(net, '--net').map((values) =>
@@ -91,7 +97,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   const set = (key: string, value: unknown): void => {
     if (value !== undefined) op[key] = value;
   };
-  set('disk_template', options.diskTemplate);
+  set('disk_template', diskTemplateOption(options.diskTemplate));
   if (options.node !== undefined) {
     const [pnode, snode] = options.node.split(':');
     set('pnode', pnode);
@@ -130,39 +136,80 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   return op;
 }
 
+/** Sizes of memory and disks that are so small in MiB that GiB were probably meant. */
+function sizesWithoutUnit({
+  osSize = '',
+  disk = [],
+  backendParameters = '',
+}: InstanceAddOptions): readonly string[] {
+  return [`size=${osSize}`, ...disk, backendParameters]
+    .flatMap((text) => text.split(/[:,]/))
+    .flatMap((pair) => /^(?:size|memory|maxmem|minmem)=([1-9]\d?)$/.exec(pair)?.[1] ?? []);
+}
+
 export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
-  const command = addOsParameterOptions(parent.command('add'), 'for the OS definition', true)
-    .description('create an instance, install it and start it')
+  const command = addOsParameterOptions(
+    addExamples(
+      parent.command('add').alias('create'),
+      {
+        note: 'Install an OS on a replicated disk',
+        line: 'skein instance add -t mirror -s 10g -o debootstrap+default -B memory=2g,vcpus=2 web1',
+      },
+      {
+        note: 'Start from a disk image, on a given node',
+        line: 'skein instance add -t sharedfile -s 20g -O os-image=/srv/images/debian.raw -n n2 db1',
+      },
+    ),
+    true,
+  )
+    .description('create an instance, install its OS and start it')
     .argument('<new-name>')
-    .option('-t, --disk-template <template>', listTemplates())
-    .option('-n, --node <node>', 'where it runs first; left out: the cluster chooses')
-    .option('-g, --node-group <group>', 'choose within this group')
-    .option('-o, --os-type <os>', 'OS definition, NAME or NAME+VARIANT')
-    .option('-s, --os-size <size>', 'one disk of this size')
-    .option('--disk <index:params>', 'e.g. 0:size=1g,mode=rw; repeat for more', collect)
+    .option('-t, --disk-template <template>', `disk template: ${listTemplates()}`)
+    .option(
+      '-n, --node <node>',
+      'node to create it on, or PRIMARY:SECONDARY for replicated disks (default: chosen automatically)',
+    )
+    .option('-g, --node-group <group>', 'choose a node in this node group')
+    .option(
+      '-o, --os-type <os>',
+      'OS definition to install, NAME or NAME+VARIANT (see `skein os list`); required without -O os-image=PATH or --no-install',
+    )
+    .option(
+      '-s, --os-size <size>',
+      'create one disk of this size, such as 10g; -s or --disk is required for an instance with disks',
+    )
+    .option('--disk <index:params>', 'a disk, such as 0:size=1g,mode=rw; can be repeated', collect)
     .option(
       '--net <index:params>',
-      'e.g. 0:network=net1,ip=pool or 0:mode=bridged,link=br0,mac=auto; several addresses: ip=pool+pool6; repeat for more',
+      'a network interface, such as 0:network=net1,ip=pool or 0:mode=bridged,link=br0,mac=auto; ip=pool+pool6 gives it several addresses; can be repeated',
       collect,
     )
-    .option('--no-nics', 'no network interface')
-    .option('-B, --backend-parameters <params>', 'memory=256m,vcpus=1,…')
-    .option('-H, --hypervisor-parameters <params>', 'kvm:key=value,… or key=value,…')
-    .option('--forthcoming', 'only reserve its name, addresses and room')
-    .option('--commit', 'make the forthcoming instance of that name, as it was reserved')
-    .option('--no-start', 'do not start it')
-    .option('--no-install', 'do not run the OS definition (and do not start)')
-    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date; the default')
-    .option('--no-wait-for-sync', 'do not wait for it')
-    .option('--no-conflicts-check', 'do not look for an address already in use')
-    .option('--force-variant', 'take an OS variant that is not listed')
-    .option('--ignore-ipolicy', 'beyond the limits of the instance policy')
-    .option('--file-driver <driver>', 'driver of file disks')
-    .option('--file-storage-dir <dir>', 'sub-directory for file disks')
-    .option('--tags <tags>', 'a,b');
+    .option('--no-nics', 'create no network interface')
+    .option('-B, --backend-parameters <params>', 'memory and CPUs, such as memory=2g,vcpus=2')
+    .option(
+      '-H, --hypervisor-parameters <params>',
+      '[HYPERVISOR:]key=value,… (see `skein instance list-parameters`)',
+    )
+    .option('--forthcoming', 'only reserve the name, addresses and capacity')
+    .option('--commit', 'create an instance that was reserved with --forthcoming')
+    .option('--no-start', 'do not start the instance')
+    .option('--no-install', 'do not install an OS, and do not start the instance')
+    .option('--wait-for-sync', 'wait until mirrored disks are in sync (default)')
+    .option('--no-wait-for-sync', 'do not wait until mirrored disks are in sync')
+    .option('--no-conflicts-check', 'do not check for IP address conflicts')
+    .option('--force-variant', 'accept an OS variant that the OS definition does not list')
+    .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
+    .option('--file-driver <driver>', 'driver for file-based disks')
+    .option('--file-storage-dir <dir>', 'subdirectory for file-based disks')
+    .option('--tags <tags>', 'tags, separated by commas');
   addSubmitOptions(command).action(
-    wrap(async (session, name: string, options: InstanceAddOptions) =>
-      submitJobs(session, [[instanceCreateOp(name, options)]], options),
-    ),
+    wrap(async (session, name: string, options: InstanceAddOptions) => {
+      const op = instanceCreateOp(name, options);
+      for (const size of session.globals.ganeti ? [] : sizesWithoutUnit(options))
+        session.terminal.err(
+          `WARNING: the size ${size} has no unit and means ${size} MiB; for GiB, write ${size}g\n`,
+        );
+      return submitJobs(session, [[op]], options);
+    }),
   );
 }

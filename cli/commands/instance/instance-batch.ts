@@ -5,6 +5,7 @@ import { parseJson } from '../../../src/text/decode.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { ownTemplates } from '../../options/own-templates.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -19,11 +20,11 @@ export function batchCreateOp(text: string, file: string): OpInput {
   try {
     given = parseJson(text, ownTemplates);
   } catch (error) {
-    throw usageError(`${file} is no JSON: ${(error as Error).message}`, example);
+    throw usageError(`${file} is not valid JSON: ${(error as Error).message}`, example);
   }
   const isObject = (each: unknown) => typeof each === 'object' && each !== null && !Array.isArray(each);
   if (!Array.isArray(given) || !given.every(isObject))
-    throw usageError(`${file} has no list of objects`, example);
+    throw usageError(`${file} must contain a list of objects`, example);
   const instances = (given as readonly Record<string, unknown>[]).map((one) =>
     Object.fromEntries(Object.entries(one).map(([key, value]) => [names[key] ?? key, value])),
   );
@@ -34,19 +35,15 @@ function readText(file: string): string {
   try {
     return readTextFileSync(file, input_limits.job_file);
   } catch (error) {
-    throw usageError(
-      `${file} cannot be read: ${(error as Error).message}`,
-      'skein instance batch-create FILE',
-    );
+    throw usageError(`${file} cannot be read: ${(error as Error).message}`, '');
   }
 }
 
 export function registerBatchCreate(parent: Command, wrap: Wrap): void {
-  addSubmitOptions(parent.command('batch-create'))
-    .description('place the instances that a JSON file lists as a set, and create each by a job of its own')
-    .argument('<file>')
-    .option('-I, --iallocator <name>', 'hail chooses their nodes, the default')
-    .addHelpText('after', `\nThe file: ${example}`)
+  addSubmitOptions(addExamples(parent.command('batch-create'), 'skein instance batch-create instances.json'))
+    .description('create several instances from a JSON file, and plan their placement together')
+    .argument('<file>', `a JSON list of instances, such as ${example}`)
+    .option('-I, --iallocator <name>', 'allocator that chooses the nodes (default: hail)')
     .action(
       wrap(async (session, file: string, options: SubmitOptions & { readonly iallocator?: string }) => {
         const { iallocator } = options;
@@ -61,7 +58,7 @@ export function registerBatchCreate(parent: Command, wrap: Wrap): void {
         };
         const status = await submitJobs(session, [[op]], options, { left });
         if (failed.length === 0) return status;
-        session.terminal.err(`not created, for want of room: ${failed.join(', ')}\n`);
+        session.terminal.err(`Not created because of insufficient capacity: ${failed.join(', ')}\n`);
         return exit_status.failure;
       }),
     );

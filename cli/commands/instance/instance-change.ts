@@ -16,10 +16,12 @@ import {
   type OsParameterOptions,
   osParametersOf,
 } from '../../options/os-parameters.ts';
+import { diskTemplateOption } from '../../options/own-templates.ts';
 import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
 import { parseDuration, parseSize } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
-import { usageError } from '../../runtime/exit-status.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { CliError, usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -63,17 +65,17 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.disk !== undefined) op.disks = parseDeviceChanges(options.disk, '--disk');
   if (options.net !== undefined) op.nics = parseDeviceChanges(options.net, '--net');
   if (options.online && options.offline)
-    throw usageError('--online and --offline exclude each other', 'one of them');
+    throw usageError('--online and --offline cannot be used together', 'only one of them');
   if (options.offline) op.offline = true;
   if (options.online) op.offline = false;
-  if (options.diskTemplate !== undefined) op.disk_template = options.diskTemplate;
+  if (options.diskTemplate !== undefined) op.disk_template = diskTemplateOption(options.diskTemplate);
   if (options.node !== undefined) op.remote_node = options.node;
   if (options.newPrimary !== undefined) op.pnode = options.newPrimary;
   if (options.fileStorageDir !== undefined) op.file_storage_dir = options.fileStorageDir;
   if (options.iallocator !== undefined) op.iallocator = options.iallocator;
   if (Object.keys(op).length === keys && !options.params) {
     throw usageError(
-      `nothing to change on ${name} was given`,
+      `nothing to change on ${name}: no option was given`,
       '-B memory=512m, -H key=value, --disk add:size=1g, -t mirror or --help',
     );
   }
@@ -129,7 +131,7 @@ export function migrateOp(name: string, options: MigrateOptions): OpInput {
     ...migrationParams(options),
   };
   if (options.cleanup && options.allowFailover)
-    throw usageError('--cleanup and --allow-failover exclude each other', 'one of them');
+    throw usageError('--cleanup and --allow-failover cannot be used together', 'only one of them');
   if (options.cleanup) op.cleanup = true;
   if (options.allowFailover) op.allow_failover = true;
   return op;
@@ -159,49 +161,78 @@ async function lossOfInstance(session: Session, name: string): Promise<string> {
   const disks =
     sizes.length === 0
       ? 'it has no disks'
-      : `its disks are lost (${sizes.join(' and ')} MiB, ${row.disk_template})`;
+      : `its disks will be deleted (${sizes.join(' and ')} MiB, ${row.disk_template})`;
   return `This will remove instance ${row.name} (${row.status} on ${row.pnode}); ${disks}.`;
 }
 
-/** `web1 from n1 to n2`, for the question before it moves. @throws ApiCallError if there is no such instance or node */
-async function wayOf(session: Session, name: string, target: string | undefined): Promise<string> {
+/**
+ * `web1 from n1 to n2`, for the question before it moves.
+ * @throws ApiCallError if there is no such instance or node, CliError if the instance is already there
+ */
+async function routeOf(session: Session, name: string, target: string | undefined): Promise<string> {
   const row = await session.queryOne('instance', name);
-  const to =
-    target === undefined ? 'a node that the cluster chooses' : (await session.queryOne('node', target)).name;
+  if (target === undefined) return `${row.name} from ${row.pnode} to an automatically chosen node`;
+  const to = (await session.queryOne('node', target)).name;
+  if (to === row.pnode)
+    throw new CliError(`instance ${row.name} is already on node ${to}`, 'another node, or leave out -n');
   return `${row.name} from ${row.pnode} to ${to}`;
 }
 
 export function registerInstanceChange(parent: Command, wrap: Wrap): void {
-  addOsParameterOptions(addSubmitOptions(parent.command('modify')), '', false)
+  addOsParameterOptions(
+    addSubmitOptions(
+      addExamples(parent.command('modify'), 'skein instance modify -B memory=4g,vcpus=4 web1', {
+        note: 'Add a disk',
+        line: 'skein instance modify --disk add:size=20g web1',
+      }),
+    ),
+    false,
+  )
     .description(
-      'change memory, CPUs and parameters, which take effect at the next start, and disks and NICs, also while it runs',
+      'change an instance; disks and NICs change at once, memory, CPUs and other parameters at the next start',
     )
     .argument('<instance>')
-    .option('-B, --backend-parameters <params>', 'memory=512m,vcpus=2,…; `default` resets')
-    .option('-H, --hypervisor-parameters <params>', 'key=value,…; `default` resets')
-    .option('-m, --runtime-memory <size>', 'memory of the running guest, from minmem to maxmem')
-    .option('-o, --os-type <os>', 'another OS definition, without installing it')
-    .option('--force-variant', 'take an OS variant that is not listed')
+    .option(
+      '-B, --backend-parameters <params>',
+      'memory and CPUs, such as memory=2g,vcpus=2; the value `default` resets a parameter',
+    )
+    .option(
+      '-H, --hypervisor-parameters <params>',
+      'key=value,… (see `skein instance list-parameters`); the value `default` resets a parameter',
+    )
+    .option(
+      '-m, --runtime-memory <size>',
+      'change the memory of the running guest, between minmem and maxmem',
+    )
+    .option('-o, --os-type <os>', 'change the OS definition without reinstalling')
+    .option('--force-variant', 'accept an OS variant that the OS definition does not list')
     .option('-t, --disk-template <template>', `convert its disks to ${listTemplates(hasDisks)}`)
-    .option('-n, --node <node>', 'with -t mirror: where the second copy goes; left out: the cluster chooses')
-    .option('-I, --iallocator <name>', 'with -t mirror: hail chooses that node, the default')
+    .option('-n, --node <node>', 'with -t mirror: the secondary node (default: chosen automatically)')
+    .option(
+      '-I, --iallocator <name>',
+      'with -t mirror: allocator that chooses the secondary node (default: hail)',
+    )
     .option(
       '--disk <change>',
-      'add:size=1g, 0:remove, 0:mode=ro, 0:detach, attach:name=data or attach:uuid=…; 0 is an index (-1: the last), a name or a UUID; repeat for more',
+      'change a disk: add:size=1g, 0:remove, 0:mode=ro, 0:detach, attach:name=data or attach:uuid=…; in place of 0, give any index (-1 is the last), name or UUID; can be repeated',
       collect,
     )
-    .option('--net <change>', 'add:network=net1,ip=pool, 0:remove or 0:link=br1; repeat for more', collect)
-    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date; the default')
-    .option('--no-wait-for-sync', 'do not wait for it')
-    .option('--hotplug', 'plug disks and NICs into the running guest, or change nothing; the default')
-    .option('--no-hotplug', 'let what is added wait for the next start')
-    .option('--hotplug-if-possible', 'plug them, or let what is added wait for the next start')
-    .option('--no-conflicts-check', 'do not look for an address already in use')
-    .option('--file-storage-dir <dir>', 'with -t: sub-directory for the converted disks')
-    .option('--new-primary <node>', 'give it, while it is down, to another node that has its data')
-    .option('--offline', 'mark it offline: it is not started')
-    .option('--online', 'take the mark off')
-    .option('--ignore-ipolicy', 'beyond the limits of the instance policy')
+    .option(
+      '--net <change>',
+      'change a NIC: add:network=net1,ip=pool, 0:remove or 0:link=br1; can be repeated',
+      collect,
+    )
+    .option('--wait-for-sync', 'wait until mirrored disks are in sync (default)')
+    .option('--no-wait-for-sync', 'do not wait until mirrored disks are in sync')
+    .option('--hotplug', 'hot-plug disks and NICs, and fail if that is not possible (default)')
+    .option('--no-hotplug', 'add disks and NICs at the next start')
+    .option('--hotplug-if-possible', 'hot-plug if possible, otherwise add them at the next start')
+    .option('--no-conflicts-check', 'do not check for IP address conflicts')
+    .option('--file-storage-dir <dir>', 'with -t: subdirectory for the converted disks')
+    .option('--new-primary <node>', 'assign the stopped instance to another node that already has its data')
+    .option('--offline', 'mark the instance offline, so that it cannot be started')
+    .option('--online', 'clear the offline mark')
+    .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .option('-f, --force', 'skip checks')
     .action(
       wrap(async (session, name: string, options: ModifyOptions) =>
@@ -210,47 +241,63 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
         }),
       ),
     );
-  addMigrationOptions(parent.command('migrate'))
-    .description('move it to another node while it runs')
+  addMigrationOptions(addExamples(parent.command('migrate'), 'skein instance migrate -n n3 web1'))
+    .description('move a running instance to another node (live migration)')
     .argument('<instance>')
-    .option('--cleanup', 'end what a migration that failed has left behind')
-    .option('--allow-failover', 'if it cannot be migrated: stop it, and start it on the other node')
+    .option('--cleanup', 'clean up after a failed migration')
+    .option(
+      '--allow-failover',
+      'if migration is not possible, stop the instance and start it on the other node',
+    )
     .action(
       wrap(async (session, name: string, options: MigrateOptions) => {
         const op = migrateOp(name, options);
         if (!options.cleanup && !options.force) {
-          const way = await wayOf(session, name, options.targetNode);
+          const route = await routeOf(session, name, options.targetNode);
           const restart = options.allowFailover ? ', or restart it there' : '';
-          await confirm(session.terminal, `This will move instance ${way} while it runs${restart}.`, false);
+          await confirm(session.terminal, `This will move instance ${route} while it runs${restart}.`, false);
         }
         return submitJobs(session, [[op]], options);
       }),
     );
-  addSubmitOptions(parent.command('failover'))
-    .description('stop it where it runs and start it on another node')
+  addSubmitOptions(addExamples(parent.command('failover'), 'skein instance failover -n n3 web1'))
+    .description('stop an instance and start it on another node')
     .argument('<instance>')
-    .option('-f, --force', 'do not ask')
-    .option('-n, --target-node <node>', 'left out: the cluster chooses')
-    .option('--shutdown-timeout <time>', 'how long the guest may take to power off (2m)')
-    .option('--ignore-consistency', 'after cluster recover: from a second copy that may lack the last writes')
-    .option('--ignore-ipolicy', 'beyond the limits of the instance policy')
+    .option('-f, --force', 'do not ask for confirmation')
+    .option('-n, --target-node <node>', 'node to start it on (default: chosen automatically)')
+    .option(
+      '--shutdown-timeout <time>',
+      'time for the guest to shut down before it is powered off (default: 2m)',
+    )
+    .option(
+      '--ignore-consistency',
+      'after `cluster recover`: use a secondary replica that may lack the latest writes',
+    )
+    .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
     .action(
       wrap(async (session, name: string, options: FailoverOptions) => {
         const op = failoverOp(name, options);
         if (!options.force) {
-          const way = await wayOf(session, name, options.targetNode);
-          const loss = options.ignoreConsistency ? ' What its second copy lacks is lost for good.' : '';
-          await confirm(session.terminal, `This will stop and restart instance ${way}.${loss}`, false);
+          // A cleanup (gnt-instance) may well name the node that has the instance.
+          const target = options.params?.cleanup ? undefined : options.targetNode;
+          const route = await routeOf(session, name, target);
+          const loss = options.ignoreConsistency
+            ? ' Writes that its secondary replica lacks will be lost permanently.'
+            : '';
+          await confirm(session.terminal, `This will stop and restart instance ${route}.${loss}`, false);
         }
         return submitJobs(session, [[op]], options);
       }),
     );
-  addSubmitOptions(parent.command('remove'))
+  addSubmitOptions(addExamples(parent.command('remove').alias('delete'), 'skein instance remove web1'))
     .description('stop an instance and delete it with its disks')
     .argument('<instance>')
-    .option('-f, --force', 'do not ask')
-    .option('--shutdown-timeout <time>', 'how long the guest may take to power off (2m)')
-    .option('--ignore-failures', 'remove it from the configuration even if its disks cannot be deleted')
+    .option('-f, --force', 'do not ask for confirmation')
+    .option(
+      '--shutdown-timeout <time>',
+      'time for the guest to shut down before it is powered off (default: 2m)',
+    )
+    .option('--ignore-failures', 'remove the instance even if its disks cannot be deleted')
     .action(
       wrap(async (session, name: string, options: RemoveOptions) => {
         const op = removeOp(name, options);

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Job } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseWhole } from '../../options/key-values.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -26,11 +27,11 @@ interface ActivateOptions extends SubmitOptions {
 }
 
 export function registerInstanceDisks(parent: Command, wrap: Wrap): void {
-  addSubmitOptions(parent.command('activate-disks'))
-    .description('see whether the disks of an instance are there, and print where')
+  addSubmitOptions(addExamples(parent.command('activate-disks'), 'skein instance activate-disks web1'))
+    .description('check that the disks of an instance exist, and print their paths')
     .argument('<instance>')
-    .option('--ignore-size', 'also if one is smaller than it should be')
-    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date')
+    .option('--ignore-size', 'accept a disk that is smaller than its recorded size')
+    .option('--wait-for-sync', 'wait until mirrored disks are in sync')
     .action(
       wrap((session, name: string, options: ActivateOptions) => {
         const op = {
@@ -41,10 +42,10 @@ export function registerInstanceDisks(parent: Command, wrap: Wrap): void {
         return submitJobs(session, [[op]], options, { onSuccess: (job) => printDevices(session, job) });
       }),
     );
-  addSubmitOptions(parent.command('deactivate-disks'))
-    .description('see that nothing uses the disks of an instance')
+  addSubmitOptions(addExamples(parent.command('deactivate-disks'), 'skein instance deactivate-disks web1'))
+    .description('check that the disks of an instance are not in use')
     .argument('<instance>')
-    .option('-f, --force', 'do not look')
+    .option('-f, --force', 'skip the check')
     .action(
       wrap((session, name: string, options: SubmitOptions & { readonly force?: boolean }) => {
         const op = {
@@ -54,12 +55,17 @@ export function registerInstanceDisks(parent: Command, wrap: Wrap): void {
         return submitJobs(session, [[op]], options);
       }),
     );
-  addSubmitOptions(parent.command('recreate-disks'))
-    .description('make disks anew that are gone, empty; those that are there are let be')
+  addSubmitOptions(
+    addExamples(parent.command('recreate-disks'), 'skein instance recreate-disks --disk 1 web1'),
+  )
+    .description('re-create missing disks as empty disks; existing disks are not changed')
     .argument('<instance>')
-    .option('--disk <index>', 'only this one; repeat for more', collect)
-    .option('-n, --node <nodes>', 'all of them there, as its own was given up; a:b for mirrored ones')
-    .option('-I, --iallocator <name>', 'the same, on a node that is chosen: hail')
+    .option('--disk <index>', 're-create only this disk; can be repeated', collect)
+    .option(
+      '-n, --node <nodes>',
+      're-create all disks on this node, after the instance’s node was lost for good; PRIMARY:SECONDARY for mirrored disks',
+    )
+    .option('-I, --iallocator <name>', 'like --node, but this allocator (hail) chooses the node')
     .action(
       wrap((session, name: string, options: RecreateOptions) => {
         const op = {

@@ -1,7 +1,10 @@
 /** `skein instance grow-disk`, as gnt-instance's. */
 import type { Command } from 'commander';
+import { shellWord } from '../../../src/text/escape.ts';
 import { parseWhole } from '../../options/key-values.ts';
 import { parseSize } from '../../options/sizes.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
@@ -12,17 +15,27 @@ interface GrowOptions extends SubmitOptions {
 }
 
 export function registerGrowDisk(parent: Command, wrap: Wrap): void {
-  addSubmitOptions(parent.command('grow-disk'))
-    .description('make a disk larger, also while its guest runs')
+  addSubmitOptions(
+    addExamples(parent.command('grow-disk'), {
+      note: 'Add 10 GiB to the first disk',
+      line: 'skein instance grow-disk web1 0 10g',
+    }),
+  )
+    .description('enlarge a disk, even while the instance runs')
     .argument('<instance>')
-    .argument('<disk>', 'its number, from 0')
-    .argument('<amount>', 'by how much: 10g, 512m')
-    .option('--absolute', 'the amount is the new size')
-    .option('--ignore-ipolicy', 'also beyond the instance policy')
-    .option('--wait-for-sync', 'end when the second copy of mirrored disks is up to date; the default')
-    .option('--no-wait-for-sync', 'do not wait for it')
+    .argument('<disk>', 'index of the disk; the first is 0')
+    .argument('<amount>', 'size to add, such as 10g or 512m')
+    .option('--absolute', 'treat the amount as the new total size')
+    .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
+    .option('--wait-for-sync', 'wait until mirrored disks are in sync (default)')
+    .option('--no-wait-for-sync', 'do not wait until mirrored disks are in sync')
     .action(
       wrap(async (session, name: string, disk: string, amount: string, options: GrowOptions) => {
+        if (!/^\d+$/.test(disk))
+          throw usageError(
+            `invalid disk index "${disk}": expected a number, such as 0 for the first disk`,
+            `skein instance grow-disk ${shellWord(name)} INDEX AMOUNT`,
+          );
         const op = {
           OP_ID: 'OP_INSTANCE_GROW_DISK',
           instance_name: name,

@@ -9,7 +9,7 @@ import {
 } from '../../options/os-parameters.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
-import { usageError } from '../../runtime/exit-status.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 import { addSelectOptions, runOnAll, type SelectOptions, selectorOf } from './instance-run.ts';
@@ -32,7 +32,7 @@ export function reinstallOp(name: string, options: ReinstallOptions): OpInput {
 
 interface MoveOptions extends SubmitOptions {
   readonly force?: boolean;
-  readonly node?: string;
+  readonly node: string;
   readonly shutdownTimeout?: string;
   readonly compress?: string;
   readonly ignoreConsistency?: boolean;
@@ -40,8 +40,6 @@ interface MoveOptions extends SubmitOptions {
 }
 
 export function moveOp(name: string, options: MoveOptions): OpInput {
-  if (options.node === undefined)
-    throw usageError(`no node was given for ${name} to go to`, `skein instance move -n NODE ${name}`);
   return {
     OP_ID: 'OP_INSTANCE_MOVE',
     instance_name: name,
@@ -61,12 +59,12 @@ interface ChangeGroupOptions extends SubmitOptions {
 }
 
 export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
-  addSubmitOptions(parent.command('rename'))
-    .description('give a stopped instance another name')
+  addSubmitOptions(addExamples(parent.command('rename'), 'skein instance rename web1 web2'))
+    .description('rename a stopped instance')
     .argument('<instance>')
     .argument('<new-name>')
-    .option('--name-check', 'look the name up first')
-    .option('--ip-check', 'see that nobody answers at its address')
+    .option('--name-check', 'check that the new name resolves')
+    .option('--ip-check', 'check that the address of the new name is not in use')
     .action(
       wrap(
         (
@@ -84,12 +82,17 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
         },
       ),
     );
-  addOsParameterOptions(addSelectOptions(parent.command('reinstall')), 'for this installation', true)
-    .description('run the OS definition again on the disks of stopped instances: what is on them is lost')
+  addOsParameterOptions(
+    addSelectOptions(
+      addExamples(parent.command('reinstall'), 'skein instance reinstall -o debootstrap+default web1'),
+    ),
+    true,
+  )
+    .description('reinstall the OS of stopped instances; all data on their disks is lost')
     .argument('[instances...]')
-    .option('-f, --force', 'do not ask')
-    .option('-o, --os-type <os>', 'another OS definition, NAME or NAME+VARIANT')
-    .option('--force-variant', 'take an OS variant that is not listed')
+    .option('-f, --force', 'do not ask for confirmation')
+    .option('-o, --os-type <os>', 'install this OS definition instead, NAME or NAME+VARIANT')
+    .option('--force-variant', 'accept an OS variant that the OS definition does not list')
     .action(
       wrap(async (session, names: string[], options: ReinstallOptions) => {
         const [first] = names;
@@ -101,18 +104,22 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
           !options.forceMultiple
         ) {
           const { name } = await session.queryOne('instance', first);
-          const loss = `This will reinstall instance ${name}: what is on its disks is lost.`;
+          const loss = `This will reinstall instance ${name}: all data on its disks will be lost.`;
           await confirm(session.terminal, loss, false);
         }
         return runOnAll(session, 'reinstall', names, options, (name) => reinstallOp(name, options));
       }),
     );
-  addSubmitOptions(parent.command('change-group'))
-    .description('take it to a node of another node group, while it runs if it can')
+  addSubmitOptions(addExamples(parent.command('change-group'), 'skein instance change-group --to rack2 web1'))
+    .description('move an instance to another node group, by live migration if possible')
     .argument('<instance>')
-    .option('--to <group>', 'this one; repeat for more to choose from; left out: any other', collect)
-    .option('-I, --iallocator <name>', 'hail chooses the node, the default')
-    .option('--early-release', 'accepted for Ganeti’s sake')
+    .option(
+      '--to <group>',
+      'target group; can be repeated to offer a choice (default: any other group)',
+      collect,
+    )
+    .option('-I, --iallocator <name>', 'allocator that chooses the node (default: hail)')
+    .option('--early-release', 'accepted for compatibility with Ganeti; has no effect')
     .action(
       wrap((session, name: string, options: ChangeGroupOptions) => {
         const op = {
@@ -123,15 +130,18 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
         return submitJobs(session, [[op]], options, { left: childJobs });
       }),
     );
-  addSubmitOptions(parent.command('move'))
-    .description('stop it, copy its file disks to another node, and start it there')
+  addSubmitOptions(addExamples(parent.command('move'), 'skein instance move -n n3 web1'))
+    .description('stop an instance, copy its local disks to another node, and start it there')
     .argument('<instance>')
-    .option('-n, --node <node>', 'where it goes')
-    .option('-f, --force', 'do not ask')
-    .option('--shutdown-timeout <time>', 'how long the guest may take (2m)')
-    .option('--compress <how>', 'none or gzip: of the data on their way')
-    .option('--ignore-consistency', 'accepted for Ganeti’s sake')
-    .option('--ignore-ipolicy', 'beyond the limits of the other group’s instance policy')
+    .requiredOption('-n, --node <node>', 'node to move the instance to')
+    .option('-f, --force', 'do not ask for confirmation')
+    .option(
+      '--shutdown-timeout <time>',
+      'time for the guest to shut down before it is powered off (default: 2m)',
+    )
+    .option('--compress <how>', 'compression for the transfer: none or gzip')
+    .option('--ignore-consistency', 'accepted for compatibility with Ganeti; has no effect')
+    .option('--ignore-ipolicy', 'ignore the instance policy of the target group')
     .action(
       wrap(async (session, name: string, options: MoveOptions) => {
         const op = moveOp(name, options);

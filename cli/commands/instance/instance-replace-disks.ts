@@ -1,5 +1,6 @@
-/** `skein instance replace-disks`, as gnt-instance's, and `verify-disks`: the second copies of mirrored disks. */
+/** `skein instance replace-disks`, as gnt-instance's, and `verify-disks`: the secondary replicas of mirrored disks. */
 import type { Command } from 'commander';
+import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -11,23 +12,31 @@ interface ReplaceOptions extends SubmitOptions {
 }
 
 export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
-  addSubmitOptions(parent.command('replace-disks'))
-    .description('make the second copies of mirrored disks anew, on another node or where they are')
+  addSubmitOptions(
+    addExamples(parent.command('replace-disks'), {
+      note: 'Move the secondary replica to n3',
+      line: 'skein instance replace-disks -n n3 web1',
+    }),
+  )
+    .description('rebuild the secondary replica of mirrored disks, on another node or in place')
     .argument('<instance>')
-    .option('-n, --new-secondary <node>', 'on this node')
-    .option('-I, --iallocator <name>', 'on a node that the allocator (hail) chooses: the default')
-    .option('-s, --on-secondary', 'where they are')
+    .option('-n, --new-secondary <node>', 'put the secondary replica on this node')
+    .option('-I, --iallocator <name>', 'let this allocator (hail) choose the node; this is the default')
+    .option('-s, --on-secondary', 'rebuild the replica on the current secondary node')
     .action(
       wrap(async (session, name: string, options: ReplaceOptions) => {
         const { newSecondary, onSecondary, iallocator, params } = options;
         const { ganeti } = session.globals;
         const ways = [newSecondary, onSecondary, iallocator, params?.mode].filter((way) => way !== undefined);
         if (ganeti && ways.length !== 1)
-          throw usageError(`${ways.length} of -s, -a, -n and -I are given`, 'exactly one of them');
+          throw usageError(
+            `expected exactly one of -s, -a, -n and -I, but got ${ways.length}`,
+            'one of these options',
+          );
         if (ways.length > 1)
           throw usageError(
-            '--new-secondary, --on-secondary and --iallocator exclude each other',
-            'one of them',
+            '--new-secondary, --on-secondary and --iallocator cannot be used together',
+            'only one of them',
           );
         const op = {
           OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
@@ -47,8 +56,8 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
         return submitJobs(session, [[op, ...wait]], { ...options, params: {} });
       }),
     );
-  addSubmitOptions(parent.command('verify-disks'))
-    .description('compare both copies of mirrored disks, also while the guest runs')
+  addSubmitOptions(addExamples(parent.command('verify-disks'), 'skein instance verify-disks web1'))
+    .description('compare both replicas of mirrored disks, even while the instance runs')
     .argument('<instance>')
     .action(
       wrap((session, name: string, options: SubmitOptions) =>

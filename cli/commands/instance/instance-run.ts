@@ -6,6 +6,7 @@ import { parseBackendParams, typeHypervisorParams } from '../../options/param-ty
 import { parseDuration } from '../../options/sizes.ts';
 import type { Row } from '../../output/fields.ts';
 import { confirm } from '../../runtime/confirm.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -14,14 +15,14 @@ import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/
 /** Options that say what the arguments are, and whose instances are meant then. */
 const selectors = {
   instance: 'the arguments are instances (the default)',
-  node: 'the arguments are nodes: all instances that run there or have second copies there',
-  primary: 'only those that run there, or would',
-  secondary: 'only those with second copies there',
-  tags: 'the arguments are tags: all instances with one of them',
-  nodeTags: 'the arguments are tags of nodes: as --node',
-  priNodeTags: 'as --primary',
-  secNodeTags: 'as --secondary',
-  all: 'all instances',
+  node: 'the arguments are nodes: select the instances that have them as primary or secondary node',
+  primary: 'like --node, but only as primary node',
+  secondary: 'like --node, but only as secondary node',
+  tags: 'the arguments are tags: select the instances that have one of them',
+  nodeTags: 'like --node, but the arguments are node tags',
+  priNodeTags: 'like --primary, but the arguments are node tags',
+  secNodeTags: 'like --secondary, but the arguments are node tags',
+  all: 'select all instances',
 } as const;
 type Selector = keyof typeof selectors;
 
@@ -36,14 +37,17 @@ const flagOf = (selector: string): string =>
 export function addSelectOptions(command: Command): Command {
   addSubmitOptions(command);
   for (const [selector, help] of Object.entries(selectors)) command.option(flagOf(selector), help);
-  return command.option('--force-multiple', 'do not ask when more than one instance is concerned');
+  return command.option(
+    '--force-multiple',
+    'do not ask for confirmation when several instances are selected',
+  );
 }
 
 /** The one selector given, `instance` if none is. */
 export function selectorOf(options: SelectOptions): Selector {
   const given = (Object.keys(selectors) as Selector[]).filter((selector) => options[selector] === true);
   if (given.length > 1)
-    throw usageError(`${given.map(flagOf).join(' and ')} exclude each other`, 'one of them');
+    throw usageError(`${given.map(flagOf).join(' and ')} cannot be used together`, 'only one of them');
   return given[0] ?? 'instance';
 }
 
@@ -84,13 +88,13 @@ async function selectInstances(
 ): Promise<readonly string[]> {
   const selector = selectorOf(options);
   if (selector === 'all' && args.length > 0)
-    throw usageError(`--all takes no names, but "${args[0]}" was given`, 'without names');
+    throw usageError(`--all takes no names, but "${args[0]}" was given`, 'either --all or names');
   if (selector !== 'all' && args.length === 0)
-    throw usageError(`${verb}: nothing was named`, `skein instance ${verb} NAME, or --all`);
+    throw usageError('no instance was given', `skein instance ${verb} NAME, or --all`);
   const chosen = selector === 'instance' ? args : await matching(session, selector, args);
   if (chosen.length === 0 || (selector === 'instance' && chosen.length === 1)) return chosen;
   const many = `${chosen.length} instance${chosen.length === 1 ? '' : 's'}`;
-  const loss = `This will ${spoken[verb] ?? verb} ${many}: ${chosen.join(', ')}.${verb === 'reinstall' ? ' What is on their disks is lost.' : ''}`;
+  const loss = `This will ${spoken[verb] ?? verb} ${many}: ${chosen.join(', ')}.${verb === 'reinstall' ? ' All data on their disks will be lost.' : ''}`;
   await confirm(session.terminal, loss, options.forceMultiple === true, '--force-multiple');
   return chosen;
 }
@@ -167,7 +171,7 @@ interface RebootOptions extends SelectOptions {
 
 export function rebootOp(name: string, options: RebootOptions): OpInput {
   if (!['soft', 'hard', 'full'].includes(options.type)) {
-    throw usageError(`reboot type "${options.type}" is not known`, 'soft, hard or full');
+    throw usageError(`invalid reboot type "${options.type}"`, 'soft, hard or full');
   }
   const op: Record<string, unknown> & { OP_ID: string } = {
     OP_ID: 'OP_INSTANCE_REBOOT',
@@ -180,37 +184,53 @@ export function rebootOp(name: string, options: RebootOptions): OpInput {
 }
 
 export function registerInstanceRun(parent: Command, wrap: Wrap): void {
-  addSelectOptions(parent.command('startup').alias('start'))
+  addSelectOptions(
+    addExamples(parent.command('startup'), 'skein instance start web1', {
+      note: 'Start all instances with the tag prod',
+      line: 'skein instance start --tags prod',
+    }).alias('start'),
+  )
     .description('start instances')
     .argument('[instances...]')
-    .option('-f, --force', 'even if a secondary node is not reachable')
-    .option('-H, --hypervisor-parameters <params>', 'only for this start')
-    .option('-B, --backend-parameters <params>', 'only for this start')
-    .option('--ignore-offline', 'of an offline node: only record that it should run')
-    .option('--no-remember', 'do not record that it should run')
-    .option('--paused', 'created, but its CPUs do not run')
+    .option('-f, --force', 'accepted for compatibility with Ganeti; has no effect')
+    .option(
+      '-H, --hypervisor-parameters <params>',
+      'key=value,… for this start only (see `skein instance list-parameters`)',
+    )
+    .option('-B, --backend-parameters <params>', 'memory and CPUs for this start only, such as memory=2g')
+    .option('--ignore-offline', 'if its node is offline, only record that the instance should run')
+    .option('--no-remember', 'do not record that the instance should run')
+    .option('--paused', 'start the instance paused')
     .action(
       wrap(async (session, names: string[], options: StartupOptions) =>
         runOnAll(session, 'startup', names, options, (name) => startupOp(name, options)),
       ),
     );
-  addSelectOptions(parent.command('shutdown').alias('stop'))
-    .description('power instances off: asks the guest first, then ends it')
+  addSelectOptions(
+    addExamples(parent.command('shutdown'), 'skein instance stop web1', {
+      note: 'Power off at once',
+      line: 'skein instance stop --timeout 0 web1',
+    }).alias('stop'),
+  )
+    .description('shut instances down, and power them off after a timeout')
     .argument('[instances...]')
-    .option('-f, --force', 'even if it is marked offline')
-    .option('--timeout <time>', 'how long the guest may take (2m)')
-    .option('--ignore-offline', 'of an offline node: only record that it should not run')
-    .option('--no-remember', 'do not record that it should not run')
+    .option('-f, --force', 'also accept an instance that is marked offline')
+    .option('--timeout <time>', 'time for the guest to shut down before it is powered off (default: 2m)')
+    .option('--ignore-offline', 'if its node is offline, only record that the instance should be stopped')
+    .option('--no-remember', 'do not record that the instance should be stopped')
     .action(
       wrap(async (session, names: string[], options: ShutdownOptions) =>
         runOnAll(session, 'shutdown', names, options, (name) => shutdownOp(name, options)),
       ),
     );
-  addSelectOptions(parent.command('reboot'))
-    .description('reboot instances; those that do not run are started')
+  addSelectOptions(addExamples(parent.command('reboot'), 'skein instance reboot web1'))
+    .description('reboot instances, and start those that are stopped')
     .argument('[instances...]')
     .option('-t, --type <type>', 'hard or full (shut down, then start), soft (reset at once)', 'hard')
-    .option('--shutdown-timeout <time>', 'unless soft: how long the guest may take (2m)')
+    .option(
+      '--shutdown-timeout <time>',
+      'time for the guest to shut down in a hard or full reboot (default: 2m)',
+    )
     .action(
       wrap(async (session, names: string[], options: RebootOptions) =>
         runOnAll(session, 'reboot', names, options, (name) => rebootOp(name, options)),

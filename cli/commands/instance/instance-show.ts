@@ -4,26 +4,33 @@ import { dumpLines } from '../../output/dump.ts';
 import { formatTime } from '../../output/fields.ts';
 import { printInfo } from '../../output/info.ts';
 import { addListFields } from '../../output/list.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
+import { instanceInfoLines } from './instance-info.ts';
 
 export function registerInstanceShow(parent: Command, wrap: Wrap): void {
-  parent
-    .command('info')
+  addExamples(parent.command('info'), 'skein instance info web1')
     .alias('show')
-    .description('everything about instances')
+    .description('show the details of instances')
     .argument('[instances...]')
-    .option('--all', 'all instances')
-    .option('-s, --static', 'accepted for Ganeti’s sake')
-    .option('--stale', 'answer from this node’s own copy')
+    .option('--all', 'show all instances')
+    .option('-s, --static', 'accepted for compatibility with Ganeti; has no effect')
+    .option('--stale', 'use this node’s local data, which may be out of date')
     .action(
       wrap((session, names: string[], options: { readonly all?: boolean; readonly stale?: boolean }) =>
-        printInfo(session, 'instance', names, options.all === true, options.stale === true),
+        printInfo(
+          session,
+          'instance',
+          names,
+          options.all === true,
+          options.stale === true,
+          instanceInfoLines,
+        ),
       ),
     );
   addListFields(parent, wrap, 'instance');
-  parent
-    .command('why')
-    .description('why it runs where it runs, or does not run; and the evidence for each change of owner')
+  addExamples(parent.command('why'), 'skein instance why web1')
+    .description('explain why an instance runs on its node or is not running, and list its past moves')
     .argument('<instance>')
     .action(
       wrap(async (session, name: string) => {

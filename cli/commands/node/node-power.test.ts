@@ -91,7 +91,7 @@ test('off and cycle name what will be lost and ask; without a terminal nothing i
   assert.equal(status, 13);
   assert.match(
     err,
-    /power off n2 \(up\), which ends at once, unsaved work lost: db2; n3 \(not heard\), which ends .*: web2\. Not done/,
+    /power off n2 \(up\), which ends at once, unsaved work lost: db2; n3 \(not heard\), which ends .*: web2\. Nothing was changed/,
   );
   assert.match(
     (await run('power', 'cycle', '--all')).err,

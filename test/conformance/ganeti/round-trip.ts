@@ -106,7 +106,7 @@ export async function roundTrip(real: RealGaneti, lab: Lab): Promise<void> {
     await node.call('cluster.info', {}),
   );
   assert.deepEqual(ours, theirs);
-  assert.match(await skein('import ganeti config.data'), /There is nothing to enter\./);
+  assert.match(await skein('import ganeti config.data'), /There is nothing to import\./);
 
   const exported = await skein('export ganeti --master n1');
   const state = JSON.stringify(await node.call('config.get', {}));

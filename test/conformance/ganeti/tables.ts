@@ -73,7 +73,7 @@ async function findCommand(theirs: TheirCommand): Promise<readonly Finding[]> {
   const program = await ganetiProgram(theirs.program, called);
   const ours = program.commands.find((one) => [one.name(), ...one.aliases()].includes(verb));
   if (!ours) return [['command', name, ['missing']]];
-  if (ours.description().startsWith('not there')) return [['command', name, ['refused']]];
+  if (ours.description().startsWith('not supported')) return [['command', name, ['refused']]];
   return [
     ['command', name, contrastArguments(theirs, ours)],
     ...Object.entries(theirs.options).map(([flag, has_value]): Finding => {

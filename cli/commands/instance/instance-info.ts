@@ -1,0 +1,133 @@
+/** The text of `skein instance info`: what matters most comes first, and the rest is grouped under headings. */
+
+import { oneLine } from '../../../src/text/escape.ts';
+import { formatSize } from '../../options/sizes.ts';
+import { formatTime, type Row } from '../../output/fields.ts';
+
+/** A fact without a value is left out. */
+type Fact = readonly [label: string, value: unknown];
+
+const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+const record = (value: unknown): Row => (value ?? {}) as Row;
+const isGiven = (value: unknown): boolean => value !== null && value !== undefined && value !== '';
+const joined = (values: readonly unknown[]): string => values.filter(isGiven).join(', ');
+const labelled = (label: string, value: unknown): string => (isGiven(value) ? `${label} ${value}` : '');
+const size = (mib: unknown): string =>
+  typeof mib === 'number' ? formatSize(mib, 'h').replace(/[MGT]$/, ' $&iB') : '';
+
+/** Ganeti's statuses, which `instance list` shows, in words. */
+const states: Readonly<Record<string, string>> = {
+  ADMIN_down: 'stopped',
+  ADMIN_offline: 'stopped and marked offline',
+  USER_down: 'shut down from inside the guest',
+  ERROR_down: 'not running, but should be',
+  ERROR_up: 'running, but should be stopped',
+  ERROR_wrongnode: 'running on the wrong node',
+  ERROR_nodedown: 'unknown: its node is unreachable',
+  ERROR_nodeoffline: 'unknown: its node is marked offline',
+};
+
+function stateOf({ status, forthcoming }: Row): unknown {
+  if (forthcoming === true) return 'reserved, not created yet';
+  const words = states[String(status)];
+  return words === undefined ? status : `${words} (${status})`;
+}
+
+/** The configured amount, and the present one where it differs. */
+const withCurrent = (configured: string, current: string): string =>
+  current === '' || current === configured ? configured : `${configured} (currently ${current})`;
+
+function summary(row: Row): readonly Fact[] {
+  const { maxmem, minmem, vcpus } = record(row.beparams);
+  const memory = minmem === maxmem ? size(maxmem) : `${size(minmem)} to ${size(maxmem)}`;
+  const group = row['pnode.group'];
+  return [
+    ['State', stateOf(row)],
+    ['Node', isGiven(group) ? `${row.pnode} (group ${group})` : row.pnode],
+    ['Unreachable since', isGiven(row.unknown_since) ? formatTime(row.unknown_since) : ''],
+    ['Returns to node', row.home],
+    ['Memory', withCurrent(memory, row.oper_ram ? size(row.oper_ram) : '')],
+    ['CPUs', withCurrent(String(vcpus ?? ''), String(row.oper_vcpus || ''))],
+    ['Addresses', joined(list(row.addresses)) || 'none assigned'],
+    ['OS', row.os],
+    ['Tags', joined(list(row.tags))],
+  ];
+}
+
+function disks(row: Row): readonly Fact[] {
+  const each = list(row['disk.sizes']).flatMap((mib, at): readonly Fact[] => {
+    const of = (field: string): unknown => list(row[`disk.${field}`])[at];
+    return [
+      [
+        `Disk ${at}`,
+        joined([size(mib), of('modes') === 'ro' ? 'read-only' : '', labelled('name', of('names'))]),
+      ],
+      ['  Path', of('paths')],
+      ['  UUID', of('uuids')],
+    ];
+  });
+  // The field keeps its wording for the scripts that read it.
+  const replication = String(row.mirror ?? '')
+    .replace(/^behind/, 'out of sync')
+    .replace('second copy', 'secondary replica');
+  return [
+    ['Template', row.disk_template],
+    ['Secondary node', joined(list(row.snodes))],
+    ['Replication', replication],
+    ...each,
+  ];
+}
+
+function nics(row: Row): readonly Fact[] {
+  return list(row['nic.macs']).flatMap((mac, at): readonly Fact[] => {
+    const of = (field: string): unknown => list(row[`nic.${field}`])[at];
+    const link = [labelled('link', of('links')), labelled('VLAN', of('vlans'))];
+    return [
+      [`NIC ${at}`, joined([mac, labelled('mode', of('modes')), ...link, labelled('name', of('names'))])],
+      ['  Network', of('networks.names')],
+      ['  Addresses', String(of('addresses') ?? '').replaceAll('+', ', ')],
+      ['  UUID', of('uuids')],
+    ];
+  });
+}
+
+function parameters(values: unknown): readonly Fact[] {
+  return Object.entries(record(values)).map(([name, value]) => [name, value === '' ? "''" : value]);
+}
+
+function section(heading: string, facts: readonly Fact[]): readonly string[] {
+  const given = facts.filter(([, value]) => isGiven(value));
+  if (given.length === 0) return [];
+  const width = Math.max(15, ...given.map(([label]) => label.length + 1));
+  return [
+    '',
+    heading,
+    ...given.map(([label, value]) => `  ${`${label}:`.padEnd(width)} ${oneLine(String(value))}`),
+  ];
+}
+
+export function instanceInfoLines(row: Row): readonly string[] {
+  const { maxmem: _max, minmem: _min, vcpus: _vcpus, ...backend } = record(row.beparams);
+  return [
+    ...section(`Instance ${row.name}`, summary(row)),
+    ...section('Storage', disks(row)),
+    ...section('Network', nics(row)),
+    ...section('Hypervisor', [
+      ['Type', row.hypervisor],
+      ['Accelerator', row.accelerator],
+      ['Console port', row.network_port],
+    ]),
+    // KVM has some sixty parameters: with all of them, the first lines would scroll off the screen.
+    ...section(
+      'Hypervisor parameters (set on this instance; --json shows all)',
+      parameters(row.custom_hvparams),
+    ),
+    ...section('Backend parameters', parameters(backend)),
+    ...section('OS parameters', parameters({ ...record(row.osparams), ...record(row.osparams_private) })),
+    ...section('Record', [
+      ['UUID', row.uuid],
+      ['Created', formatTime(row.ctime)],
+      ['Modified', formatTime(row.mtime)],
+    ]),
+  ].slice(1);
+}

@@ -1,0 +1,55 @@
+/** What to say about a command line that commander refused. Its own guesses go by spelling alone, and often mislead. */
+import type { Command } from 'commander';
+
+export interface UsageProblem {
+  readonly message: string;
+  /** What to try; null: the help of the command. */
+  readonly next: string | null;
+}
+
+/** The words of other tools, by the command that they mean here. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
+  instance: ['vm', 'vms', 'guest', 'guests', 'domain'],
+  node: ['hosts'],
+  add: ['new'],
+  list: ['ls', 'ps'],
+  info: ['status', 'get', 'describe', 'inspect'],
+  modify: ['set', 'edit', 'update', 'change'],
+  remove: ['rm', 'del'],
+  reboot: ['restart', 'reset'],
+  shutdown: ['poweroff', 'halt'],
+  'grow-disk': ['resize'],
+};
+
+/** Options that people expect, with the option that takes such a value and an example of its use. */
+const misplaced_options = [
+  { typed: /^--(memory|mem|ram)$/, option: '--backend-parameters', use: '-B memory=1g' },
+  { typed: /^--(v?cpus?|cores)$/, option: '--backend-parameters', use: '-B vcpus=2' },
+  { typed: /^--(disk-)?size$/, option: '--os-size', use: '-s 10g' },
+];
+
+const initial = (word: string): string => word.replace(/^-+/, '').charAt(0).toLowerCase();
+
+/** @param error commander's message @param command the last command that was recognized */
+export function usageProblem(error: string, command: Command): UsageProblem {
+  const message = error.replace(/^error: /, '');
+  const [, kind, typed, guessed] =
+    /^unknown (command|option) '(.*)'(?:\n\(Did you mean (?:one of )?(.*)\?\))?$/.exec(message) ?? [];
+  if (typed === undefined) return { message: message.replaceAll('\n', ' '), next: null };
+  const unknown = `unknown ${kind} '${typed}'`;
+  const misplaced = misplaced_options.find(
+    (each) =>
+      each.typed.test(typed.replace(/=.*/, '')) && command.options.some(({ long }) => long === each.option),
+  );
+  if (misplaced) return { message: unknown, next: misplaced.use };
+  const meant = command.commands
+    .map((child) => child.name())
+    .filter((name) => synonyms[name]?.includes(typed));
+  // A typing error is rarely in the first letter: `top` does not mean `stop`.
+  const similar = guessed?.split(', ').filter((word) => initial(word) === initial(typed)) ?? [];
+  const guesses = meant.length > 0 ? meant : similar;
+  return {
+    message: guesses.length === 0 ? unknown : `${unknown} (Did you mean ${guesses.join(' or ')}?)`,
+    next: null,
+  };
+}
