@@ -59,7 +59,7 @@ const cases: readonly (readonly [string, string, string, readonly number[]])[] =
   [
     'consensus imports config types',
     'src/consensus/core/core.ts',
-    "import type { Job } from '../config/model.ts';\n",
+    "import type { Job } from '../../config/model.ts';\n",
     [1],
   ],
   ['config imports consensus', 'src/config/a.ts', "import { x } from '../consensus/types.ts';\n", [1]],

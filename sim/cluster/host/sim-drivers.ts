@@ -82,8 +82,13 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
       store: deps.mirrors,
       knobs: () => world.mirrors.draws,
     }),
-    storage: createSimStorage(proc, knobs, deps.own_files, world.shared_files, (disk) =>
-      removeCopy(deps.mirrors, disk),
+    storage: createSimStorage(
+      { cluster: () => state?.get('cluster', 'cluster') },
+      proc,
+      knobs,
+      deps.own_files,
+      world.shared_files,
+      (disk) => removeCopy(deps.mirrors, disk),
     ),
     backup: no_backups,
     transfer: no_transfers,

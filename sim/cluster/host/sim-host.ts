@@ -23,10 +23,10 @@ import { createSimDrivers } from './sim-drivers.ts';
 import { type KeeperFile, SimKeeper } from './sim-keeper.ts';
 import { type HostClock, SimProcess } from './sim-process.ts';
 import { SimWatchdog } from './sim-watchdog.ts';
+import { total_disk_mib, usedMib } from './storage.ts';
 import { SimImage, SimRecords } from './stores.ts';
 import { watchMesh } from './watched-mesh.ts';
 
-const total_disk_mib = 1_000_000;
 /** From a reset until the keeper starts. */
 const reset_ms = 20_000;
 
@@ -464,16 +464,8 @@ export class SimHost {
           for (const guest of this.#kernel?.guests.values() ?? []) used += guest.guest.memory_mib;
           return { total: total_memory_mib, free: total_memory_mib - used };
         },
-        disk: (directory) => {
-          const files = directory.startsWith('/shared') ? this.#world.shared_files : this.files;
-          let used = 0;
-          for (const size of files.values()) used += size;
-          return proc.answer(0.5, () => ({ total: total_disk_mib, free: total_disk_mib - used }));
-        },
-        filesUnder: async (directory) =>
-          [...this.files.keys(), ...this.#world.shared_files.keys()].filter((path) =>
-            path.startsWith(`${directory}/`),
-          ),
+        disk: () =>
+          proc.answer(0.5, () => ({ total: total_disk_mib, free: total_disk_mib - usedMib(this.files) })),
         usedBy: async () => 0,
         lookUpName: async () => null,
         isProgram: async () => true,

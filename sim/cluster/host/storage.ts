@@ -3,14 +3,28 @@
  * the real driver: done twice is done once, another size under that name is refused, and the answer may be lost after
  * the act.
  */
-import { hasDisks, isShared, template_names, usesDiskGate } from '../../../src/config/disk-templates.ts';
+import {
+  hasDisks,
+  isShared,
+  poolLocation,
+  template_names,
+  templateOf,
+  usesDiskGate,
+} from '../../../src/config/disk-templates.ts';
 import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
-import type { DiskSpec, StorageDriver } from '../../../src/drivers/storage/types.ts';
+import type { DiskSpec, StorageDriver, StorageHost } from '../../../src/drivers/storage/types.ts';
+import { accessPath } from '../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import type { SimProcess } from './sim-process.ts';
 
+export const total_disk_mib = 1_000_000;
+
+export const usedMib = (files: ReadonlyMap<string, number>): number =>
+  [...files.values()].reduce((sum, size) => sum + size, 0);
+
 export function createSimStorage(
+  host: StorageHost,
   proc: SimProcess,
   knobs: Knobs,
   own_files: Map<string, number>,
@@ -28,6 +42,10 @@ export function createSimStorage(
   function images(template: string): StorageDriver {
     const files = isShared(template) ? shared_files : own_files;
     const pathOf = (disk: DiskSpec) => String(disk.logical_id[1]);
+    const location = (): string => {
+      const cluster = host.cluster();
+      return cluster === undefined ? '' : poolLocation(cluster, template);
+    };
     const make = (disk: DiskSpec): void => {
       const present = files.get(pathOf(disk));
       if (present !== undefined && present !== disk.size)
@@ -36,8 +54,22 @@ export function createSimStorage(
     };
     return {
       capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
+      pools() {
+        const free_mib = total_disk_mib - usedMib(files);
+        const usage = {
+          pool: templateOf(template).pool!,
+          location: location(),
+          total_mib: total_disk_mib,
+          free_mib,
+        };
+        return proc.answer(0.5, () => [usage]);
+      },
+      list: async () => [...files.keys()].filter((path) => path.startsWith(`${location()}/`)),
+      activate: async (disk) => ({ kind: 'file', path: pathOf(disk) }),
+      deactivate: async () => undefined,
       create: (disk) => act(() => make(disk)),
-      copy: async (disk, source, { signal }) => {
+      copy: async (disk, access, { signal }) => {
+        const source = accessPath(access);
         // It has its name only when it is complete.
         await proc.sleep(knobs.range(1, 3_000));
         signal.throwIfAborted();

@@ -11,6 +11,10 @@ function refuse(disk: Pick<DiskSpec, 'uuid'>): DriverError {
 export function createDisklessDriver(): StorageDriver {
   return {
     capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
+    pools: () => Promise.resolve([]),
+    list: () => Promise.resolve([]),
+    activate: (disk) => Promise.reject(refuse(disk)),
+    deactivate: (disk) => Promise.reject(refuse(disk)),
     create: (disk) => Promise.reject(refuse(disk)),
     copy: (disk) => Promise.reject(refuse(disk)),
     grow: (disk) => Promise.reject(refuse(disk)),

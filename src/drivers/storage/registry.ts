@@ -1,16 +1,9 @@
 /** The storage driver of each disk template. The type requires a line here for every row of the template table. */
 
 import { poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
-import type { Cluster } from '../../config/model.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createImageFileDriver } from './file/image-file.ts';
-import type { StorageDriver } from './types.ts';
-
-/** What a driver may know about its host. */
-export interface StorageHost {
-  /** The current configuration; undefined until this host is in a cluster. */
-  cluster(): Cluster | undefined;
-}
+import type { StorageDriver, StorageHost } from './types.ts';
 
 const storage_drivers: Record<TemplateName, (host: StorageHost) => StorageDriver> = {
   diskless: createDisklessDriver,

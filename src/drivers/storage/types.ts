@@ -1,6 +1,17 @@
-/** The driver interface for disks of one template on this host. */
+/**
+ * The driver of one disk template on this host. Every call is idempotent, because a step is repeated after a crash.
+ * testing/contract.ts checks these promises for every driver.
+ */
 
+import type { PoolName } from '../../config/disk-templates.ts';
+import type { Cluster } from '../../config/model.ts';
 import type { Capabilities } from '../types.ts';
+
+/** What a driver may know about its host. */
+export interface StorageHost {
+  /** The current configuration; undefined until this host is in a cluster. */
+  cluster(): Cluster | undefined;
+}
 
 export interface DiskSpec {
   readonly uuid: string;
@@ -9,47 +20,117 @@ export interface DiskSpec {
   /** MiB */
   readonly size: number;
   readonly mode: 'rw' | 'ro';
-  /** [driver, path] as in the configuration. */
+  /** As the template's row made it. Only the row and the driver know what it means. */
   readonly logical_id: readonly (string | number)[];
 }
 
+/** How a process on this host opens an active volume. */
+export type DiskAccess =
+  | { readonly kind: 'file' | 'block'; readonly path: string }
+  | { readonly kind: 'uri'; readonly uri: string };
+
+/** `migration`: another host still has the volume open, and writes it until the migration is complete. */
+export type DiskUse = 'exclusive' | 'migration';
+
+export interface VolumeInfo {
+  readonly exists: boolean;
+  /** MiB; 0 if it does not exist. */
+  readonly size: number;
+  /** Names the volume in messages and in {@link StorageDriver.list}. To open it, use `activate`. */
+  readonly path: string;
+}
+
+export interface PoolUsage {
+  readonly pool: PoolName;
+  /** The directory, volume group or pool. */
+  readonly location: string;
+  /** Both are 0 if the pool does not exist. */
+  readonly total_mib: number;
+  readonly free_mib: number;
+  /** Why the pool cannot be read; its sizes are 0 then. */
+  readonly problem?: string;
+}
+
 export interface DiskCopyOptions {
-  /** It may be the very file, under a second name, where both are on one file system: the first name is to go. */
+  /** The source is about to be removed, so the copy may be a hard link to it. */
   readonly may_share: boolean;
   readonly signal: AbortSignal;
   readonly progress: (done_bytes: number) => void;
 }
 
-export interface StorageDriver {
-  /** For ranges on their way to another host, beside the event loop. Absent: they go as they are. */
+/** Reads and writes an active volume. Offsets and lengths are in bytes. */
+export interface VolumeIo {
+  /** The SHA-256 of each `block_bytes` of a range. */
+  hash(disk: DiskSpec, offset: number, length: number, block_bytes: number): Promise<readonly string[]>;
+  read(disk: DiskSpec, offset: number, length: number): Promise<Uint8Array>;
+  /** The data is durable only after {@link sync}. */
+  write(disk: DiskSpec, offset: number, bytes: Uint8Array): Promise<void>;
+  sync(disk: DiskSpec): Promise<void>;
+  /** Compresses ranges for another host, off the event loop. Absent: they are sent uncompressed. */
   readonly packing?: {
     pack(bytes: Uint8Array): Promise<Uint8Array>;
     unpack(packed: Uint8Array, most_bytes: number): Promise<Uint8Array>;
   };
-  capabilities(): Promise<Capabilities>;
-  /** Exists already with this uuid and size: fine. Exists otherwise: `exists`. ENOSPC leaves nothing behind. */
-  create(disk: DiskSpec): Promise<void>;
-  /** The same, with what is in the file `source`, which nobody writes meanwhile. There already: it is complete. */
-  copy(disk: DiskSpec, source: string, options: DiskCopyOptions): Promise<void>;
-  /** Makes it as large as `disk` says; what is there is kept, what comes is zero. Larger already: nothing is done. */
-  grow(disk: DiskSpec): Promise<void>;
-  /** SHA-256 of each `block_bytes` of a range, as it is now. */
-  hash(disk: DiskSpec, offset: number, length: number, block_bytes: number): Promise<readonly string[]>;
-  read(disk: DiskSpec, offset: number, length: number): Promise<Uint8Array>;
-  /** Lasts once {@link sync} has resolved. */
-  write(disk: DiskSpec, offset: number, bytes: Uint8Array): Promise<void>;
-  sync(disk: DiskSpec): Promise<void>;
-  /** `use` gets this driver with a {@link write} that is done by a process under the fence. Absent: no other host can get its disks. */
-  fenced?<T>(fence: WriteFence, use: (storage: StorageDriver) => Promise<T>): Promise<T>;
-  /** Gone already: fine. Removes the instance's directory too when it is empty. */
-  remove(disk: DiskSpec): Promise<void>;
-  info(disk: DiskSpec): Promise<{ readonly exists: boolean; readonly size: number; readonly path: string }>;
 }
 
-/** Of a process that writes disks. */
+export interface StorageDriver extends VolumeIo {
+  capabilities(): Promise<Capabilities>;
+  /** The pools that the cluster has configured for this template. Never rejects. */
+  pools(): Promise<readonly PoolUsage[]>;
+  /** The {@link VolumeInfo.path} of everything in those pools, including what other templates have put there. */
+  list(): Promise<readonly string[]>;
+  info(disk: DiskSpec): Promise<VolumeInfo>;
+  /** A new volume reads as zeros. Rejects with `exists` if it exists with another size. A failure leaves nothing behind. */
+  create(disk: DiskSpec): Promise<void>;
+  /** Like {@link create}, with the data of `source`, which must not change meanwhile. If the volume exists, it is complete. */
+  copy(disk: DiskSpec, source: DiskAccess, options: DiskCopyOptions): Promise<void>;
+  /** Grows the volume to the size in `disk`, and never shrinks it. The new part reads as zeros. */
+  grow(disk: DiskSpec): Promise<void>;
+  /** Deactivates the volume first, if necessary. */
+  remove(disk: DiskSpec): Promise<void>;
+  /** Makes an existing volume usable on this host. It must be cheap for a volume that is active already. */
+  activate(disk: DiskSpec, use: DiskUse): Promise<DiskAccess>;
+  /** Calls are not counted: one undoes every `activate`. A volume that is missing, or open in a process, is left alone. */
+  deactivate(disk: DiskSpec): Promise<void>;
+  /** Gives `use` a driver whose writes are done by a process that the keeper can kill. Absent for local templates. */
+  fenced?<T>(fence: WriteFence, use: (storage: StorageDriver) => Promise<T>): Promise<T>;
+  readonly snapshots?: Snapshots;
+  /** For storage that replicates by itself. Templates that use the disk gate do not have it. */
+  readonly replication?: Replication;
+}
+
+export interface Snapshots {
+  create(disk: DiskSpec, name: string): Promise<void>;
+  list(disk: DiskSpec): Promise<readonly string[]>;
+  /** The volume must not be open. */
+  rollback(disk: DiskSpec, name: string): Promise<void>;
+  remove(disk: DiskSpec, name: string): Promise<void>;
+}
+
+/** The Raft log decides which replica may write and which is overwritten; `epoch` is that of the committed decision. */
+export interface Replication {
+  status(disk: DiskSpec): Promise<ReplicationStatus>;
+  promote(disk: DiskSpec, epoch: number): Promise<void>;
+  demote(disk: DiskSpec): Promise<void>;
+  /** Overwrites this host's replica with the other one. */
+  resync(disk: DiskSpec, epoch: number): Promise<void>;
+}
+
+export interface ReplicationStatus {
+  readonly role: 'primary' | 'secondary';
+  readonly connected: boolean;
+  readonly out_of_sync_bytes: number;
+}
+
+/** Controls a process that writes disks. */
 export interface WriteFence {
-  /** It does nothing until this resolves. */
+  /** The process writes nothing until this resolves. */
   readonly admit: (pid: number) => Promise<void>;
-  /** Ends it. */
+  /** Kills the process. */
   readonly signal: AbortSignal;
+}
+
+/** The path or URI, as QEMU and OS scripts take it. */
+export function accessPath(access: DiskAccess): string {
+  return access.kind === 'uri' ? access.uri : access.path;
 }

@@ -1,10 +1,12 @@
 /** Verbs of backups: one is written where it is to be, from the disks of the instance's host, and read from where it is. */
+
 import type { StateView } from '../../config/api.ts';
 import { unfitSource } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
 import { addressesOf } from '../../config/pool.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import type { InstanceBackup } from '../../ops/node-verbs.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';
 import { backup_read_method, readBackup } from './backup-read.ts';
@@ -55,6 +57,7 @@ export const writeBackup: Actions['backup.write'] = async (
     for (const spec of diskSpecs(state, instance)) {
       const image: DiskSpec = { ...spec, logical_id: backup.imageOf(name, spec.uuid, false) };
       await backup.images.create(image);
+      if (from === world.node_uuid) await activateDisk(world, { template: disk_template, spec });
       const total = spec.size * bytes_per_mib;
       copied_bytes += await copyDiskHere(backup.images, image, {
         ...copying(world, ctx, `copying disk ${spec.index}`, total),
@@ -88,7 +91,7 @@ export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx)
   const { spec: whole, template } = specOf(world, disk);
   const spec = { ...whole, size: image_mib ?? whole.size };
   const more = { name, image, size_mib: spec.size };
-  const copied_bytes = await withFencedStorage(world, template, ctx.signal, (storage) =>
+  const copied_bytes = await withFencedStorage(world, template, [spec], ctx.signal, (storage) =>
     copyDiskHere(storage, spec, {
       ...copying(world, ctx, `filling disk ${spec.index}`, spec.size * bytes_per_mib),
       compress: compress && from !== world.node_uuid,

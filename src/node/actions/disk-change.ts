@@ -2,9 +2,11 @@
  * Verbs for disks that are to take the place of others: they are made before any instance has them, and the log decides which
  * of the two go (docs/disk-templates.md).
  */
+
 import { isShared } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import type { PlacedDisk } from '../../ops/node-verbs.ts';
+import { deactivateDisks } from '../guests/disk-activation.ts';
 import { storageOf } from '../host/drivers.ts';
 import { removeDisk } from './disk.ts';
 import { needNoGuest } from './instance.ts';
@@ -24,11 +26,16 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
   if (!source.exists)
     throw new Error(`disk ${from.spec.index} of ${instance.name} is missing: ${source.path}`);
   const total = disk.spec.size * (1 << 20);
-  await storage.copy(disk.spec, source.path, {
-    may_share: !isShared(disk.template) && !isShared(from.template),
-    signal: ctx.signal,
-    progress: (done) => ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null }),
-  });
+  const access = await storageOf(world.drivers, from.template).activate(from.spec, 'exclusive');
+  try {
+    await storage.copy(disk.spec, access, {
+      may_share: !isShared(disk.template) && !isShared(from.template),
+      signal: ctx.signal,
+      progress: (done) => ctx.progress({ text: 'copying', done, total, unit: 'bytes', eta_s: null }),
+    });
+  } finally {
+    await deactivateDisks(world, [from, disk]);
+  }
   return null;
 };
 

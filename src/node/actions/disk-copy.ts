@@ -2,9 +2,11 @@
  * Makes this host's image of a disk the same as another host's, for an instance whose guest does not run. Ranges that are
  * the same already are not sent: holes are not, nor what an earlier attempt has brought here.
  */
+
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import { type Mesh, RpcError } from '../mesh/mesh-types.ts';
@@ -153,6 +155,8 @@ export function serveDiskReads(deps: {
       throw new Error(`disk ${uuid} is not being copied from here to member ${from}`);
     const spec = diskSpecs(state, instance).find((one) => one.uuid === uuid);
     if (spec === undefined) throw new Error(`instance ${instance.name} does not name disk ${uuid}`);
+    // The reader does not say when it is done, so the disk stays active until its instance is next stopped here.
+    await activateDisk(deps, { template: disk.dev_type, spec });
     return readRange(storageOf(drivers, disk.dev_type), spec, range);
   });
 }

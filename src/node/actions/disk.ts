@@ -68,7 +68,7 @@ export function copying(
 export const copyDisk: Actions['disk.copy'] = async (world, { disk, from, compress = false }, ctx) => {
   const { spec, template } = specOf(world, disk);
   const total = spec.size * bytes_per_mib;
-  const copied_bytes = await withFencedStorage(world, template, ctx.signal, (storage) =>
+  const copied_bytes = await withFencedStorage(world, template, [spec], ctx.signal, (storage) =>
     copyDiskHere(storage, spec, {
       ...copying(world, ctx, `copying disk ${spec.index}`, total),
       compress,

@@ -3,7 +3,9 @@
  * the step was accepted may have a fresh lease, and not have read yet that the step was ended: so the log's word and the
  * request's leaving are one moment, as for a guest.
  */
-import type { StorageDriver } from '../../drivers/storage/types.ts';
+
+import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
+import { withActiveDisks } from '../guests/disk-activation.ts';
 import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';
 
@@ -26,14 +28,16 @@ export async function fenceProgram(
   throw new Error('its program was not begun');
 }
 
-/** The storage of a template for a step that fills disks: where another host can get these, a fenced program writes them. */
+/** Activates disks for a step that fills them. If another host can take them over, a fenced process writes them. */
 export function withFencedStorage<T>(
   world: ActionWorld,
   template: string,
+  specs: readonly DiskSpec[],
   signal: AbortSignal,
   use: (storage: StorageDriver) => Promise<T>,
 ): Promise<T> {
   const storage = storageOf(world.drivers, template);
-  if (storage.fenced === undefined) return use(storage);
-  return storage.fenced({ signal, admit: (pid) => fenceProgram(world, pid, signal) }, use);
+  const fence = { signal, admit: (pid: number) => fenceProgram(world, pid, signal) };
+  const disks = specs.map((spec) => ({ template, spec }));
+  return withActiveDisks(world, disks, () => storage.fenced?.(fence, use) ?? use(storage));
 }

@@ -2,10 +2,12 @@
  * An instance is installed by a helper guest, which fetches the OS definition from the metadata service, runs it and powers off.
  * That it did both is all that the host can know.
  */
+
 import { fillPrivateOsParams } from '../../config/params.ts';
 import type { HelperRun, Installation } from '../../drivers/os/types.ts';
 import type { NodeVerbs } from '../../ops/node-verbs.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
+import { deactivateInstance } from '../guests/disk-activation.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { bootInstance, needNoGuest, osRunOf, ownDisks } from './instance.ts';
 import { type ActionContext, type ActionWorld, instanceOf } from './types.ts';
@@ -83,5 +85,6 @@ export async function installByHelper(world: ActionWorld, args: Args, ctx: Actio
     unwatch();
     installation.close();
     await end();
+    await deactivateInstance(world, uuid);
   }
 }

@@ -2,6 +2,7 @@
  * An instance that is booted from another image for the length of one step. A helper that outlives its step, since the agent
  * died, is ended by the step's undo, or when the job is over (leftovers.ts).
  */
+import { deactivateInstance } from '../guests/disk-activation.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { installByHelper } from './helper-install.ts';
 import { bootInstance, stateOfInstance } from './instance.ts';
@@ -29,6 +30,7 @@ export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
   const in_time = !(await runs());
   const grace_ms = ctx.signal.aborted ? Math.min(shutdown_ms, canceled_shutdown_ms) : shutdown_ms;
   await hypervisorOf(world.drivers, hypervisor).endHelper?.(name, helper.id, grace_ms);
+  await deactivateInstance(world, instance);
   if (ctx.signal.aborted) throw new Error('the helper was ended');
   return { in_time };
 };

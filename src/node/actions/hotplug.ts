@@ -3,7 +3,9 @@
  * state says that it has. One that does not run here under the epoch of the call has nothing to get or to lose: whoever starts it
  * looks at the log.
  */
+
 import { usesDiskGate } from '../../config/disk-templates.ts';
+import { deactivateDisks, heldDisks } from '../guests/disk-activation.ts';
 import { guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { prepareMirrors } from '../mirror/prepare.ts';
@@ -45,6 +47,8 @@ export const unplugDevices: Actions['instance.unplug'] = async (world, args, { s
   if (instance === null) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   if (args.devices.length > 0) await driver.unplug(instance.name, args.devices, signal);
+  const unplugged = heldDisks(world.state, instance).filter(({ spec }) => args.devices.includes(spec.uuid));
+  await deactivateDisks(world, unplugged);
   if (args.cables !== undefined) await driver.disconnect(instance.name, args.cables);
   return null;
 };

@@ -5,6 +5,10 @@ import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/f
 import { createOs, startInstance, stopInstance } from './instance.ts';
 import type { ActionContext, ActionWorld } from './types.ts';
 
+const activation = {
+  activate: async () => ({ kind: 'file', path: '/disk' }),
+  deactivate: async () => undefined,
+};
 const context: ActionContext = { signal: new AbortController().signal, progress: () => undefined };
 const args = { instance: 'uuid-1', name: 'web', hypervisor: 'fake', timeout_ms: 5_000 };
 
@@ -72,7 +76,7 @@ test('one with mirrored disks that ends just when it is started again is not sta
     list: async () => [{ name: 'web1', uuid: 'instance-web1', epoch: 1, state: 'running' }],
     start: async (_guest: unknown, options: unknown) => void started.push(options),
   };
-  const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }) };
+  const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
     ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
     drivers: {
@@ -91,7 +95,7 @@ test('a system is installed where the guest has powered off, and is ended first;
   const guest = { name: 'web1', uuid: 'instance-web1', state: 'shutdown' };
   const acts: string[] = [];
   const driver = { list: async () => [guest], stop: async () => void acts.push('stop') };
-  const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }) };
+  const storage = { info: async () => ({ exists: true, size: 1 << 20, path: '/disk' }), ...activation };
   const world = {
     ...{ state, node_uuid: 'node-1', boot: 1, log_dir: '/log' },
     drivers: {
@@ -120,7 +124,7 @@ test('a start whose step ended while it looked for its disks starts nothing', as
     ...{ state, node_uuid: 'node-1', boot: 1, mayStart: () => null },
     drivers: {
       hypervisors: new Map([[hypervisor, { start: assert.fail }]]),
-      storage: new Map([['file', { info }]]),
+      storage: new Map([['file', { info, ...activation }]]),
     },
   } as unknown as ActionWorld;
   const call = { instance: 'instance-web1', epoch: 1, hvparams: {}, paused: false };

@@ -12,6 +12,7 @@ import type { OsRun } from '../../drivers/os/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { disksOf, secondariesOf } from '../../ops/hooks/hook-environment.ts';
 import type { NodeVerbs, PlacedDisk } from '../../ops/node-verbs.ts';
+import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from '../guests/disk-activation.ts';
 import { diskSpecs, guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { recordEven } from '../mirror/even.ts';
@@ -22,15 +23,16 @@ import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '
 /** Longest that a script of an OS definition may take. */
 const os_create_timeout_ms = 60 * 60 * 1000;
 
+/** Activates the instance's disks on this host, and resolves to their paths. */
 export async function diskPaths(world: ActionWorld, instance: Instance): Promise<readonly string[]> {
   const paths: string[] = [];
   for (const spec of diskSpecs(world.state, instance)) {
     const storage = storageOf(world.drivers, instance.disk_template);
     const info = await storage.info(spec);
     if (!info.exists) throw new Error(`disk ${spec.index} of ${instance.name} is missing: ${info.path}`);
+    paths.push(await activateDisk(world, { template: instance.disk_template, spec }));
     // It was to grow when this host was away.
     if (info.size < spec.size) await storage.grow(spec);
-    paths.push(info.path);
   }
   return paths;
 }
@@ -116,6 +118,7 @@ export const stopInstance: Actions['instance.stop'] = async (world, args) => {
   world.stopping(args.instance);
   const replicas = await driver.stop(args.name, guest ? args.timeout_ms : 0);
   if (guest) await recordEven(world, guest, replicas);
+  await deactivateInstance(world, args.instance);
   const was_running = guest !== undefined;
   if (args.cleanup !== true) return { was_running };
   // Why not is said by `instance.cleanup`, which whoever asked for it tries next.
@@ -147,6 +150,7 @@ export const cleanupInstance: Actions['instance.cleanup'] = async (world, args) 
   if (guest) world.stopping(args.instance);
   if (guest) await driver.stop(args.name, 0);
   await driver.cleanup(args.name);
+  await deactivateInstance(world, args.instance);
   return null;
 };
 
@@ -195,7 +199,7 @@ async function newDisks(world: ActionWorld, disks: readonly PlacedDisk[]): Promi
   for (const { template, spec } of disks) {
     const { exists, path } = await storageOf(world.drivers, template).info(spec);
     if (!exists) throw new Error(`disk ${spec.index} of ${spec.instance_name} is missing: ${path}`);
-    found.push(writable(spec, path));
+    found.push(writable(spec, await activateDisk(world, { template, spec })));
   }
   return found;
 }
@@ -276,19 +280,23 @@ async function runOs(
 ): Promise<null> {
   const instance = instanceOf(world, args.instance);
   await needNoGuest(world, instance);
-  const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
-  // No other host can be given a local disk: that is not worth a reset.
-  const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);
-  let lines = 0;
-  await act(
-    {
-      ...osRunOf(world, args, disks, script),
-      admit: is_fenced ? (pid) => fenceProgram(world, pid, ctx.signal) : undefined,
-    },
-    (line) => {
-      lines += 1;
-      ctx.progress({ text: line.slice(0, 200), done: lines, total: null, unit: '', eta_s: null });
-    },
-  );
+  try {
+    const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
+    // No other host can be given a local disk: that is not worth a reset.
+    const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);
+    let lines = 0;
+    await act(
+      {
+        ...osRunOf(world, args, disks, script),
+        admit: is_fenced ? (pid) => fenceProgram(world, pid, ctx.signal) : undefined,
+      },
+      (line) => {
+        lines += 1;
+        ctx.progress({ text: line.slice(0, 200), done: lines, total: null, unit: '', eta_s: null });
+      },
+    );
+  } finally {
+    await deactivateDisks(world, args.disks ?? heldDisks(world.state, instance));
+  }
   return null;
 }

@@ -19,6 +19,7 @@ import type { StateView } from '../../config/api.ts';
 import { usesDiskGate } from '../../config/disk-templates.ts';
 import { cluster_key, jobKey, meta_key } from '../../config/keys.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
+import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Journal, Undo } from './journal.ts';
@@ -65,6 +66,7 @@ const disk_spec = z.object({
 });
 const removal = z.object({ template: z.string(), disk: disk_spec });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
+const migrated = z.object({ instance: z.string().optional() });
 const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
 const migration_verbs: ReadonlySet<string> = new Set(['instance.stay', 'instance.unreceive']);
 
@@ -91,6 +93,8 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     }
     if (state.get('cluster', cluster_key)?.generation !== generation) return;
     if (migration_verbs.has(verb)) {
+      const { instance } = migrated.parse(args);
+      if (instance !== undefined && deps.isCurrent()) await deactivateIfElsewhere(deps, instance);
       for (const { template, spec } of several.parse(args).disks)
         if (belongsElsewhere(spec.uuid) || !isKnownDisk(state, spec)) await remove(template, spec);
     } else if (verb === 'disk.remove') {

@@ -10,6 +10,7 @@ import type { HypervisorDriver, MigrationDoor } from '../../drivers/hypervisor/t
 import type { NicSpec } from '../../drivers/network/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
+import { activateDisk, deactivateInstance, heldDisks } from '../guests/disk-activation.ts';
 import { diskSpecs, nicSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { RpcError } from '../mesh/mesh-types.ts';
@@ -54,11 +55,19 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const held = [...instance.disks, ...(instance.retired?.disks ?? []).map(({ uuid }) => uuid)];
   if (with_disks)
     for (const spec of diskSpecs(world.state, { ...instance, disks: held })) await storage.create(spec);
+  // A volume can have another path here than on the source.
+  const paths = new Map<string, string>();
+  for (const disk of heldDisks(world.state, instance))
+    if (guest.disks.some(({ uuid }) => uuid === disk.spec.uuid))
+      paths.set(disk.spec.uuid, await activateDisk(world, disk, 'migration'));
   const node = world.state.get('nodes', world.node_uuid);
   if (!node) throw new Error('this node is not in the configuration');
   const address = node.secondary_ip || node.primary_ip;
   // Where its host writes replicas to is of no use here; where this one does is known once the instance is its own.
-  const disks = guest.disks.map(({ mirror: _there, ...disk }) => disk);
+  const disks = guest.disks.map(({ mirror: _there, ...disk }) => ({
+    ...disk,
+    path: paths.get(disk.uuid) ?? disk.path,
+  }));
   const nics = nicsHere(world, instance, guest.nics);
   const { uid_pool = [] } = clusterOf(world.state);
   const copy = { ...guest, disks, nics, ...(guest.uid_pool && { uid_pool }) };
@@ -85,12 +94,15 @@ export const unreceiveInstance: Actions['instance.unreceive'] = async (
   { instance, name, epoch, disks },
 ) => {
   if (world.state.get('instances', instance)?.owner.node === world.node_uuid) return null;
+  let is_in_use = false;
   for (const driver of world.drivers.hypervisors.values()) {
     const guest = (await driver.list()).find((candidate) => candidate.name === name);
+    is_in_use ||= guest?.uuid === instance && guest.epoch !== epoch;
     if (guest && (guest.uuid !== instance || guest.epoch !== epoch)) continue;
     if (guest) await driver.stop(name, 0);
     await driver.cleanup(name);
   }
+  if (!is_in_use) await deactivateInstance(world, instance);
   for (const { template, spec } of disks) await storageOf(world.drivers, template).remove(spec);
   return null;
 };
@@ -168,6 +180,7 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
     });
     await driver.stop(instance.name, 0);
     await driver.cleanup(instance.name);
+    await deactivateInstance(world, uuid);
     return null;
   }
   for (let waited_ms = 0; ; waited_ms += stay_poll_ms) {

@@ -6,6 +6,7 @@ import { storageDirsOf } from '../../config/storage-dirs.ts';
 import { probe_file_prefix } from '../../drivers/health/types.ts';
 import type { NodeVerifyReport, StorageReport } from '../../ops/node-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
+import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
 import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';
 
@@ -86,8 +87,8 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
       continue;
     }
     try {
-      free_mib[path] = (await measures.disk(path)).free;
-      const files = await measures.filesUnder(path);
+      free_mib[path] = (await spaceOfPool(world, path)).free_mib;
+      const files = (await driverOfPool(world, path)?.list()) ?? [];
       for (const file of files)
         if (!known_paths.has(file) && !basename(file).startsWith(probe_file_prefix)) orphan_files.push(file);
       if (!shared || measures.storage === undefined) continue;

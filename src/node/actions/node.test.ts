@@ -23,7 +23,12 @@ const state = sceneState({
 
 async function host(name: string, files: readonly string[], wall_s = 0, version = '1') {
   const info = async ({ logical_id: [, path] }: DiskSpec) => ({ path, exists: files.includes(String(path)) });
-  const storage = new Map(['file', 'sharedfile'].map((template) => [template, { info }]));
+  const { file_storage_dir, shared_file_storage_dir } = state.get('cluster', 'cluster')!;
+  const pools = async () =>
+    [file_storage_dir, shared_file_storage_dir].map((location) => ({ location, free_mib: 1_000 }));
+  const storage = new Map(
+    ['file', 'sharedfile'].map((template) => [template, { info, pools, list: async () => files }]),
+  );
   const room = () => ({ free: 1_000 });
   const report = await verifyReport({
     ...{ state, version, node_uuid: `u-${name}`, hash: () => ({ index: 1, hash: '' }) },
@@ -33,7 +38,7 @@ async function host(name: string, files: readonly string[], wall_s = 0, version 
       hypervisors: new Map(),
       network: new Map([['bridged', { check: async () => undefined }]]),
     },
-    measures: { memory: room, disk: room, filesUnder: () => files },
+    measures: { memory: room },
   } as unknown as ActionWorld);
   return { uuid: `u-${name}`, name, report, problem: '' };
 }

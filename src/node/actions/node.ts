@@ -8,6 +8,7 @@ import { known_levels } from '../../config/levels.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
+import { spaceOfPool } from '../guests/pools.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
 import { lookAtDirectories } from './node-storage.ts';
@@ -145,9 +146,9 @@ export const verifyNode: Actions['node.verify'] = async (world) => {
   };
 };
 
-export const storageOfNode: Actions['node.storage'] = async ({ measures }, { directory }) => {
-  const [{ total, free }, used] = await Promise.all([measures.disk(directory), measures.usedBy(directory)]);
-  return { size: total, used, free };
+export const storageOfNode: Actions['node.storage'] = async (world, { directory }) => {
+  const [space, used] = await Promise.all([spaceOfPool(world, directory), world.measures.usedBy(directory)]);
+  return { size: space.total_mib, used, free: space.free_mib };
 };
 
 export const delay: Actions['test.delay'] = (world, args, ctx) =>

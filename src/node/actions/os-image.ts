@@ -14,7 +14,7 @@ export const writeOsImage: Actions['os.image'] = async (world, { instance: uuid,
   if (spec === undefined) throw new Error(`${instance.name} has no disk: expected one for its image`);
   await needNoGuest(world, instance);
   const pieces = world.drivers.os.readImage(image, spec.size * bytes_per_mib, ctx.signal);
-  await withFencedStorage(world, template, ctx.signal, async (storage) => {
+  await withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {
     for await (const { offset, bytes, size_bytes } of pieces) {
       // Only now: an image that is refused leaves the second copies in sync.
       if (offset === 0 && disk === undefined) await ownDisks(world, instance);

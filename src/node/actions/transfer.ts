@@ -17,6 +17,7 @@ import {
 } from '../../drivers/transfer/domain-secret.ts';
 import type { TransferDisk, TransferOptions } from '../../drivers/transfer/types.ts';
 import type { ExportTarget } from '../../ops/node-verbs.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';
 import { withFencedStorage } from './fence-program.ts';
@@ -84,6 +85,8 @@ export const sendExport: Actions['transfer.send'] = async (world, { instance, co
   // It may have failed while its guest was stopped for this.
   const unfit = unfitSource(world.state, instanceOf(world, instance));
   if (unfit !== null) throw new Error(unfit);
+  const template = instanceOf(world, instance).disk_template;
+  for (const { disk } of disks) await activateDisk(world, { template, spec: disk });
   const sent = disks.map((disk, at) => ({ ...disk, to: targets[at]! }));
   await transfer.send(key_name, peer_cert, sent, optionsOf(ctx, 'sending disks', disks, compress));
   await transfer.removeKey(key_name);
@@ -118,7 +121,8 @@ export const receiveImport: Actions['transfer.receive'] = async (world, { instan
   const disks = disksOf(world, instance);
   const options = optionsOf(ctx, 'receiving disks', disks, compress);
   const { disk_template } = instanceOf(world, instance);
-  const sizes_mib = await withFencedStorage(world, disk_template, ctx.signal, (storage) => {
+  const specs = disks.map(({ disk }) => disk);
+  const sizes_mib = await withFencedStorage(world, disk_template, specs, ctx.signal, (storage) => {
     const fenced = disks.map(({ disk }) => ({ storage, disk }));
     return world.drivers.transfer.receive(instance, fenced, options);
   });

@@ -6,7 +6,7 @@ import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { OsDefinition, OsDriver } from '../../drivers/os/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import type { Env } from '../host/env.ts';
-import type { Measures } from '../host/host.ts';
+import type { Measures, Space } from '../host/host.ts';
 import { lastKnown } from '../lease/last-known.ts';
 import type { EndedGuests } from './ended-guests.ts';
 
@@ -15,7 +15,7 @@ const os_max_age_ms = 30_000;
 const backups_max_age_ms = 2_000;
 
 export interface Facts {
-  collect(storage_dir: string): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
+  collect(): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
 }
 
 /** Of the valid ones: `debian`, or `debian+small` for each of its variants. */
@@ -35,20 +35,19 @@ export function createFacts(
   backup: Pick<BackupDriver, 'list'>,
   ailing: () => string,
   lookForEnded: EndedGuests['look'],
+  diskSpace: () => Promise<Space>,
 ): Facts {
   const { now_ms } = env;
   const patience_ms = measures.storage_patience_ms;
   const listBackups = lastKnown(env, patience_ms, 'the list of backups', [], () => backup.list());
   const listOs = lastKnown(env, patience_ms, 'the OS definitions', [], () => os.list());
-  const spaceIn = lastKnown(env, patience_ms, 'the free disk space', { total: 0, free: 0 }, (dir: string) =>
-    measures.disk(dir),
-  );
+  const lastDiskSpace = lastKnown(env, patience_ms, 'the free disk space', { total: 0, free: 0 }, diskSpace);
   let names: readonly string[] = [];
   let backups: readonly string[] = [];
   let backups_at_ms = Number.NEGATIVE_INFINITY;
   let names_at_ms = Number.NEGATIVE_INFINITY;
   return {
-    async collect(storage_dir) {
+    async collect() {
       if (now_ms() - backups_at_ms > backups_max_age_ms) {
         backups_at_ms = now_ms();
         backups = await listBackups();
@@ -61,7 +60,7 @@ export function createFacts(
       const guests = [];
       for (const driver of hypervisors.values()) guests.push(...(await driver.list()));
       const memory = measures.memory();
-      const disk = await spaceIn(storage_dir);
+      const disk = await lastDiskSpace();
       const wrong = ailing();
       const accelerator = hypervisors.get('kvm')?.accelerator?.();
       // After the guests were listed: what is missing there has told of its end by now.

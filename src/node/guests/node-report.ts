@@ -9,13 +9,14 @@ import type { LeaseRenewal } from '../ha/ha-types.ts';
 import { createHealthWatch } from '../ha/health-watch.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
-import type { Measures } from '../host/host.ts';
+import type { Measures, Space } from '../host/host.ts';
 import { haParams } from '../lease/start.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';
 import { createStallWatch } from '../mirror/stalls.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
+import { spaceOfPool } from './pools.ts';
 import { createStorageWatch } from './storage-watch.ts';
 
 export interface NodeReportDeps {
@@ -55,6 +56,17 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     onChange: (text) => events.note(state.index, env.wall_s(), 'storage', name(), text),
   });
   const markStalled = createStallWatch(env.now_ms);
+  let pool_problem: string | undefined;
+  async function diskSpace(): Promise<Space> {
+    const directory = state.get('cluster', 'cluster')?.file_storage_dir;
+    // A node that has just joined does not know its pools yet.
+    if (directory === undefined) return await measures.disk(options.data_dir);
+    const { total_mib, free_mib, problem } = await spaceOfPool({ state, drivers }, directory);
+    if (problem !== undefined && pool_problem === undefined)
+      env.log('warn', 'cannot read the free space of a storage directory', { directory, error: problem });
+    pool_problem = problem;
+    return { total: total_mib, free: free_mib };
+  }
   const facts = createFacts(
     env,
     measures,
@@ -63,19 +75,19 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     drivers.backup,
     health.ailing,
     ended_guests.look,
+    diskSpace,
   );
 
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
 
   return {
     async collect() {
-      const dir = state.get('cluster', 'cluster')?.file_storage_dir ?? options.data_dir;
       const progress = markStalled(deps.mirrorProgress());
       const storage_problems = storage.problems();
       const { reboot_program } = options;
       const can_reboot = await measures.isProgram(reboot_program);
       const found = {
-        ...(await facts.collect(dir)),
+        ...(await facts.collect()),
         levels: env.levels ?? known_levels,
         ...(!can_reboot && { no_reboot_program: reboot_program }),
         ...(storage_problems.length > 0 && { storage_problems }),

@@ -45,10 +45,8 @@ export interface Measures {
   readonly storage?: StorageProbe;
   /** How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations. */
   readonly storage_patience_ms?: number;
-  /** Nothing is free in a directory that does not exist. */
+  /** For directories that are not storage pools. Nothing is free in one that does not exist. */
   disk(directory: string): Promise<Space>;
-  /** Paths of the files in `directory` and below; none when it does not exist. */
-  filesUnder(directory: string): Promise<readonly string[]>;
   /** What its files take, in MiB, holes not counted. */
   usedBy(directory: string): Promise<number>;
   /** null: it has no address. `probe`: also whether that is in use. */

@@ -116,10 +116,9 @@ export function createRealMeasures(
         return { total: 0, free: 0 };
       }
     },
-    filesUnder: (directory) => filesIn(directory).filesUnder(directory),
     async usedBy(directory) {
       let blocks = 0;
-      for (const path of await this.filesUnder(directory)) {
+      for (const path of await filesIn(directory).filesUnder(directory)) {
         // Removed meanwhile: it takes nothing.
         const stat = await filesIn(directory)
           .lstat(path)

@@ -145,7 +145,7 @@ function createRig(): Rig {
       const guard = createGuard({
         env: rig.env,
         state,
-        drivers: { hypervisors: new Map([['fake', driver as HypervisorDriver]]) },
+        drivers: { hypervisors: new Map([['fake', driver as HypervisorDriver]]), storage: new Map() },
         node_uuid: 'n1',
         boot: 1,
         stage: () => rig.stage,

@@ -5,7 +5,7 @@ import { createGuestFencer, type FencerDeps } from './guest-fencer.ts';
 import { createGuestSweep } from './guest-sweep.ts';
 
 export interface GuardDeps extends FencerDeps {
-  readonly drivers: Pick<Drivers, 'hypervisors'>;
+  readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
   stage(): LeaseStage;
   /** Until guests are next to be paused or killed if no grant comes; null: no such stage is ahead. */
   nextHarm_ms(): number | null;

@@ -1,7 +1,10 @@
 /** Pauses, resumes and kills the guests of this host, each call with a time limit. The guard (guard.ts) decides when. */
+
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
 import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
+import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
+import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import { writesAllCopies } from '../mirror/disks.ts';
@@ -12,6 +15,7 @@ import { type Found, type GuestSweep, list_timeout_ms } from './guest-sweep.ts';
 export interface FencerDeps {
   readonly env: Env;
   readonly state: StateView;
+  readonly drivers: Pick<Drivers, 'storage'>;
   readonly node_uuid: string;
   readonly boot: number;
   /** Until the lease ends. */
@@ -73,6 +77,8 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     await limited(driver.stop(guest.name, 0), driver_timeout_ms, 'ending it');
     paused.delete(guest.name);
     await limited(driver.cleanup(guest.name), driver_timeout_ms, 'cleaning up after it');
+    // Storage that hangs must not hold up fencing.
+    void deactivateIfElsewhere(deps, guest.uuid);
     deps.changed();
   }
 

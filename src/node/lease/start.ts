@@ -27,7 +27,7 @@ export interface NodeLeaseDeps
   > {
   readonly state: StateView;
   readonly keeper: KeeperClient;
-  readonly drivers: Pick<Drivers, 'hypervisors'>;
+  readonly drivers: Pick<Drivers, 'hypervisors' | 'storage'>;
   propose(command: Command): Promise<void>;
 }
 

@@ -3,8 +3,10 @@
  * does: whose the instance is, and under which epoch the disk is. Whatever that is, no guest of the instance may have run
  * on this host and be there still: one of an earlier owner has the copy open.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { contestedCopy } from '../../config/ha/good-replica.ts';
+import { activateDisk } from '../guests/disk-activation.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
@@ -70,9 +72,10 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
     const storage = storageOf(drivers, mirrored.disk.dev_type);
     const { exists, path, size } = await storage.info(spec);
     if (!exists) throw new Error(`the copy of disk ${spec.index} of ${instance.name} is missing: ${path}`);
+    const active = await activateDisk({ drivers }, { template: mirrored.disk.dev_type, spec });
     if (size < spec.size) await storage.grow(spec);
     const copy = { failed: ask.failed === true, behind: !mirrored.mirror.in_sync.includes(node_uuid) };
-    await drivers.mirror.follow(mirrorSpec(state, mirrored, path), ask.fingerprint, copy);
+    await drivers.mirror.follow(mirrorSpec(state, mirrored, active), ask.fingerprint, copy);
     const node = state.get('nodes', node_uuid);
     return { ...(await drivers.mirror.identity()), host: node?.secondary_ip || node?.primary_ip || '' };
   });

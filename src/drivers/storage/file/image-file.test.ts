@@ -42,6 +42,7 @@ async function setUp(t: TestContext): Promise<Rig> {
   };
 }
 
+const fileAt = (path: string) => ({ kind: 'file', path }) as const;
 const at = (rig: Rig, path: string): DiskSpec => ({ ...rig.disk, logical_id: ['loop', path] });
 const code =
   (expected: DriverError['code'], message: RegExp) =>
@@ -91,7 +92,7 @@ test('grows, keeps what is there, and never shrinks', async (t) => {
   assert.ok(bytes.subarray(8 << 20).every((byte) => byte === 0));
 });
 
-test('a copy has the same bytes, is as large as it is to be, and takes no room for zeros', async (t) => {
+test('a copy has the same bytes, is as large as it is to be, and takes not enough space for zeros', async (t) => {
   const { base, driver, disk } = await setUp(t);
   const source = join(base, 'source');
   const bytes = randomBytes(5 << 20);
@@ -100,7 +101,7 @@ test('a copy has the same bytes, is as large as it is to be, and takes no room f
   const options = { signal: new AbortController().signal, progress: (done: number) => void told.push(done) };
   for (const may_share of [false, true]) {
     const own = { ...disk, size: 32 };
-    await driver.copy(own, source, { ...options, may_share });
+    await driver.copy(own, fileAt(source), { ...options, may_share });
     const path = String(disk.logical_id[1]);
     const copy = await readFile(path);
     assert.equal(copy.length, 32 << 20);
@@ -109,7 +110,7 @@ test('a copy has the same bytes, is as large as it is to be, and takes no room f
     const { blocks, nlink } = await stat(path);
     assert.ok(blocks * 512 < 16 << 20, 'it is sparse');
     assert.equal(nlink, may_share ? 2 : 1);
-    await driver.copy(own, '/nowhere', { ...options, may_share }); // There already: it is complete.
+    await driver.copy(own, fileAt('/nowhere'), { ...options, may_share }); // There already: it is complete.
     await driver.remove(own);
   }
   assert.deepEqual(told, [4 << 20, 6 << 20]);
@@ -122,10 +123,10 @@ test('a copy that is interrupted leaves nothing', async (t) => {
   await writeFile(source, randomBytes(8 << 20));
   const cancel = new AbortController();
   const progress = () => cancel.abort('canceled');
-  const copying = driver.copy(disk, source, { may_share: false, signal: cancel.signal, progress });
+  const copying = driver.copy(disk, fileAt(source), { may_share: false, signal: cancel.signal, progress });
   await assert.rejects(copying, code('failed', /cannot create .*: canceled/));
   await assert.rejects(
-    driver.copy(disk, join(base, 'none'), {
+    driver.copy(disk, fileAt(join(base, 'none')), {
       may_share: true,
       signal: new AbortController().signal,
       progress,
@@ -264,7 +265,7 @@ await inNamespaces(import.meta.url, ['mount'], () => {
     const driver = createImageFileDriver('file', { allowedDirs: () => [base] });
     const logical_id = idIn(base, { uuid, index: 0 });
     const disk: DiskSpec = { uuid, instance_name: 'web1', index: 0, size: 8, mode: 'rw', logical_id };
-    await assert.rejects(driver.create(disk), code('no-space', /no room for/));
+    await assert.rejects(driver.create(disk), code('no-space', /not enough space for/));
     assert.deepEqual(await readdir(base), []);
     await assert.rejects(driver.create({ ...disk, size: 65 }), code('no-space', /only 64 MiB are free/));
   });

@@ -3,9 +3,9 @@
  * steps"). Each piece is synced before the next, so that no more than one is in the page cache when it is killed.
  */
 import { PassThrough } from 'node:stream';
-import { runCommand } from '../../process/run-command.ts';
-import { DriverError } from '../../types.ts';
-import type { WriteFence } from '../types.ts';
+import { runCommand } from '../process/run-command.ts';
+import { DriverError } from '../types.ts';
+import type { WriteFence } from './types.ts';
 
 /** Says a line whenever it is ready; reads one, and the bytes that it announces. */
 const script =
@@ -17,7 +17,7 @@ const timeout_ms = 7 * 86_400_000;
 type Write = (path: string, offset: number, bytes: Uint8Array) => Promise<void>;
 
 /** Calls `use` once the process is admitted, and ends that after it. What waits is what `use` has not awaited. */
-export async function withImageWriter<T>(fence: WriteFence, use: (write: Write) => Promise<T>): Promise<T> {
+export async function withFencedWriter<T>(fence: WriteFence, use: (write: Write) => Promise<T>): Promise<T> {
   const input = new PassThrough();
   const waiting: { resolve(): void; reject(error: Error): void }[] = [];
   const nextLine = () => new Promise<void>((resolve, reject) => void waiting.push({ resolve, reject }));

@@ -1,0 +1,32 @@
+import { hasDisks, templatesWhere } from '../../../src/config/disk-templates.ts';
+import type { Cluster } from '../../../src/config/model.ts';
+import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
+import type { Knobs } from '../../kit/knobs.ts';
+import type { SimProcess } from './sim-process.ts';
+import { createSimStorage } from './storage.ts';
+
+// The contract is not about time, so everything is answered at once.
+const proc = {
+  answer: async <T>(_delay_ms: number, act: () => T): Promise<T> => act(),
+  sleep: async () => undefined,
+} as unknown as SimProcess;
+const knobs = { range: (least: number) => least } as unknown as Knobs;
+const cluster = { file_storage_dir: '/srv', shared_file_storage_dir: '/shared' } as Cluster;
+
+for (const template of templatesWhere(hasDisks)) {
+  storageContract(
+    template,
+    async () => {
+      const drivers = createSimStorage(
+        { cluster: () => cluster },
+        proc,
+        knobs,
+        new Map(),
+        new Map(),
+        () => undefined,
+      );
+      return { cluster, driver: drivers.get(template)! };
+    },
+    { has_data: false },
+  );
+}

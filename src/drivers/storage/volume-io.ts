@@ -1,0 +1,64 @@
+/** Reads, writes and hashes volumes that can be opened by a path, whether they are files or block devices. */
+
+import { createHash } from 'node:crypto';
+import { constants } from 'node:fs';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
+import { DriverError } from '../types.ts';
+import { withFencedWriter } from './fenced-writer.ts';
+import type { OpenFile } from './storage-files.ts';
+import type { DiskSpec, StorageDriver, VolumeIo } from './types.ts';
+
+/** Opens the volume with the flags of `open(2)` for as long as `use` runs. */
+export type WithVolume = <T>(
+  disk: DiskSpec,
+  flags: number,
+  use: (file: OpenFile, path: string) => Promise<T>,
+) => Promise<T>;
+
+export function createVolumeIo(withVolume: WithVolume): VolumeIo {
+  const read: VolumeIo['read'] = (disk, offset, length) =>
+    withVolume(disk, constants.O_RDONLY, async (file, path) => {
+      const bytes = await file.read(length, offset);
+      if (bytes.length !== length)
+        throw new DriverError(
+          'failed',
+          `short read from "${path}": got ${bytes.length} bytes at offset ${offset}, expected ${length}`,
+        );
+      return new Uint8Array(bytes.buffer, bytes.byteOffset, length);
+    });
+
+  return {
+    read,
+    write: (disk, offset, bytes) => withVolume(disk, constants.O_WRONLY, (file) => file.write(bytes, offset)),
+    sync: (disk) => withVolume(disk, constants.O_WRONLY, (file) => file.sync()),
+    async hash(disk, offset, length, block_bytes) {
+      const bytes = await read(disk, offset, length);
+      const hashes: string[] = [];
+      for (let at = 0; at < length; at += block_bytes) {
+        const block = bytes.subarray(at, at + block_bytes);
+        hashes.push(createHash('sha256').update(block).digest('base64'));
+      }
+      return hashes;
+    },
+    packing: {
+      pack: (bytes) => promisify(gzip)(bytes, { level: 1 }),
+      unpack: (packed, most_bytes) => promisify(gunzip)(packed, { maxOutputLength: most_bytes }),
+    },
+  };
+}
+
+/** Adds {@link StorageDriver.fenced}, which every driver needs whose disks another host can take over. */
+export function withFencedWrites(driver: StorageDriver, withVolume: WithVolume): StorageDriver {
+  return {
+    ...driver,
+    fenced: (fence, use) =>
+      withFencedWriter(fence, (write) =>
+        use({
+          ...driver,
+          write: (disk, offset, bytes) =>
+            withVolume(disk, constants.O_RDONLY, (_file, path) => write(path, offset, bytes)),
+        }),
+      ),
+  };
+}
