@@ -17,7 +17,9 @@ const guest = 'guest';
 const memory_mib = 256;
 const limit_ms = 120_000;
 const look_ms = 10;
-const stood = /(\d+) MiB sent .*stood still for (\d+) ms of them, and (\d+) ms more until it went on/;
+const stood = /Migrated (\d+) MiB .*downtime ([\d.]+ m?s), plus ([\d.]+ m?s) to resume/;
+
+const millisecondsOf = (text: string): number => Number.parseFloat(text) * (text.endsWith('ms') ? 1 : 1000);
 
 const isRedundant = async (lab: Lab, via: string): Promise<boolean> =>
   (await rowOf(lab, via, 'instance', guest)).mirror === 'in sync';
@@ -68,13 +70,13 @@ async function migrate(context: BenchContext, lab: Lab): Promise<void> {
       const job = await submitAndWait(lab, via, op).finally(() => ended.abort());
       if (job.status !== 'success') throw new Error(JSON.stringify(job.ops[0]?.result));
       const said = job.ops[0]!.log.map(([, , , text]) => String(text)).join('\n');
-      const [, sent_mib, memory_ms, still_ms] = stood.exec(said) ?? [];
-      if (still_ms === undefined) throw new Error(`for how long it stood still is not in ${said}`);
+      const [, sent_mib, downtime, resume] = stood.exec(said) ?? [];
+      if (downtime === undefined || resume === undefined) throw new Error(`no downtime in ${said}`);
       if (Number(sent_mib) < busy_mib) throw new Error(`${sent_mib} MiB were sent: the guest is not busy`);
       await writes();
       total.add(longest_ms);
-      memory.add(Number(memory_ms));
-      still.add(Number(still_ms));
+      memory.add(millisecondsOf(downtime));
+      still.add(millisecondsOf(resume));
       alone.add(await watched);
       context.say(
         `migrated ${round}: silent for ${longest_ms.toFixed(0)} ms, not redundant for ${(await watched).toFixed(0)} ms; ${said.split('\n').at(-1)}`,

@@ -300,7 +300,8 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
     return error.exit;
   }
   if (error instanceof ApiCallError) {
-    report(terminal, error.message, error.next === '' ? adviceOfCode(error.code) : error.next);
+    const message = takesOpcodes(commandOf(program, typed)) ? error.message : withoutOpcode(error.message);
+    report(terminal, message, error.next === '' ? adviceOfCode(error.code) : error.next);
     return exitOfCode(error.code);
   }
   if (error instanceof CommanderError) {
@@ -313,4 +314,11 @@ function exitOf(error: unknown, terminal: Terminal, program: Command, typed: rea
     return exit_status.usage;
   }
   throw error;
+}
+
+const takesOpcodes = (command: Command): boolean => command.name().startsWith('submit');
+
+/** The agent names the opcode and its parameter, as API clients need. The user of a command has typed neither. */
+function withoutOpcode(message: string): string {
+  return message.replace(/^OP_\w+: (invalid \w+)?/, (_, invalid = '') => invalid.replaceAll('_', ' '));
 }

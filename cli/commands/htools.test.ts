@@ -176,5 +176,5 @@ test('-X: SIGTERM ends the process at once, whatever it waits for', {
   });
   const status = await new Promise((resolve) => child.on('close', (code, signal) => resolve(code ?? signal)));
   assert.equal(status, 2);
-  assert.match(out, /Got job IDs 7\nDouble cancel request, exiting now\.\.\.\nJobs that go on: 7\n$/);
+  assert.match(out, /Got job IDs 7\nDouble cancel request, exiting now\.\.\.\nJobs still running: 7\n$/);
 });

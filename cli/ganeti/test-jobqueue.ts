@@ -49,7 +49,7 @@ const checks: Readonly<Record<string, (queue: Queue) => Promise<string | null>>>
     const wrong = { OP_ID: 'OP_TEST_JQUEUE', fail: 'perhaps' };
     return submit([{ ops: [says([])] }, { ops: [wrong] }]).then(
       (ids) => `jobs ${ids.join(', ')} were accepted`,
-      (error: Error) => (/fail is "perhaps"/.test(error.message) ? null : error.message),
+      (error: Error) => (/invalid fail "perhaps"/.test(error.message) ? null : error.message),
     );
   },
 };

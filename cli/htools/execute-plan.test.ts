@@ -181,7 +181,7 @@ describe('hbal -L -X', () => {
     assert.deepEqual(refused.submitted, []);
     assert.match(
       refused.err,
-      /^Error: hbal: nothing was submitted.*\n {2}i\d: it is down, and a new copy is made only while it runs/,
+      /^Error: hbal: nothing was submitted.*\n {2}i\d: it is stopped, and a new replica only syncs while it runs/,
     );
   });
 
@@ -229,7 +229,7 @@ describe('hbal -L -X', () => {
       const seen = await run({ cluster: lopsided, end }, '-X');
       assert.equal(seen.status, 2);
       assert.deepEqual(moved(seen), both_sets.slice(0, 1));
-      assert.match(seen.out, /Double cancel request, exiting now\.\.\.\nJobs that go on: 101,102\n$/);
+      assert.match(seen.out, /Double cancel request, exiting now\.\.\.\nJobs still running: 101,102\n$/);
       assert.equal(seen.open, 0);
     });
   }
@@ -240,7 +240,7 @@ describe('hbal -L -X', () => {
     };
     const seen = await run({ cluster: lopsided, end }, '-X');
     assert.equal(seen.status, 1);
-    assert.equal(seen.err, 'Error: hbal: lost sight of job 101, while these jobs were under way: 101,102\n');
+    assert.equal(seen.err, 'Error: hbal: lost sight of job 101, while these jobs were running: 101,102\n');
   });
 
   it('without -L: Ganeti’s refusal, after the plan', async () => {

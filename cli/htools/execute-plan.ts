@@ -54,14 +54,14 @@ export async function executePlan(
   );
   if (problems.size > 0) {
     throw new Failure(
-      `hbal: nothing was submitted, since of some moves no job can be made:\n${[...problems].join('')}`,
+      `hbal: nothing was submitted, because some moves cannot be run as jobs:\n${[...problems].join('')}`,
     );
   }
   const run: Run = { options, world, sets, stop: false, running: [] };
   const at_once = Promise.withResolvers<number>();
   const endNow = (): void => {
     world.out('Double cancel request, exiting now...\n');
-    if (run.running.length > 0) world.out(`Jobs that go on: ${run.running.join(',')}\n`);
+    if (run.running.length > 0) world.out(`Jobs still running: ${run.running.join(',')}\n`);
     at_once.resolve(2);
   };
   const undo = [
@@ -78,8 +78,7 @@ export async function executePlan(
     return await Promise.race([runSets(run, agent), at_once.promise]);
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
-    const jobs =
-      run.running.length === 0 ? '' : `, while these jobs were under way: ${run.running.join(',')}`;
+    const jobs = run.running.length === 0 ? '' : `, while these jobs were running: ${run.running.join(',')}`;
     throw new Failure(`hbal: ${error.message}${jobs}`);
   } finally {
     for (const takeBack of undo) takeBack();
@@ -111,7 +110,7 @@ function planned(step: Step, { instances, nodes }: PlacementCluster): Planned {
   ];
   const { kind, target, old_secondary, primary } = step;
   if (kind !== FAILOVER && kind !== FAILOVER_TO_ANY && !isRunning(status)) {
-    const problem = `it is down, and a new copy is made only while it runs: start it, or --exclude-instances=${name}`;
+    const problem = `it is stopped, and a new replica only syncs while it runs; start it, or use --exclude-instances=${name}`;
     return { instance: name, ops: null, problem };
   }
   const ops = ((): readonly OpInput[] => {

@@ -35,6 +35,6 @@ it('refuses a time that is none, and an evacuation', async () => {
     assert.equal(status, 1);
   }
   const { err, status } = await run('--search=1', '-E');
-  assert.match(err, /--search and --evac-mode: .*expected one of them/);
+  assert.match(err, /--search cannot be combined with --evac-mode/);
   assert.equal(status, 1);
 });

@@ -84,9 +84,7 @@ interface Group {
 
 async function run(options: CommonOptions, world: World): Promise<number> {
   if (options.search_s !== null && options.evacuate) {
-    throw new Failure(
-      '--search and --evac-mode: an evacuation has nothing to search for, expected one of them',
-    );
+    throw new Failure('--search cannot be combined with --evac-mode');
   }
   const loaded = await loadCluster(options, world);
   const { cluster } = loaded;

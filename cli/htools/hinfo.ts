@@ -1,10 +1,12 @@
 /** hinfo: what a cluster is like. */
+
 import { instancesOn, nodesOfGroup } from '../../src/placement/balance/balance.ts';
 import { fixed } from '../../src/placement/formats/decimal.ts';
 import type { PlacementCluster } from '../../src/placement/model/cluster.ts';
 import { clusterScore } from '../../src/placement/model/score.ts';
 import type { Table } from '../../src/placement/model/table.ts';
 import { instancesTouching, nodesFailingN1 } from '../../src/placement/redundancy/node-health.ts';
+import { counted } from '../../src/text/quantities.ts';
 import { aliasesOf, loadCluster, openTable, rulesOf } from './load.ts';
 import * as option from './options.ts';
 import { type CommonOptions, common_defaults, optionsOf } from './options.ts';
@@ -64,10 +66,6 @@ async function run(options: CommonOptions, world: World): Promise<number> {
   world.out(`Cluster coefficients:\n${metricTable(table, all_nodes)}`);
   world.out(`Cluster score: ${fixed(clusterScore(table, all_nodes), 8)}\n`);
   return 0;
-}
-
-function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? '' : 's'}`;
 }
 
 function describeSplit(options: CommonOptions, world: World, cluster: PlacementCluster): void {

@@ -70,7 +70,7 @@ describe('hroller', () => {
     ['', nobody, /^Error: No master node found \(maybe not supported by backend\)\.\n$/],
     ['', masters, /^Error: Found more than one master node: \["a","b"\]\n$/],
     ['', alone, /^Error: Not enough capacity to move non-redundant instances\n$/],
-    ['', apart, /^Error: .*line 5: instance i has the tag skein:node:must:z: expected the name of a node/],
+    ['', apart, /^Error: .*line 5: instance i has the tag skein:node:must:z: expected a node name/],
     ['-G z', usual, /^Error: Cannot find target group\.\n$/],
     ['--node-tags=z', usual, /^Error: Cannot create node graph\n$/],
     ['-O z', usual, /^Error: wrong node name\(s\) set as offline: z\n/],
@@ -98,7 +98,7 @@ describe('hroller', () => {
     assert.equal(
       said.err,
       "The cluster state before hroller run has been written to file 'file.original'\n" +
-        'Warning: node a has the tag skein:colour:red, which no rule of this version is called\n',
+        'Warning: node a has the tag skein:colour:red, which is not a placement rule in this release\n',
     );
     assert.equal(written.get('file.original'), formatTextCluster(smallCluster(shape)));
   });

@@ -123,7 +123,7 @@ describe('loadCluster', () => {
     [
       "a file of daemons' reports that is none",
       { text_file: 'cluster', mond: true, mond_file: 'used' },
-      /^can't parse MonD data: file: no JSON/,
+      /^can't parse MonD data: file: invalid JSON/,
     ],
     [
       'measurements that are none',
@@ -137,8 +137,8 @@ describe('loadCluster', () => {
     it(`refuses ${what}`, async () => assert.match(await refusal(changes), message));
   }
 
-  it('refuses answers that are no JSON, or not what they should be', async () => {
-    assert.match(await refusal({ rapi: 'h' }, { answer: () => '<html>' }), /2\/info: no JSON/);
+  it('refuses answers that are invalid JSON, or not what they should be', async () => {
+    assert.match(await refusal({ rapi: 'h' }, { answer: () => '<html>' }), /2\/info: invalid JSON/);
     assert.match(await refusal({ rapi: 'h' }, { answer: () => '[]' }), /Unable to read JSObject/);
   });
 
@@ -152,16 +152,16 @@ describe('loadCluster', () => {
     const both = 'skein:affinity:must:x,skein:anti-affinity:must:x';
     assert.match(
       await tagged({ [web]: web.replace('ext|', `ext|${both}`), [db]: db.replace('ext|', `ext|${both}`) }),
-      /aborting: lines 6 and 7: instances .* must be together .* and must be apart .*: expected one of them/,
+      /aborting: lines 6 and 7: instances .* must be together .* and must be apart .*; remove one of the rules/,
     );
     assert.match(
       await tagged({ [db]: db.replace('ext|', 'ext|skein:node:must:c') }),
-      /aborting: line 7: instance db\.example\.com has the tag skein:node:must:c: expected the name of a node/,
+      /aborting: line 7: instance db\.example\.com has the tag skein:node:must:c: expected a node name/,
     );
     const circle = 'skein:domain:rack:a:in:room:b\nskein:domain:room:b:in:rack:a\n';
     assert.match(
       await refusal({ text_file: 'x' }, { read: () => `${file.trimEnd()}\n\n${circle}` }),
-      /aborting: lines 9 and 10: the cluster's tags .* put rack a inside itself: expected no circle/,
+      /aborting: lines 9 and 10: the cluster tags .* form a cycle: they put rack a inside itself/,
     );
   });
 

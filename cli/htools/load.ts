@@ -158,7 +158,7 @@ function readJson(text: string, where: string): unknown {
     return parseJson(text);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    throw new InputError(where, `no JSON: ${reason}`, 'the answer of a remote API');
+    throw new InputError(where, `invalid JSON: ${reason}`, 'a remote API response');
   }
 }
 

@@ -316,7 +316,7 @@ export const execute: CommonOption = {
   ...flag(
     'X',
     'exec',
-    'execute the suggested moves by jobs of this cluster (only available when using -L for data gathering)',
+    'execute the suggested moves as jobs on this cluster (only available when using -L for data gathering)',
     (options) => {
       options.execute = true;
     },
@@ -371,7 +371,7 @@ export const search: CommonOption = valued(
   '',
   'search',
   'SECONDS',
-  'search for so long for a better solution than the usual one, which takes the best single move again and again; ends with whichever is better',
+  'spend this many seconds searching for a better solution than the default greedy one, and use whichever is better',
   'float',
   (options, value) => {
     const seconds = numberOf('search', value);

@@ -22,7 +22,7 @@ export const real_world: World = {
     try {
       writeFileSync(path, text);
     } catch (error) {
-      throw new Failure(`${path} cannot be written: ${(error as Error).message}`);
+      throw new Failure(`cannot write ${path}: ${(error as Error).message}`);
     }
   },
   get,

@@ -1,4 +1,5 @@
 /** `skein lab`: its commands. */
+
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -6,6 +7,7 @@ import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
 import type { Command } from 'commander';
 import { parseWhole } from '../options/key-values.ts';
+import { addExamples, type Example } from '../runtime/examples.ts';
 import { CliError, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -37,7 +39,7 @@ function dirOf(session: Session, options: DirOptions): string {
 function oneOf<T extends string>(text: string, option: string, allowed: readonly T[]): T {
   const found = allowed.find((word) => word === text);
   if (found !== undefined) return found;
-  throw usageError(`${option} "${text}" is not known`, `one of ${allowed.join(', ')}`);
+  throw usageError(`${option}: invalid value "${text}"`, `one of ${allowed.join(', ')}`);
 }
 
 async function up(session: Session, options: UpOptions): Promise<void> {
@@ -56,7 +58,9 @@ async function up(session: Session, options: UpOptions): Promise<void> {
     session.printJson(await labStatus(lab));
     return;
   }
-  const why = lab.record.namespaces ? '' : ' (no root: loopback addresses, no master IP, no cut)';
+  const why = lab.record.namespaces
+    ? ''
+    : ' (without namespaces: loopback addresses, no master IP, no network faults)';
   session.print(already ? `The lab in ${lab.dir} is up.` : `The lab in ${lab.dir} is up now${why}.`);
   session.print(`Next: skein -N n1 node list, skein lab status, skein lab cut n1, skein lab down`);
 }
@@ -65,7 +69,10 @@ async function up(session: Session, options: UpOptions): Promise<void> {
 function execute(lab: Lab, name: string, argv: readonly string[]): Promise<number> {
   const client = name === 'client' || name === 'cl';
   if (client && !lab.client)
-    throw new CliError('this lab has no client: it has no namespaces', 'skein lab exec n1 -- …');
+    throw new CliError(
+      'this lab has no client host, because it has no network namespaces',
+      'skein lab exec n1 -- …',
+    );
   const node = client ? null : lab.node(name);
   const [program = '', ...args] = hostArgv(node ?? { namespace: lab.client?.namespace ?? null }, argv);
   const path = `${join(packageRoot(), 'bin')}${delimiter}${process.env.PATH ?? ''}`;
@@ -79,7 +86,7 @@ function execute(lab: Lab, name: string, argv: readonly string[]): Promise<numbe
     const ignore = (): undefined => undefined;
     process.on('SIGINT', ignore);
     child.on('error', (error) =>
-      reject(new CliError(`${program}: ${error.message}`, 'the name of a program')),
+      reject(new CliError(`${program}: ${error.message}`, 'the full path of the command')),
     );
     child.on('close', (code, signal) => {
       process.removeListener('SIGINT', ignore);
@@ -135,42 +142,47 @@ function onHost<O extends DirOptions>(
   });
 }
 
-function addDir(command: Command): Command {
-  return command.option('--dir <dir>', 'the lab’s directory (default: SKEIN_LAB, or ./.lab)');
+/** Adds a subcommand with its examples and the option that all of them take. */
+function labCommand(lab: Command, name: string, ...examples: readonly (string | Example)[]): Command {
+  return addExamples(lab.command(name), ...examples).option(
+    '--dir <dir>',
+    'lab directory (default: $SKEIN_LAB or ./.lab)',
+  );
 }
 
 export const register: Register = (program, wrap) => {
-  const lab = program
-    .command('lab')
-    .description('a cluster of several agents on this one machine, to try and to hurt');
-  addDir(lab.command('up'))
-    .description('bring the lab up, or what is missing of it')
-    .option('--nodes <n>', 'how many hosts (3)')
-    .option('--lease <set>', 'default, or scaled: short leases for tests', 'default')
-    .option('--hypervisor <name>', 'kvm, or fake: guests that are none', 'kvm')
-    .option('--master-ip <address>', 'address that the leader holds', '10.77.0.100')
-    .option('--disk-size <mib>', 'of a file system in memory for each host’s own disks, which can be full')
-    .option('--no-init', 'hosts only, no cluster')
-    .option('--no-namespaces', 'loopback addresses even as root')
+  const lab = program.command('lab').description('run a test cluster on this machine');
+  labCommand(lab, 'up', 'skein lab up', {
+    note: 'Five hosts with simulated guests and fast failover',
+    line: 'skein lab up --nodes 5 --hypervisor fake --lease scaled',
+  })
+    .description('create the lab, or start its missing parts')
+    .option('--nodes <n>', 'number of hosts (default: 3)')
+    .option('--lease <set>', 'lease timing: default, or scaled for fast failover in tests', 'default')
+    .option('--hypervisor <name>', 'kvm, or fake to simulate guests without QEMU', 'kvm')
+    .option('--master-ip <address>', 'cluster address, held by the leader', '10.77.0.100')
+    .option('--disk-size <mib>', 'give each host a RAM disk of this size in MiB for its local disks')
+    .option('--no-init', 'start the hosts without creating a cluster')
+    .option('--no-namespaces', 'use loopback addresses instead of network namespaces, even as root')
     .action(wrap((session, options: UpOptions) => up(session, options)));
-  addDir(lab.command('down'))
-    .description('end everything and remove every trace')
+  labCommand(lab, 'down', 'skein lab down')
+    .description('stop the lab and delete all of its data')
     .action(
       wrap(async (session, options: DirOptions) => {
         const dir = dirOf(session, options);
         const found = await labDown({ dir, log: (line) => session.terminal.err(`${line}\n`) });
-        session.print(found ? 'The lab is gone.' : `There is no lab in ${dir}.`);
+        session.print(found ? 'The lab was removed.' : `There is no lab in ${dir}.`);
       }),
     );
-  addDir(lab.command('status'))
-    .description('hosts, their processes and their part in the cluster')
+  labCommand(lab, 'status', 'skein lab status')
+    .description('show the hosts, their processes and their cluster roles')
     .action(
       wrap(async (session, options: DirOptions) => {
         await printLabStatus(session, openLab(dirOf(session, options)));
       }),
     );
-  addDir(lab.command('power'))
-    .description('off: every process of the host ends at once; on: it boots; cycle: both')
+  labCommand(lab, 'power', { note: 'Simulate a power failure of n2', line: 'skein lab power n2 off' })
+    .description('simulate powering a host on or off, or power-cycling it')
     .argument('<labnode>')
     .argument('<on|off|cycle>')
     .action(
@@ -182,10 +194,10 @@ export const register: Register = (program, wrap) => {
         session.print(`${name} is ${what === 'off' ? 'off' : 'on'}.`);
       }),
     );
-  addDir(lab.command('cut'))
-    .description('pull the host’s cable')
+  labCommand(lab, 'cut', 'skein lab cut n2', 'skein lab cut --one-way in n2')
+    .description('disconnect a host from the network')
     .argument('<labnode>')
-    .option('--one-way <in|out>', 'in: nothing reaches it; out: nothing it sends arrives')
+    .option('--one-way <in|out>', 'drop only incoming or only outgoing packets')
     .action(
       onHost<DirOptions & { readonly oneWay?: string }>(wrap, async (target, name, options) => {
         const cut = options.oneWay === undefined ? 'both' : oneOf(options.oneWay, '--one-way', ['in', 'out']);
@@ -193,8 +205,8 @@ export const register: Register = (program, wrap) => {
         return cut === 'both' ? `${name} is cut off.` : `${name} is cut off, ${cut} only.`;
       }),
     );
-  addDir(lab.command('heal'))
-    .description('undo cut')
+  labCommand(lab, 'heal', 'skein lab heal n2')
+    .description('reconnect a host to the network')
     .argument('<labnode>')
     .action(
       onHost<DirOptions>(wrap, async (target, name) => {
@@ -202,20 +214,23 @@ export const register: Register = (program, wrap) => {
         return `${name} is connected.`;
       }),
     );
-  addDir(lab.command('freeze'))
-    .description('stop every process of the host')
+  labCommand(lab, 'freeze', 'skein lab freeze n2')
+    .description('suspend all processes of a host')
     .argument('<labnode>')
     .action(
       onHost<DirOptions>(wrap, (target, name) => `${name} is frozen (${labFreeze(target, name)} processes).`),
     );
-  addDir(lab.command('thaw'))
-    .description('let them go on')
+  labCommand(lab, 'thaw', 'skein lab thaw n2')
+    .description('resume the processes of a frozen host')
     .argument('<labnode>')
     .action(
-      onHost<DirOptions>(wrap, (target, name) => `${name} goes on (${labThaw(target, name)} processes).`),
+      onHost<DirOptions>(
+        wrap,
+        (target, name) => `${name} is running again (${labThaw(target, name)} processes).`,
+      ),
     );
-  addDir(lab.command('full'))
-    .description('no room any more on the host’s own disks (of a lab with --disk-size)')
+  labCommand(lab, 'full', 'skein lab full n2')
+    .description('fill the local storage of a host (needs lab up --disk-size)')
     .argument('<labnode>')
     .action(
       onHost<DirOptions>(wrap, async (target, name) => {
@@ -223,22 +238,24 @@ export const register: Register = (program, wrap) => {
         return `The disks of ${name} are full.`;
       }),
     );
-  addDir(lab.command('room'))
-    .description('undo full')
+  labCommand(lab, 'room', 'skein lab room n2')
+    .description('free the storage that lab full filled')
     .argument('<labnode>')
     .action(
       onHost<DirOptions>(wrap, async (target, name) => {
         await labRoom(target, name);
-        return `The disks of ${name} have room.`;
+        return `The disks of ${name} have free space again.`;
       }),
     );
-  addDir(describeTorture(lab.command('torture'))).action(
+  describeTorture(
+    labCommand(lab, 'torture', 'skein lab torture --seconds 60 --history history.jsonl'),
+  ).action(
     wrap((session, options: TortureCommandOptions & DirOptions) =>
       torture(session, openLab(dirOf(session, options)), options),
     ),
   );
-  addDir(lab.command('exec'))
-    .description('run a command on a host, or on `client`')
+  labCommand(lab, 'exec', 'skein lab exec n1 -- skein node list')
+    .description('run a command on a host, or on the client host (client)')
     .argument('<labnode>')
     .argument('<command...>')
     .action(
@@ -246,11 +263,11 @@ export const register: Register = (program, wrap) => {
         execute(openLab(dirOf(session, options)), name, argv),
       ),
     );
-  addDir(lab.command('logs'))
-    .description('what keeper and agent of a host wrote')
+  labCommand(lab, 'logs', 'skein lab logs --follow n1')
+    .description('show the keeper and agent log of a host')
     .argument('<labnode>')
-    .option('-f, --follow', 'and what they will write, until Ctrl-C')
-    .option('--lines <n>', 'how many lines', '50')
+    .option('-f, --follow', 'keep printing new lines until Ctrl-C')
+    .option('--lines <n>', 'number of lines to show', '50')
     .action(
       wrap(async (session, name: string, options: LogOptions) => {
         await logs(session, name, options);

@@ -39,7 +39,7 @@ async function unmountBelow(dir: string): Promise<void> {
   for (const path of mountsBelow(dir)) await runTool(['umount', '--lazy', path]);
   const left = mountsBelow(dir);
   if (left.length > 0)
-    throw new CliError(`${left[0]} is still mounted: nothing below it is deleted`, `umount ${left[0]}`);
+    throw new CliError(`${left[0]} is still mounted, so nothing below it was deleted`, `umount ${left[0]}`);
 }
 
 async function detachLoops(dir: string): Promise<void> {
@@ -77,7 +77,7 @@ export async function labDown(
   const is_lab = existsSync(join(dir, 'lab.json'));
   if (!is_lab && namespaces.length === 0) return false;
   if (namespaces.length > 0 && process.getuid?.() !== 0)
-    throw new CliError(`the lab in ${dir} belongs to root`, 'the same as root');
+    throw new CliError(`the lab in ${dir} belongs to root`, 'the same command as root');
 
   const hosts = hostsLeft(dir, hash);
   for (const host of hosts) {
@@ -96,6 +96,7 @@ export async function labDown(
   for (const host of hosts)
     if (host.run_dir.startsWith('/tmp/')) rmSync(host.run_dir, { recursive: true, force: true });
   const left = is_lab ? removeFiles(dir) : [];
-  if (left.length > 0) log(`${dir} is kept: ${left.join(', ')} is not the lab’s`);
+  if (left.length > 0)
+    log(`kept ${dir}: it contains files that are not part of the lab (${left.join(', ')})`);
   return true;
 }

@@ -104,7 +104,7 @@ function makeRunDir(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
   const stats = lstatSync(path);
   if (!stats.isDirectory() || stats.uid !== process.getuid?.()) {
-    throw new CliError(`${path} is not this user's directory`, 'a shorter --dir for the lab');
+    throw new CliError(`${path} is not a directory owned by this user`, 'a shorter --dir for the lab');
   }
 }
 
@@ -144,7 +144,8 @@ export async function startHost(node: NodeLayout, daemon: readonly string[]): Pr
     });
     child.unref();
     const stat = child.pid === undefined ? null : statOf(child.pid);
-    if (!stat) throw new CliError(`${node.name}: skeind ended at once\n${logTail(node)}`, `${logFile(node)}`);
+    if (!stat)
+      throw new CliError(`${node.name}: skeind exited immediately\n${logTail(node)}`, `${logFile(node)}`);
     return { pid: stat.pid, start_ticks: stat.start_ticks };
   } finally {
     closeSync(log);
@@ -157,7 +158,7 @@ export async function waitForAgent(node: NodeLayout, keeper: ProcessId): Promise
   let last = 'no socket yet';
   while (Date.now() < deadline) {
     if (!isAlive(keeper))
-      throw new CliError(`${node.name}: skeind ended\n${logTail(node)}`, `skein lab logs ${node.name}`);
+      throw new CliError(`${node.name}: skeind exited\n${logTail(node)}`, `skein lab logs ${node.name}`);
     if (existsSync(node.socket)) {
       try {
         return await agentStatus(node, 2_000);
@@ -168,7 +169,7 @@ export async function waitForAgent(node: NodeLayout, keeper: ProcessId): Promise
     await sleep(30);
   }
   throw new CliError(
-    `${node.name}: no agent after ${start_timeout_ms / 1000} s (${last})\n${logTail(node)}`,
+    `${node.name}: the agent did not start within ${start_timeout_ms / 1000} s (${last})\n${logTail(node)}`,
     `skein lab logs ${node.name}`,
   );
 }
@@ -218,7 +219,7 @@ export async function killHost(node: NodeLayout): Promise<void> {
     if (Date.now() > deadline) {
       const pids = left.map(({ pid }) => pid).join(', ');
       throw new CliError(
-        `${node.name}: processes ${pids} do not die within ${kill_timeout_ms / 1000} s`,
+        `${node.name}: processes ${pids} did not exit within ${kill_timeout_ms / 1000} s`,
         `ps -o pid,stat,cmd -p ${pids}`,
       );
     }
@@ -238,7 +239,7 @@ export function stopHost(node: NodeLayout): number {
     }
   }
   throw new CliError(
-    `${node.name}: processes appear faster than they are stopped`,
+    `${node.name}: could not stop all processes, because new ones keep starting`,
     `skein lab power ${node.name} off`,
   );
 }

@@ -101,7 +101,7 @@ test('refusals: a directory with other files in it, a wrong number of nodes, no 
   const { dir, lab_dir } = scratch();
   try {
     writeFileSync(join(dir, 'precious'), '');
-    await assert.rejects(labUp({ dir, daemon }), /is no lab and not empty/);
+    await assert.rejects(labUp({ dir, daemon }), /is not empty and does not contain a lab/);
     assert.ok(existsSync(join(dir, 'precious')));
     for (const nodes of [0, 65, 1.5])
       await assert.rejects(labUp({ dir: lab_dir, nodes, daemon }), /expected a number from 1 to 64/);
@@ -318,7 +318,10 @@ test('down finds namespaces and processes when the directory is gone', {
     const { lab } = await labUp({ dir: lab_dir, nodes: 1, init: false, hypervisor: 'fake', daemon });
     const { pid } = await standIn(lab, 'n1');
     rmSync(lab_dir, { recursive: true });
-    await assert.rejects(labUp({ dir: lab_dir, nodes: 1, init: false, daemon }), /left of an earlier lab/);
+    await assert.rejects(
+      labUp({ dir: lab_dir, nodes: 1, init: false, daemon }),
+      /left over from an earlier lab/,
+    );
     assert.equal(await labDown({ dir: lab_dir }), true);
     assert.deepEqual(labNamespaces(labHash(lab_dir)), []);
     assert.ok(['gone', 'Z'].includes(statOf(pid)?.state ?? 'gone'));

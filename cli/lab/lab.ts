@@ -9,6 +9,7 @@ import { default_enabled_templates, isReplicated } from '../../src/config/disk-t
 import type { SpecRange } from '../../src/config/model.ts';
 import { ApiCallError, type CallOptions, connectApi } from '../../src/node/api/api-client.ts';
 import type { ApiMethods, ClusterInitParams } from '../../src/node/api/api-types.ts';
+import { counted } from '../../src/text/quantities.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 import { packageRoot, startHost, waitForAgent } from './host.ts';
 import {
@@ -127,7 +128,7 @@ function makeRecord(dir: string, options: LabOptions): LabRecord {
   const namespaces = options.namespaces ?? process.getuid?.() === 0;
   if (namespaces && labNamespaces(hash).length > 0) {
     throw new CliError(
-      `network namespaces ${labNamespaces(hash).join(', ')} are left of an earlier lab in ${dir}`,
+      `network namespaces ${labNamespaces(hash).join(', ')} are left over from an earlier lab in ${dir}`,
       `skein lab down --dir ${dir}`,
     );
   }
@@ -152,7 +153,7 @@ function ownDisksOf({ disk_mib = 0 }: LabOptions, namespaces: boolean): number {
       'skein lab up --disk-size 512',
     );
   if (disk_mib > 0 && !namespaces)
-    throw new CliError('hosts have disks of their own only with namespaces', 'the same as root');
+    throw new CliError('--disk-size needs network namespaces', 'the same command as root');
   return disk_mib;
 }
 
@@ -161,14 +162,14 @@ function recordFor(dir: string, options: LabOptions): LabRecord {
   if (known) {
     if (options.nodes !== undefined && options.nodes !== known.nodes.length) {
       throw new CliError(
-        `the lab in ${dir} has ${known.nodes.length} nodes, not ${options.nodes}`,
-        `skein lab down, then up --nodes ${options.nodes}`,
+        `the lab in ${dir} has ${counted(known.nodes.length, 'node')}, not ${options.nodes}`,
+        `skein lab down, then skein lab up --nodes ${options.nodes}`,
       );
     }
     return known;
   }
   if (existsSync(dir) && readdirSync(dir).length > 0) {
-    throw new CliError(`${dir} is no lab and not empty`, 'another --dir');
+    throw new CliError(`${dir} is not empty and does not contain a lab`, 'another --dir');
   }
   const record = makeRecord(dir, options);
   mkdirSync(dir, { recursive: true, mode: 0o755 });
@@ -273,7 +274,7 @@ async function whenVoting(member: LabNode, nodes: number): Promise<void> {
     const { rows } = await whenLed(() => member.call('query', { resource: 'node', fields: ['voter'] }));
     if (rows.filter((row) => row.voter === true).length >= wanted) return;
     if (Date.now() > deadline)
-      throw new CliError(`fewer than ${wanted} of ${nodes} nodes vote after 30 s`, 'skein lab status');
+      throw new CliError(`fewer than ${wanted} of ${nodes} nodes are voters after 30 s`, 'skein lab status');
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
@@ -288,7 +289,7 @@ async function formCluster(lab: Lab, log: LabLog): Promise<boolean> {
     const [first] = on;
     if (first?.index !== 1)
       throw new CliError('n1 is off, and no host is in a cluster yet', 'skein lab power n1 on');
-    log('founding the cluster on n1');
+    log('creating the cluster on n1');
     await first.call('cluster.init', initParams(lab.record));
     member = first;
     formed = true;

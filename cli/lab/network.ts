@@ -2,7 +2,9 @@
  * The lab's network: one namespace with a bridge for the switch, one for each host with its own bridge br0 joined to
  * the switch by a pair of veths, one for a client. Touches nothing outside namespaces of this lab's name.
  */
+
 import { existsSync, readdirSync } from 'node:fs';
+import { seconds } from '../../src/text/quantities.ts';
 import { CliError } from '../runtime/exit-status.ts';
 import { type NodeLayout, namespaceFile, namespaceName } from './layout.ts';
 import type { Cut, LabRecord } from './record.ts';
@@ -123,8 +125,8 @@ async function untilForwarding(namespace: string, port: string): Promise<void> {
     if (state === 'forwarding') return;
     if (Date.now() > deadline) {
       throw new CliError(
-        `port ${port} of ${namespace} is ${state ?? 'on no bridge'} after ${forwarding_timeout_ms} ms, not forwarding`,
-        'skein lab down, then up again',
+        `port ${port} of ${namespace} is not forwarding after ${seconds(forwarding_timeout_ms)} (state: ${state ?? 'not on a bridge'})`,
+        'skein lab down, then skein lab up',
       );
     }
     await new Promise((resolve) => setTimeout(resolve, 20));

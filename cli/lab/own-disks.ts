@@ -26,8 +26,8 @@ export async function mountOwnDisks({ disk_mib = 0 }: LabRecord, { disk_dir }: N
 function ownDisks({ disk_mib = 0 }: LabRecord, { name, disk_dir }: NodeLayout) {
   if (disk_mib > 0 && disk_dir !== null) return { disk_mib, disk_dir };
   throw new CliError(
-    `the disks of ${name} are this machine's: they are not made full`,
-    'skein lab down, then up --disk-size MIB as root',
+    `cannot fill the disks of ${name}: they are on this machine's own file system`,
+    'skein lab down, then skein lab up --disk-size MIB as root',
   );
 }
 

@@ -3,8 +3,10 @@
  * the host, and Ganeti's out-of-band program, which runs on another. Both start `skein lab power` outside of the hosts,
  * since everything inside of one ends.
  */
+
 import { chmodSync, readlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { shellWord } from '../../src/text/escape.ts';
 import { packageRoot } from './host.ts';
 import { healthProgram, type NodeLayout, oobProgram, rebootProgram } from './layout.ts';
 
@@ -20,15 +22,13 @@ function outside(): readonly string[] {
   }
 }
 
-const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
-
 /** What the next boot needs and programs of an agent are not given. */
 function exports(): readonly string[] {
   return Object.entries(process.env)
     .filter(
       ([name]) => /^SKEIN_[A-Z_]+$/.test(name) && name !== 'SKEIN_SOCKET' && name !== 'SKEIN_BOOT_ID_FILE',
     )
-    .map(([name, value]) => `export ${name}=${quoted(value ?? '')}`);
+    .map(([name, value]) => `export ${name}=${shellWord(value ?? '')}`);
 }
 
 /**
@@ -37,20 +37,20 @@ function exports(): readonly string[] {
  */
 export function writeOobProgram(dir: string, namespaces: boolean): void {
   const skein = join(packageRoot(), 'bin', 'skein');
-  const start = [...(namespaces ? outside() : []), 'setsid', '--fork', skein, 'lab', 'power'].map(quoted);
+  const start = [...(namespaces ? outside() : []), 'setsid', '--fork', skein, 'lab', 'power'].map(shellWord);
   const lines = [
     '#!/bin/sh',
-    '# The management boards of this lab: oob power-status|power-on|power-off|power-cycle NODE',
+    '# The simulated BMCs of this lab: oob power-status|power-on|power-off|power-cycle NODE',
     ...exports(),
     'unset SKEIN_BOOT_ID_FILE',
-    `record=${quoted(dir)}/$2/host.json`,
+    `record=${shellWord(dir)}/$2/host.json`,
     '[ -f "$record" ] || { echo "there is no host $2" >&2; exit 1; }',
     'case $1 in',
     '  power-status)',
     `    if grep -q '"power":"off"' "$record" && grep -q '"keeper":null' "$record"`,
     `    then echo '{"powered": false}'; else echo '{"powered": true}'; fi ;;`,
     '  power-on|power-off|power-cycle)',
-    `    ${start.join(' ')} "$2" "\${1#power-}" --dir ${quoted(dir)} </dev/null >>${quoted(dir)}/oob.log 2>&1 ;;`,
+    `    ${start.join(' ')} "$2" "\${1#power-}" --dir ${shellWord(dir)} </dev/null >>${shellWord(dir)}/oob.log 2>&1 ;;`,
     '  *) echo "$1: expected power-status, power-on, power-off or power-cycle" >&2; exit 1 ;;',
     'esac',
   ];
@@ -59,7 +59,7 @@ export function writeOobProgram(dir: string, namespaces: boolean): void {
   chmodSync(path, 0o700);
 }
 
-/** Writes it anew; where the hosts have no namespaces it works all the same. */
+/** Overwrites the script. It also works in a lab without namespaces. */
 export function writeRebootProgram(node: NodeLayout): void {
   const skein = join(packageRoot(), 'bin', 'skein');
   const cycle = [skein, 'lab', 'power', node.name, 'cycle', '--dir', dirname(node.dir)];
@@ -69,7 +69,7 @@ export function writeRebootProgram(node: NodeLayout): void {
     `# Reboots host ${node.name} of the lab.`,
     ...exports(),
     'unset SKEIN_BOOT_ID_FILE',
-    `exec ${argv.map(quoted).join(' ')} </dev/null >>${quoted(join(node.log_dir, 'reboot.log'))} 2>&1`,
+    `exec ${argv.map(shellWord).join(' ')} </dev/null >>${shellWord(join(node.log_dir, 'reboot.log'))} 2>&1`,
   ];
   const path = rebootProgram(node);
   writeFileSync(path, `${lines.join('\n')}\n`);
@@ -78,7 +78,7 @@ export function writeRebootProgram(node: NodeLayout): void {
 
 /** As an operator's would be: status 2 and a line that says why. */
 export function writeHealthProgram(node: NodeLayout): void {
-  const file = quoted(join(node.dir, 'ailing'));
+  const file = shellWord(join(node.dir, 'ailing'));
   const path = healthProgram(node);
   writeFileSync(path, `#!/bin/sh\n[ -f ${file} ] || exit 0\ncat ${file}\nexit 2\n`);
   chmodSync(path, 0o700);

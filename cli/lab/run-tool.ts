@@ -1,5 +1,7 @@
 /** Runs a program of the system to its end: an argument list, a time limit, its standard error in the error. */
+
 import { spawn } from 'node:child_process';
+import { seconds } from '../../src/text/quantities.ts';
 import { CliError } from '../runtime/exit-status.ts';
 
 /** Debian packages of the programs that the lab uses. */
@@ -46,7 +48,7 @@ export function runTool(argv: readonly [string, ...string[]], options: ToolOptio
       const missing = error.code === 'ENOENT';
       const name = packages[program] ?? program;
       const message = missing ? `the program "${program}" is missing` : `${line}: ${error.message}`;
-      reject(new ToolError(message, missing ? `apt-get install ${name}` : 'the same as root', ''));
+      reject(new ToolError(message, missing ? `apt-get install ${name}` : 'the same command as root', ''));
     });
     child.on('close', (code, signal) => {
       clearTimeout(timer);
@@ -55,11 +57,12 @@ export function runTool(argv: readonly [string, ...string[]], options: ToolOptio
         return;
       }
       const stderr = Buffer.concat(err).toString('utf8').trim();
-      const why = signal === null ? `status ${code}` : `ended by ${signal} (limit ${timeout_ms} ms)`;
+      const why =
+        signal === null ? `status ${code}` : `killed by ${signal} (timeout: ${seconds(timeout_ms)})`;
       reject(
         new ToolError(
           `${line}: ${why}${stderr === '' ? '' : `: ${stderr}`}`,
-          'skein lab down, then up again',
+          'skein lab down, then skein lab up',
           stderr,
         ),
       );

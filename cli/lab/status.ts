@@ -62,9 +62,9 @@ function condition(host: LabHostStatus): string {
   return words.length === 0 ? 'on' : words.join(', ');
 }
 
-function part(agent: AgentStatus | null): string {
+function role(agent: AgentStatus | null): string {
   if (!agent) return 'no answer';
-  if (!agent.in_cluster) return 'in no cluster';
+  if (!agent.in_cluster) return 'not in a cluster';
   return `${agent.role}${agent.master_ip_held ? ', master IP' : ''}`;
 }
 
@@ -74,7 +74,7 @@ export async function printLabStatus(session: Session, lab: Lab): Promise<void> 
     session.printJson({ dir: lab.dir, master_ip: lab.master_ip, client: lab.client, hosts });
     return;
   }
-  const columns = ['Host', 'Address', 'State', 'Keeper', 'Agent', 'Procs', 'Part'].map(
+  const columns = ['Host', 'Address', 'State', 'Keeper', 'Agent', 'Procs', 'Role'].map(
     (title): Column => ({
       title,
       align: title === 'Keeper' || title === 'Agent' || title === 'Procs' ? 'right' : 'left',
@@ -87,7 +87,7 @@ export async function printLabStatus(session: Session, lab: Lab): Promise<void> 
     host.keeper_pid === null ? '-' : String(host.keeper_pid),
     host.agent === null ? '-' : String(host.agent.pid),
     String(host.processes),
-    host.power === 'off' ? '-' : part(host.agent),
+    host.power === 'off' ? '-' : role(host.agent),
   ]);
   session.printLines(formatTable(columns, rows, { headers: true, separator: null }));
 }

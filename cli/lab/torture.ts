@@ -168,10 +168,10 @@ export async function tortureLab(lab: Lab, options: TortureOptions): Promise<Tor
   const seed = options.seed ?? 1;
   const log = options.log ?? (() => undefined);
   await untilAllAgree(lab);
-  log(`making ${register_count} instances that never run, two registers each`);
+  log(`creating ${register_count} stopped instances to use as test registers`);
   const registers = await makeRegisters(lab, register_count);
   if (options.faults !== false && !lab.record.namespaces)
-    log('no root, no namespaces: links are not cut; processes are killed and stopped');
+    log('no network namespaces (not root): injecting only process faults, no network faults');
   const file = new HistoryFile(options.history);
   const run: Run = { lab, options, seed, registers, tally: new Tally(nowUs()), faults: {} };
   if (options.faults !== false) for (const kind of faultKinds(lab)) run.faults[kind] = 0;
@@ -181,7 +181,7 @@ export async function tortureLab(lab: Lab, options: TortureOptions): Promise<Tor
   } finally {
     file.close();
   }
-  log('judging the history');
+  log('checking the history');
   const verdict = await judgeFile(options.history, initial_value);
   const summary = run.tally.summary();
   const report: TortureReport = {
@@ -232,10 +232,14 @@ export async function torture(session: Session, lab: Lab, options: TortureComman
 /** Describes the command, all but where the lab is. */
 export function describeTorture(command: Command): Command {
   return command
-    .description('hurt a running lab while clients use it, and judge what they saw')
-    .requiredOption('--seconds <n>', 'how long')
-    .requiredOption('--history <file>', 'where every operation is written, as JSON lines')
-    .option('--clients <n>', `clients, of ${in_flight} operations at a time each`, String(default_clients))
-    .option('--seed <n>', 'of all chance', '1')
-    .option('--no-faults', 'clients only');
+    .description('inject faults under client load, then check consistency')
+    .requiredOption('--seconds <n>', 'test duration in seconds')
+    .requiredOption('--history <file>', 'file that receives every operation as a JSON line')
+    .option(
+      '--clients <n>',
+      `number of clients, each with ${in_flight} concurrent operations`,
+      String(default_clients),
+    )
+    .option('--seed <n>', 'random seed', '1')
+    .option('--no-faults', 'run the clients without injecting faults');
 }

@@ -338,7 +338,8 @@ test('a failed job: reason, advice, status 1; a canceled one likewise', async ()
     fakeJob(40, 'error', { result: ['OpPrereqError', ['there is no node "n9"', 'unknown_entity']] }),
   );
   assert.match((await run('instance', 'start', 'web1')).err, /^Try: skein node list$/m);
-  const policy = 'no node will do: n1: is out by policy: disk-size/0 64 is below 1024';
+  const policy =
+    'no suitable node: n1: excluded by policy: disk-size/0 64 MiB is below the minimum of 1024 MiB';
   agent.handle('job.watch', () =>
     fakeJob(40, 'error', { result: ['OpPrereqError', [policy, 'insufficient_resources']] }),
   );

@@ -40,7 +40,7 @@ export function optional<T>(param: Param<T>, fallback: T): Param<T> {
 /** Absent, or given as null, means null. */
 export function nullable<T>(param: Param<T>): Param<T | null> {
   return {
-    expected: `${param.expected}, or null`,
+    expected: param.expected,
     read: (value) => (value === null ? null : param.read(value)),
     ...(param.schema && { schema: { anyOf: [param.schema, { type: 'null' }] } }),
     required: false,
@@ -95,7 +95,7 @@ export function oneOf<T extends string>(...values: readonly T[]): Param<T> {
 
 export function listOf<T>(item: Param<T>, most: number): Param<readonly T[]> {
   return required(
-    `a list of at most ${most}, each ${item.expected}`,
+    `a list of at most ${most} items, each ${item.expected}`,
     (value) => {
       if (!Array.isArray(value) || value.length > most) return undefined;
       const items = value.map((each: unknown) => item.read(each));
@@ -107,7 +107,7 @@ export function listOf<T>(item: Param<T>, most: number): Param<readonly T[]> {
 
 /** A flat object of strings, numbers, booleans and nulls. */
 export const params = required<Params>(
-  'an object of strings without NUL, numbers and booleans',
+  'an object whose values are strings (without NUL), numbers or booleans',
   (value) =>
     isObject(value) && Object.keys(value).length <= 256 && Object.values(value).every(isScalar)
       ? (value as Params)
@@ -128,7 +128,7 @@ export const paramsByName = required<{ readonly [key: string]: Params }>(
 export function only(...values: readonly unknown[]): Param<null> {
   const shown = values.map((value) => JSON.stringify(value)).join(' or ');
   return {
-    expected: `${shown} (anything else is not supported by this version)`,
+    expected: `${shown} (this release supports no other value)`,
     read: (value) => (value === null || values.some((each) => same(each, value)) ? null : undefined),
     required: false,
     fallback: null,
@@ -180,30 +180,24 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
   const known: Table = { ...base, ...table };
   return (input) => {
     (input as { [tell_table]?: (table: Table) => void })[tell_table]?.(known);
-    const id = input.OP_ID;
     for (const key of Object.keys(input)) {
       if (key === 'OP_ID' || Object.hasOwn(known, key)) continue;
       const hint = nearest(key, Object.keys(table));
-      throw wrongInput(
-        `${id}: unknown parameter ${JSON.stringify(key)}${hint ? `; did you mean ${hint}?` : ''}`,
-      );
+      throw wrongInput(`unknown parameter ${JSON.stringify(key)}${hint ? `; did you mean ${hint}?` : ''}`);
     }
     const result: Record<string, unknown> = {};
     for (const [key, param] of Object.entries(known)) {
       const value = input[key];
       if (value === undefined) {
-        if (param.required)
-          throw wrongInput(`${id}: parameter ${key} is missing: expected ${param.expected}`);
+        if (param.required) throw wrongInput(`${key} is required: expected ${param.expected}`);
         if (!param.unused) result[key] = param.fallback;
         continue;
       }
       const parsed = param.read(value);
       if (parsed === undefined) {
         // What is secret is not repeated: errors are kept, and shown to others.
-        const shown = is_secret.test(key) ? 'not acceptable' : shorten(value);
-        throw wrongInput(
-          `${id}: parameter ${key} is ${shown}: expected ${param.expected}${notYet(key, value)}`,
-        );
+        const shown = is_secret.test(key) ? '(value not shown)' : shorten(value);
+        throw wrongInput(`invalid ${key} ${shown}: expected ${param.expected}${notYet(key, value)}`);
       }
       if (!param.unused) result[key] = parsed;
     }
@@ -218,7 +212,7 @@ const without_driver = /^(plain|blockdev|rbd|gluster|ext|xen-pvm|xen-hvm|lxc|chr
 function notYet(key: string, value: unknown): string {
   if (!/disk_template|hypervisor/.test(key)) return '';
   const lacking = [value].flat().filter((one) => typeof one === 'string' && without_driver.test(one));
-  return lacking.length === 0 ? '' : `; this version has no driver for ${lacking.join(', ')} yet`;
+  return lacking.length === 0 ? '' : `; ${lacking.join(', ')} is not supported in this release`;
 }
 
 export function wrongInput(message: string): OpError {

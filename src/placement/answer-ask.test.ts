@@ -87,7 +87,7 @@ describe('a node for a new instance', () => {
       free('a', 2_048),
       {},
       { memory_mib: 2_048 },
-      /needs 2048 MiB of memory, has 2048 MiB free, and must keep some$/,
+      /needs 2048 MiB of memory, has 2048 MiB free, which would leave none$/,
     ],
     [
       'disk',
@@ -101,16 +101,10 @@ describe('a node for a new instance', () => {
       node('a', { total_cpus: 1 }),
       {},
       { vcpus: 6 },
-      /needs 6 virtual CPUs, has 4 left \(4 for each of its 1 CPUs\)$/,
+      /needs 6 virtual CPUs, has 4 left \(1 CPU, vCPU ratio 4\)$/,
     ],
-    ['exclusion', node('a'), { exclude: [['a', 'is too old']] }, {}, /^a: is too old$/],
-    [
-      'policy',
-      node('a'),
-      {},
-      { memory_mib: 32 },
-      /policy: memory of 32 MiB is 32 MiB less than the least, 64 MiB$/,
-    ],
+    ['exclusion', node('a'), { exclude: [['a', 'is too old']] }, {}, /^a: too old$/],
+    ['policy', node('a'), {}, { memory_mib: 32 }, /policy: memory of 32 MiB is below the minimum of 64 MiB$/],
   ];
   for (const [what, where, changes, wanted, text] of refusals) {
     it(`says by how much a node falls short: ${what}`, () => {
@@ -133,7 +127,7 @@ describe('a node for a new instance', () => {
     const answer = answerAsk(viewOf(of, { b: { code: 'offline', text: 'is offline' } }), ask());
     assert.equal(
       explainRefusals(answer.refused),
-      'a: is in group closed, which is unallocable; b: is offline; c: needs 1024 MiB of memory, has 1 MiB free (1023 MiB short)',
+      'a: in group closed, which is unallocable; b: offline; c: needs 1024 MiB of memory, has 1 MiB free (1023 MiB short)',
     );
     assert.equal(explainRefusals(answerAsk(viewOf(cluster([])), ask()).refused), 'the cluster has no nodes');
   });
@@ -142,10 +136,10 @@ describe('a node for a new instance', () => {
     const refusal = (name: string, text: string) => ({ node: name, name, code: 'offline' as const, text });
     assert.equal(
       explainRefusals([refusal('a', 'is offline'), refusal('b', 'is full'), refusal('c', 'is offline')]),
-      'a, c: is offline; b: is full',
+      'a, c: offline; b: full',
     );
     const many = Array.from({ length: 200 }, (_, at) => refusal(`n${at}`, `lacks ${at} MiB`));
-    assert.match(explainRefusals(many), /; n11: lacks 11 MiB; and 188 nodes more$/);
+    assert.match(explainRefusals(many), /; n11: lacks 11 MiB; and 188 more nodes$/);
   });
 });
 
@@ -168,7 +162,7 @@ describe('N+1', () => {
     assert.equal(nodes?.length, 1);
     assert.match(
       unsafe ?? '',
-      /^if node a were lost, new needs 3000 MiB of memory, the most that is free is 2500 MiB on b \(500 MiB short\)$/,
+      /^if node a failed, new needs 3000 MiB of memory, but at most 2500 MiB is free, on b \(500 MiB short\)$/,
     );
   });
 
@@ -176,16 +170,13 @@ describe('N+1', () => {
     const off = (offline: boolean) =>
       viewOf(cluster([free('c', 9_000, { offline }), free('b', 4_000), free('a', 2_000)], [on('x', 2)]));
     assert.equal(answerAsk(off(false), ask({ admission: 'warn' }, large)).unsafe, null);
-    assert.match(
-      answerAsk(off(true), ask({ admission: 'warn' }, large)).unsafe ?? '',
-      /^if node \w were lost/,
-    );
+    assert.match(answerAsk(off(true), ask({ admission: 'warn' }, large)).unsafe ?? '', /^if node \w failed/);
   });
 
   it('refuses where the cluster says so, and is not looked at where it says that', () => {
     const refused = answerAsk(edge(), ask({ admission: 'refuse' }, large));
     assert.equal(refused.nodes, null);
-    assert.match(refused.unsafe ?? '', /if node a were lost/);
+    assert.match(refused.unsafe ?? '', /if node a failed/);
     const off = answerAsk(edge(), ask({ admission: 'off' }, large));
     assert.deepEqual([off.nodes?.length, off.unsafe], [1, null]);
   });
@@ -213,7 +204,7 @@ describe('N+1', () => {
         groups: [group('one'), group('two')],
       }),
     );
-    assert.match(answerAsk(full, ask(two, { memory_mib: 2_500 })).unsafe ?? '', /^if node c were lost, /);
+    assert.match(answerAsk(full, ask(two, { memory_mib: 2_500 })).unsafe ?? '', /^if node c failed, /);
     assert.equal(answerAsk(full, ask({ ...two, group: 'uuid-one' }, { memory_mib: 64 })).nodes?.length, 1);
   });
 
@@ -237,7 +228,7 @@ describe('more than one node at once', () => {
     assert.equal(answerAsk(of, ask({ admission: 'refuse' }, third)).nodes?.length, 1);
     const refused = answerAsk(of, ask({ admission: 'refuse', loss: { nodes: 2 } }, third));
     assert.equal(refused.nodes, null);
-    assert.match(refused.unsafe ?? '', /^if nodes \w and \w were lost, \w+ needs 2500 MiB of memory/);
+    assert.match(refused.unsafe ?? '', /^if nodes \w and \w failed, \w+ needs 2500 MiB of memory/);
   });
 
   it('may be a whole rack: room is kept in the others', () => {
@@ -248,7 +239,7 @@ describe('more than one node at once', () => {
     assert.equal(answerAsk(of, ask({ admission: 'refuse' }, second)).nodes?.length, 1);
     assert.match(
       answerAsk(of, ask(by_rack, second)).unsafe ?? '',
-      /^if rack r1 \(a, b, c\) were lost, \w+ needs 2500 MiB of memory, the most that is free is 1500 MiB on d \(1000 MiB short\)$|^if rack r1 .* were lost/,
+      /^if rack r1 \(a, b, c\) failed, \w+ needs 2500 MiB of memory, but at most 1500 MiB is free, on d \(1000 MiB short\)$|^if rack r1 .* failed/,
     );
   });
 
@@ -303,7 +294,7 @@ describe('another node for an instance', () => {
     const files = cluster([node('b'), node('a')], [on('x', 1, { template: 'file', local_disk: true })]);
     assert.match(
       explainRefusals(answerAsk(viewOf(files), relocate('x')).refused),
-      /^a: owns it already; b: does not have the disks: template file stays on its node$/,
+      /^a: already its primary node; b: cannot access the disks: template file is local to one node$/,
     );
     const full = cluster([free('b', 1_000), node('a')], [on('x', 1)]);
     assert.match(
@@ -324,7 +315,7 @@ describe('another node for an instance', () => {
     const of = cluster(nodes, [on('x', 1)], { tags: ['htools:migration:kernel'] });
     assert.match(
       explainRefusals(answerAsk(viewOf(of), relocate('x')).refused),
-      /b: does not take instances of a, by their migration tags/,
+      /b: cannot receive instances from a because of migration tags/,
     );
   });
 });
@@ -343,7 +334,7 @@ describe('an instance where somebody wants it', () => {
     const of = viewOf(cluster([free('b', 4_000), free('a', 3_000)], [on('x', 0, { memory_mib: 1_500 })]));
     assert.match(
       admit(of, 'warn').unsafe ?? '',
-      /if node b were lost, x needs 3500 MiB of memory, the most that is free is 3000 MiB on a/,
+      /if node b failed, x needs 3500 MiB of memory, but at most 3000 MiB is free, on a/,
     );
     assert.equal(admit(of, 'warn').nodes?.[0]?.name, 'b');
     assert.equal(admit(of, 'refuse').nodes, null);

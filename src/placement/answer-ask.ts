@@ -105,8 +105,8 @@ function answerRelocate(given: PlacementView, ask: RelocateAsk): PlacementAnswer
   const answer = placeElsewhere(view, table, index, group, (node) => {
     const text = excluded.get(cluster.nodes[node]!.uuid);
     if (text !== undefined) return { code: 'excluded', text };
-    if (ask.to !== null && node !== to) return { code: 'excluded', text: 'is not the one that is wanted' };
-    return node !== source || ask.may_stay ? null : { code: 'excluded', text: 'owns it already' };
+    if (ask.to !== null && node !== to) return { code: 'excluded', text: 'is not the requested node' };
+    return node !== source || ask.may_stay ? null : { code: 'excluded', text: 'is already its primary node' };
   });
   return ask.to === null
     ? answer
@@ -143,13 +143,13 @@ export function placeElsewhere(
       const { template } = instance;
       return {
         code: 'disks-elsewhere',
-        text: `does not have the disks: template ${template} stays on its node`,
+        text: `cannot access the disks: template ${template} is local to one node`,
       };
     }
     if (mayMigrate(table, source, node)) return null;
     return {
       code: 'tags',
-      text: `does not take instances of ${cluster.nodes[source]!.name}, by their migration tags`,
+      text: `cannot receive instances from ${cluster.nodes[source]!.name} because of migration tags`,
     };
   };
   const answer = search({

@@ -4,6 +4,7 @@
  * A {@link PlacementView} is a cluster with, of each node, why nobody may be put on it whatever its figures are; such
  * nodes are offline in the cluster.
  */
+import { counted } from '../text/quantities.ts';
 import type { PlacementCluster, PlacementInstance } from './model/cluster.ts';
 import type { Loss } from './redundancy/redundancy-model.ts';
 
@@ -118,7 +119,7 @@ export function explainRefusals(refused: readonly NodeRefusal[]): string {
   const reasons = [...Map.groupBy(refused, ({ text }) => text)];
   const shown = reasons
     .slice(0, most_reasons)
-    .map(([text, nodes]) => `${nodes.map(({ name }) => name).join(', ')}: ${text}`);
+    .map(([text, nodes]) => `${nodes.map(({ name }) => name).join(', ')}: ${text.replace(/^is /, '')}`);
   const others = reasons.slice(most_reasons).reduce((sum, [, nodes]) => sum + nodes.length, 0);
-  return [...shown, ...(others > 0 ? [`and ${others} nodes more`] : [])].join('; ');
+  return [...shown, ...(others > 0 ? [`and ${counted(others, 'more node')}`] : [])].join('; ');
 }

@@ -1,4 +1,5 @@
 /** Of each node that was looked at for an instance: why it will not do, in words that say by how much. */
+import { counted } from '../text/quantities.ts';
 import type { Placing, Wanted } from './allocate/allocate.ts';
 import { missingNetwork } from './allocate/allocate-group.ts';
 import { failureName } from './model/cluster.ts';
@@ -64,13 +65,13 @@ function refusalOf(search: Search, node: number): Refusal {
     };
   }
   const breach = instanceBreach(wanted.instance, policyAt(view.cluster, node), table.exclusive[node] === 1);
-  if (breach !== null) return { code: 'policy', text: `does not allow it by its policy: ${breach.text}` };
+  if (breach !== null) return { code: 'policy', text: `is excluded by policy: ${breach.text}` };
   const broken = table.rules === null ? [] : ruleFailures(table.rules.rules, wanted.index, node, -1);
   if (broken.length > 0) return { code: 'rules', text: broken[0]!.text };
   const failure = primaryFailure(table, node, wanted.demand, search.may_force);
   if (failure === FITS) {
-    const more = search.node_count === 2 ? ', or no second node has room for the copy' : '';
-    return { code: 'rules', text: `is ruled out by tags of the instance or the node${more}` };
+    const more = search.node_count === 2 ? ', or no secondary node has enough capacity' : '';
+    return { code: 'rules', text: `is excluded by instance or node tags${more}` };
   }
   return figureRefusal(table, node, wanted.demand, failure);
 }
@@ -79,7 +80,7 @@ function groupRefusal({ view, group }: Search, node: number): Refusal | null {
   const own = view.cluster.groups[view.cluster.nodes[node]!.group]!;
   if (group !== null) {
     if (own.uuid === group) return null;
-    return { code: 'group', text: `is in group ${own.name}, not in the one asked for` };
+    return { code: 'group', text: `is in group ${own.name}, not in the requested group` };
   }
   if (own.alloc_policy !== 'unallocable') return null;
   return { code: 'group', text: `is in group ${own.name}, which is unallocable` };
@@ -101,9 +102,9 @@ export function reservedRefusal(
   const memory = table.state[node * STRIDE + FORTH_FREE_MEMORY]!;
   const disk = table.state[node * STRIDE + FORTH_FREE_DISK]!;
   if (!is_second && demand.memory >= memory)
-    return { code: 'memory', text: shortText(demand.memory, 'memory that is not reserved', memory) };
+    return { code: 'memory', text: shortText(demand.memory, 'unreserved memory', memory) };
   if (demand.local && demand.disk >= disk)
-    return { code: 'disk', text: shortText(demand.disk, 'disk that is not reserved', disk) };
+    return { code: 'disk', text: shortText(demand.disk, 'unreserved disk space', disk) };
   return null;
 }
 
@@ -141,15 +142,15 @@ function figureRefusal(table: Table, node: number, demand: Demand, failure: numb
       const left = Math.max(0, Math.floor(ratio * total - used));
       return {
         code: 'cpu',
-        text: `needs ${demand.vcpus} virtual CPUs, has ${left} left (${ratio} for each of its ${total} CPUs)`,
+        text: `needs ${counted(demand.vcpus, 'virtual CPU')}, has ${left} left (${counted(total, 'CPU')}, vCPU ratio ${ratio})`,
       };
     }
     case NO_TAGS:
-      return { code: 'tags', text: 'has an instance with one of its exclusion tags' };
+      return { code: 'tags', text: 'has an instance with the same exclusion tag' };
     case NO_SPINDLES:
-      return { code: 'spindles', text: `needs ${demand.spindles} spindles, has fewer free` };
+      return { code: 'spindles', text: `needs ${counted(demand.spindles, 'spindle')}, has too few free` };
     default:
-      return { code: 'rules', text: `will not do (${failureName.internal})` };
+      return { code: 'rules', text: `is not suitable (${failureName.internal})` };
   }
 }
 
@@ -157,7 +158,7 @@ function memoryText(need: number, free: number, reserved: number): Refusal {
   if (need < free) {
     return {
       code: 'memory',
-      text: `needs ${need} MiB of memory, has ${free} MiB free, of which ${reserved} MiB are kept for instances of other nodes`,
+      text: `needs ${need} MiB of memory, has ${free} MiB free, of which ${reserved} MiB is reserved for failover`,
     };
   }
   return { code: 'memory', text: shortText(need, 'memory', free) };
@@ -165,5 +166,5 @@ function memoryText(need: number, free: number, reserved: number): Refusal {
 
 function shortText(need: number, what: string, free: number): string {
   const has = `needs ${need} MiB of ${what}, has ${Math.max(0, free)} MiB free`;
-  return need === free ? `${has}, and must keep some` : `${has} (${need - free} MiB short)`;
+  return need === free ? `${has}, which would leave none` : `${has} (${need - free} MiB short)`;
 }

@@ -25,7 +25,10 @@ test('a cluster is destroyed while a removed host is cut off; all may begin anew
     async () => {
       const { code, stderr } = await cli(lab, 'n2', ['node', 'remove', '-f', 'n3']);
       if (code === 0) return true;
-      assert.match(stderr, /n3 does not answer and is not proven lost yet; try again in \d+ s/);
+      assert.match(
+        stderr,
+        /n3 is unreachable, but the failover timeout has not passed yet; try again in \d+ s/,
+      );
       return null;
     },
     'n3 to be removed',

@@ -69,7 +69,7 @@ describe('a host is emptied and filled again', { timeout: 900_000 }, () => {
     for (const { id, opresult } of failed) t.diagnostic(`job ${id}: ${JSON.stringify(opresult)}`);
     await assert.rejects(
       addGuest(lab, leader, 'new1', home, { start: false }),
-      /is ailing \(a fan stands still\)/,
+      /degraded \(a fan stands still\)/,
     );
   });
 

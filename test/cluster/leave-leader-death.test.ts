@@ -146,7 +146,7 @@ describe(`leader death while a node is removed (SKEIN_TEST_SEED=${seed})`, () =>
           assert.equal(error.code, 'invalid');
           assert.match(
             error.message,
-            /OP_NODE_ADD is not used here: a node joins by a token.*skein node add/,
+            /OP_NODE_ADD is not supported: nodes join with a token.*skein node add/,
           );
           return true;
         },

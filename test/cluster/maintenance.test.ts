@@ -77,7 +77,7 @@ describe('maintenance', { timeout: 600_000 }, () => {
     for (const [at, boot] of after.entries()) assert.notEqual(boot, before[at], `n${at + 1} was rebooted`);
     const lines = job.ops[0]!.log.map(([, , , text]) => String(text));
     t.diagnostic(lines.join('\n'));
-    assert.ok(lines.some((line) => /^group (\d) of \1 .* is done$/.test(line)));
+    assert.ok(lines.some((line) => /^finished group (\d) of \1 /.test(line)));
     const nodes = await rows(lab, 'n2', 'node');
     assert.ok(nodes.every((row) => row.drained === false && row.health === 'member'));
     await waitUntil(async () => {

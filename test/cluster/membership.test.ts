@@ -169,7 +169,7 @@ describe('membership', { timeout: 400_000 }, () => {
   test('a node that owns an instance is not removed; nothing changes', async () => {
     const refused = await cli(lab, 'n1', ['node', 'remove', '-f', 'n2']);
     assert.notEqual(refused.code, 0);
-    assert.match(refused.stderr + refused.stdout, /owns 1 instances \(web1\)/);
+    assert.match(refused.stderr + refused.stdout, /still has 1 instance \(web1\)/);
     assert.deepEqual(
       (await rows(lab, 'n1', 'node')).map((row) => row.name),
       members,

@@ -56,7 +56,7 @@ async function underWay(lab: Lab, via: string, target: string): Promise<number> 
   await waitUntil(() => guestProcesses(lab, instance).length === 2, 'a copy beside the guest');
   await waitUntil(async () => {
     const log = (await rowOf(lab, via, 'job', String(job))).oplog;
-    return JSON.stringify(log).includes('sending instance');
+    return JSON.stringify(log).includes('migrating instance');
   }, 'its state to be on its way');
   return job!;
 }
@@ -178,7 +178,7 @@ describe('live migration', { timeout: 480_000 }, () => {
     const [target = ''] = othersThan(lab, leader, node);
     await cliOk(lab, leader, ['instance', 'shutdown', '--timeout', '5', instance], { timeout_ms: 120_000 });
     const refused = await submitAndWait(lab, leader, migrateTo(target));
-    assert.match(JSON.stringify(refused.ops[0]?.result), /is down; use `instance failover`/);
+    assert.match(JSON.stringify(refused.ops[0]?.result), /is down; use skein instance failover/);
     const moved = await submitAndWait(lab, leader, { ...migrateTo(target), allow_failover: true });
     assert.equal(moved.status, 'success', JSON.stringify(moved.ops[0]?.result));
     assert.equal((await rowOf(lab, leader, 'instance', instance)).pnode, target);

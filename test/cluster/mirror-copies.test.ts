@@ -154,7 +154,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     await inSync(lab, leader);
     assert.deepEqual(begins(), ['first', 'first']);
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);
-    assert.match((await modify('--disk', '1:remove')).stderr, /is not taken from a guest that runs/);
+    assert.match((await modify('--disk', '1:remove')).stderr, /cannot be hot-unplugged/);
 
     await cliOk(lab, leader, ['instance', 'migrate', '-f', instance], { timeout_ms: 240_000 });
     await write('again');

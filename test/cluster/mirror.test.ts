@@ -81,7 +81,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
       instance_name: instance,
       target_node: second,
     });
-    assert.match(JSON.stringify(refused.ops[0]?.result), /its disks are up to date on n\d only/);
+    assert.match(JSON.stringify(refused.ops[0]?.result), /its disks are in sync only on n\d/);
     await labPowerOn(lab, second);
     await inSync(lab, leader);
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);

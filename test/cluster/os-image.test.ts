@@ -46,6 +46,6 @@ test('an image reaches the first disk, and both copies of a mirrored one', {
   const next = newImage();
   await cliOk(lab, via, ['instance', 'reinstall', '-f', 'a-mirror']);
   const failover = await cli(lab, via, ['instance', 'failover', '-f', 'a-mirror']);
-  assert.match(failover.stderr, /up to date on n. only/, 'the second copy has the former image');
+  assert.match(failover.stderr, /in sync only on n./, 'the second copy has the former image');
   await mirrored(next);
 });

@@ -87,7 +87,7 @@ describe('post-copy', { timeout: 300_000 }, () => {
     assert.equal(status, 'error');
     assert.match(
       JSON.stringify(ops[0]?.result),
-      /part of its memory never came.*started again from its disks/,
+      /post-copy memory transfer from node \S+ failed.*restart(ed|ing it) from its disks/,
     );
     assert.equal((await runsOnce(lab, leader, instance)).node, to);
     await waitUntil(() => /BOOTED\r\n\.\./.test(said(to)), 'it to boot');

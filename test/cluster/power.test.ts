@@ -47,7 +47,7 @@ describe('power', { timeout: 480_000 }, () => {
     assert.equal(refused.code, 1);
     assert.match(refused.stderr, /is not marked offline, .*skein node modify n\d --offline yes/);
     const itself = await cli(lab, leader, ['node', 'power', 'cycle', '-f', leader]);
-    assert.match(itself.stderr, /leads, and cannot power-cycle itself/);
+    assert.match(itself.stderr, /is the leader and cannot power-cycle itself/);
     const unasked = await cli(lab, leader, ['node', 'power', 'off', target]);
     assert.equal(unasked.code, 13);
 
@@ -56,7 +56,7 @@ describe('power', { timeout: 480_000 }, () => {
     await waitUntil(async () => /unpowered$/.test(await isPowered()), 'its board to say that it is off');
     assert.equal((await rowOf(lab, leader, 'node', target)).powered, false);
     const back = await cli(lab, leader, ['node', 'modify', '--offline', 'no', target]);
-    assert.match(back.stderr, /is recorded as powered off: skein node power on n\d/);
+    assert.match(back.stderr, /is recorded as powered off; run skein node power on n\d/);
 
     await cliOk(lab, leader, ['node', 'power', 'on', target]);
     await cliOk(lab, leader, ['node', 'modify', '--offline', 'no', target]);
@@ -71,7 +71,7 @@ describe('power', { timeout: 480_000 }, () => {
 
   test('a host reboots itself, once; the one that leads only if it must', async () => {
     const itself = await cli(lab, leader, ['node', 'powercycle', '--yes', leader]);
-    assert.match(itself.stderr, /leads: skein raft transfer first, or --force/);
+    assert.match(itself.stderr, /is the leader; first run skein raft transfer, or use --force/);
     const unasked = await cli(lab, leader, ['node', 'powercycle', target]);
     assert.equal(unasked.code, 13);
     assert.match(unasked.stderr, /n\d \(up\), where nothing is to run/);

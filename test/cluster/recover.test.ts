@@ -154,7 +154,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
     const [first = '', second = ''] = lost;
     await cliOk(lab, first, ['node', 'leave', '--force']);
     const early = await cli(lab, survivor, ['node', 'remove', '-f', first]);
-    assert.match(early.stderr + early.stdout, /owns 1 instances \(gone\)/);
+    assert.match(early.stderr + early.stdout, /still has 1 instance \(gone\)/);
     await cliOk(lab, survivor, ['cluster', 'recover', '--off', first]);
     const change = await waitUntil(async () => {
       const { log } = await lab.node(survivor).call('instance.why', { instance: 'gone' });

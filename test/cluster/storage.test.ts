@@ -68,7 +68,7 @@ describe('storage that fails', { timeout: 600_000 }, () => {
     await run('cluster', 'modify', '--force', '--nic-parameters', 'link=br9');
     const { code, stdout } = await verify();
     assert.equal(code, 1);
-    assert.match(stdout, new RegExp(`ERROR: node ${leader}: leads but does not hold the master IP`));
+    assert.match(stdout, new RegExp(`ERROR: node ${leader}: is the leader but does not hold the master IP`));
     assert.match(stdout, new RegExp(`ERROR: node ${other}: .*default link: bridge "br9" does not exist`));
     on(leader, 'ip', 'address', 'add', '10.77.0.100/24', 'dev', 'br0');
     await run('cluster', 'modify', '--nic-parameters', 'link=br0');
@@ -84,7 +84,7 @@ describe('storage that fails', { timeout: 600_000 }, () => {
     const used = await verify();
     assert.equal(used.code, 1);
     assert.match(used.stdout, new RegExp(`ERROR: node ${other}: .* is not shared with node`));
-    assert.match(used.stdout, new RegExp(`ERROR: node ${other}: does not see the shared disks of on-share`));
+    assert.match(used.stdout, new RegExp(`ERROR: node ${other}: cannot access the shared disks of on-share`));
     on(other, 'umount', '--lazy', shared);
   });
 

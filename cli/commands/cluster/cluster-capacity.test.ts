@@ -13,7 +13,7 @@ const group = {
   tiered: [{ size: { ...size, memory_mib: 32_768, vcpus: 8 }, count: 1 }],
   stopped: null,
 } as const;
-const text = 'web1 needs 2048 MiB of memory, the most that is free is 512 MiB on n3 (1536 MiB short)';
+const text = 'web1 needs 2048 MiB of memory, but at most 512 MiB is free, on n3 (1536 MiB short)';
 const homeless = [{ name: 'web1', short_memory_mib: 1_536, short_disk_mib: 0, text }];
 
 test('cluster capacity: what fits in each group, and whose loss leaves instances without a place', () => {
@@ -27,7 +27,7 @@ test('cluster capacity: what fits in each group, and whose loss leaves instances
         usable: 0,
         standard: { size, count: 0 },
         tiered: [],
-        stopped: 'no node of it takes instances',
+        stopped: 'no node in the group accepts instances',
       },
     ],
     losses: [
@@ -42,7 +42,7 @@ test('cluster capacity: what fits in each group, and whose loss leaves instances
     '  7 of 2.0G memory, 10.0G disk, 1 CPU (the standard size)',
     '  or 1 of 32.0G memory, 10.0G disk, 8 CPUs',
     'Group old (preferred): 0 of 3 nodes take instances',
-    '  nothing more fits: no node of it takes instances',
+    '  nothing more fits: no node in the group accepts instances',
     'If node n1 is lost, 1 of its 2 instances find no place:',
     `  ${text}`,
     'If rack r7 (n1, n2) are lost, 1 of their 3 instances find no place:',

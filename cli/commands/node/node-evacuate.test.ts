@@ -16,7 +16,7 @@ const plan = {
       instance: { name: 'web1', uuid: 'u-web1' },
       to: { name: 'n2', uuid: 'u-n2' },
       how: 'restarts',
-      warning: 'any one node could be lost before, and not any more: so it is',
+      warning: 'the cluster can no longer survive the failure of any one node: so it is',
     },
     {
       instance: { name: 'idle-instance', uuid: 'u-idle' },
@@ -53,7 +53,7 @@ test('--dry-run shows the plan as a table and changes nothing', async () => {
     out,
     [
       'Instance      To  How',
-      'web1          n2  is stopped, and started there (any one node could be lost before, and not any more: so it is)',
+      'web1          n2  is stopped, and started there (the cluster can no longer survive the failure of any one node: so it is)',
       'idle-instance n10 stays stopped',
       'live1         n2  is migrated, and runs on',
       '',
@@ -76,17 +76,17 @@ test('second copies that are made anew are shown, and asked about', async () => 
     {
       instance: { name: 'db1', uuid: 'u-db1' },
       to: { name: 'n3', uuid: 'u-n3' },
-      warning: 'it has one copy only until it runs again',
+      warning: 'it has only one replica until it is started again',
     },
   ];
   answer = { plan: { ...plan, moves: [], copies }, refused: null };
   const dry = await evacuate('n1', '--dry-run', '-s');
   assert.match(
     dry.out,
-    /^db1 +n3 +gets its second copy there \(it has one copy only until it runs again\)$/m,
+    /^db1 +n3 +gets its second copy there \(it has only one replica until it is started again\)$/m,
   );
   const asked_about = await evacuate('n1', '-s');
-  assert.match(asked_about.err, /move no instance off node n1.*anew.*: db1 on n3 \(it has one copy/);
+  assert.match(asked_about.err, /move no instance off node n1.*anew.*: db1 on n3 \(it has only one replica/);
   assert.equal(submitted(), undefined);
 });
 

@@ -121,7 +121,7 @@ test('the agent dies with requests in its hands: unknown; it cannot be reached a
 });
 
 test('a refusal that these commands cannot meet ends the run', async () => {
-  await assert.rejects(recordsOf(error('invalid'), 60), /refuses an operation that it should take: said so/);
+  await assert.rejects(recordsOf(error('invalid'), 60), /rejected a valid operation: said so/);
 });
 
 test(`${in_flight} operations at a time`, async () => {

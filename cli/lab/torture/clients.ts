@@ -185,7 +185,7 @@ export async function readSurely(context: RunContext, node: LabNode, register: R
     const client = context.nextClient();
     while ((await read(context, connections, client, node, register)) !== 'ok') {
       if (context.now_us() > deadline_us)
-        throw new Error(`${node.name} answers no reads 60 s after all was healed`);
+        throw new Error(`${node.name} still does not answer reads 60 s after all faults were removed`);
       await new Promise((resolve) => setTimeout(resolve, 200));
     }
   } finally {
@@ -229,7 +229,7 @@ async function call(
     context.onError(error.code);
     if (not_done.has(error.code)) return { outcome: 'fail' };
     if (error.code === 'invalid' || error.code === 'exists')
-      throw new Error(`${node.name} refuses an operation that it should take: ${error.message}`, {
+      throw new Error(`${node.name} rejected a valid operation: ${error.message}`, {
         cause: error,
       });
     connections.drop(node, connection);

@@ -106,7 +106,7 @@ function agentOf(lab: Lab, name: string): ProcessId | null {
   const node = lab.node(name);
   const { keeper } = loadState(node);
   if (keeper === null || !isAlive(keeper))
-    throw new CliError(`${name} has no keeper`, `skein lab logs ${name}`);
+    throw new CliError(`the keeper of ${name} is not running`, `skein lab logs ${name}`);
   const isAgent = ({ pid }: ProcessId): boolean =>
     statOf(pid)?.parent === keeper.pid && words(pid).some((word) => word.endsWith('/agent.mjs'));
   return hostProcesses(node).find(isAgent) ?? null;
@@ -128,7 +128,8 @@ async function undo(lab: Lab, name: string): Promise<void> {
   const state = loadState(node);
   if (state.frozen) labThaw(lab, name);
   if (state.cut !== 'none') await labHeal(lab, name);
-  if (state.keeper === null) throw new CliError(`${name} has no keeper`, `skein lab logs ${name}`);
+  if (state.keeper === null)
+    throw new CliError(`the keeper of ${name} is not running`, `skein lab logs ${name}`);
   await waitForAgent(node, state.keeper);
 }
 
@@ -149,7 +150,7 @@ export async function untilAllAgree(lab: Lab): Promise<string> {
     if (Date.now() > deadline) {
       const seen = lab.nodes.map((node, at) => `${node.name} ${hashes[at]}`).join(', ');
       throw new CliError(
-        `the hosts do not agree ${agree_timeout_ms / 1000} s after all was healed: ${seen}`,
+        `the hosts still disagree ${agree_timeout_ms / 1000} s after all faults were removed: ${seen}`,
         'skein lab status',
       );
     }

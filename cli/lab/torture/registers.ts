@@ -107,7 +107,7 @@ async function propose(node: LabNode, command: Command): Promise<void> {
   } catch (error) {
     if (!(error instanceof ApiCallError) || !/unknown method/.test(error.message)) throw error;
     throw new CliError(
-      'the lab’s agents take no commands from tests',
+      'the agents of this lab were not started in test mode',
       'skein lab down, then SKEIN_TEST=1 skein lab up',
     );
   }

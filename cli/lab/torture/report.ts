@@ -50,7 +50,7 @@ export function reportLines(report: TortureReport): readonly string[] {
     ['Read, p50 / p99', `${ms(report.read_p50_ms)} / ${ms(report.read_p99_ms)}`],
     ['Faults', done.join(', ') || 'none'],
     ['Errors', errors.join(', ') || 'none'],
-    ['Longest without a change', ms(report.longest_unavailability_ms)],
+    ['Longest write outage', ms(report.longest_unavailability_ms)],
     ['All hosts agree on', report.state],
     ['Lost', String(report.lost)],
     ['Linearizable', linearizable.ok ? `yes (${report.judged} operations)` : `NO, ${linearizable.key}`],

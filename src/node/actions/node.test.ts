@@ -48,15 +48,15 @@ const said = async (...hosts: ReturnType<typeof host>[]) =>
 
 test('the file of a detached disk is missed where it should be, and is no leftover', async () => {
   assert.deepEqual(await said(host('n1', ['/srv/shared']), host('n2', ['/srv/stray']), host('witness', [])), [
-    'n1 does not have the detached disk own: /srv/own',
-    'n2 has the file /srv/stray, which belongs to no disk of the configuration',
-    'n2 does not have the detached disk shared: /srv/shared',
+    'n1 is missing the detached disk own: /srv/own',
+    'n2 has the orphaned file /srv/stray, which belongs to no known disk',
+    'n2 is missing the detached disk shared: /srv/shared',
   ]);
 });
 
 test('a clock that is off, and versions that differ', async () => {
   assert.deepEqual(await said(host('n2', ['/srv/shared'], 150), host('witness', [], -151, '2')), [
-    'witness has a clock that is 151 s off: expected at most 150 s',
+    'witness clock is off by 151 s (maximum: 150 s)',
     'n2 runs version 1; the cluster has 1, 2',
     'witness runs version 2; the cluster has 1, 2',
   ]);

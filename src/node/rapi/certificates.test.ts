@@ -138,14 +138,14 @@ test("cluster verify names what ends, what is of a former authority, and an oper
   };
   assert.equal(await found(30), '');
   assert.match(await found(29), /^WARNING,ECLUSTERCERT,node,n1,.* expires in 29 days$/);
-  assert.match(await found(30, ''), /^WARNING.*not by the present authority/);
+  assert.match(await found(30, ''), /^WARNING.*not signed by the current CA/);
   await writeFile(path, cert + key);
   assert.equal(await found(30, ''), '');
   assert.match(await found(6), /^ERROR.*rapi.pem expires in 6 days/);
   assert.match(await found(-1), /^ERROR.*rapi.pem has expired/);
   for (const wrong of [cert + signer.key, cert, '']) {
     await writeFile(path, wrong);
-    assert.match(await found(30), /^ERROR.*rapi.pem is no certificate with its key/);
+    assert.match(await found(30), /^ERROR.*rapi.pem is not a valid certificate and key/);
   }
 });
 

@@ -65,7 +65,10 @@ test('a dry run refuses what the real one would, and changes nothing otherwise',
   const uuid = 'inst-web';
   world.apply({ type: 'instance-set', time: 1, uuid, if_epoch: null, changes: { admin_state: 'down' } });
   const rename = { OP_ID: 'OP_INSTANCE_RENAME', instance_name: 'web', new_name: 'shop', dry_run: true };
-  assert.match(String(await runOp(world, rename)), /not known to be down: it runs on node n1/);
+  assert.match(
+    String(await runOp(world, rename)),
+    /cannot confirm that .* is stopped: it is still running on node n1/,
+  );
   engine.stop();
 });
 

@@ -235,7 +235,7 @@ test('an unmet dependency and bad parameters end a job as error, and nothing is 
     [bad, follow, unknown].map((id) => world.job(id).status),
     ['error', 'error', 'error'],
   );
-  assert.match(resultOf(bad), /operation 2: OP_TEST_DELAY: parameter duration is -1: expected a number/);
+  assert.match(resultOf(bad), /operation 2: invalid duration -1: expected a number/);
   assert.match(resultOf(follow), /depends on job 1 ending as success; it ended as error/);
   assert.match(resultOf(unknown), /OP_NO_SUCH/);
   assert.deepEqual(leftovers(world), []);

@@ -34,6 +34,6 @@ test('a name stays that is not checked, not found, an alias, or a token’s', as
     (other) => ({ ...create, ...other }),
   );
   assert.deepEqual(await taken(ops), ops);
-  assert.throws(() => readNic({ ip: 'auto' }, 0), /ip is auto: .*name_check/);
+  assert.throws(() => readNic({ ip: 'auto' }, 0), /ip=auto .*--name-check/);
   assert.deepEqual(await taken([create], token_source), [{ ...made, instance_name: 'web' }]);
 });

@@ -53,7 +53,7 @@ test('a pre hook that fails ends the operation before it did anything', async ()
   const engine = lead(world, 1);
   const said = await runOp(world, create);
   engine.stop();
-  assert.equal(said, 'a hook says no: instance-add-pre.d/check on node n2: no room');
+  assert.equal(said, 'aborted by a pre hook: instance-add-pre.d/check on node n2: no room');
   assert.equal((world.job(1).ops[0]!.result as [string])[0], 'HooksAbort');
   assert.deepEqual([world.state.count('instances'), leftovers(world)], [0, []]);
   assert.ok(!world.calls.some(({ verb }) => verb === 'disk.create'));
@@ -105,7 +105,7 @@ test('a node that is lost, or marked offline, is left out', async () => {
   world.evidence.set(node_uuid(1), { kind: 'horizon', text: 'silent for T' });
   const engine = lead(world, 1);
   assert.deepEqual(await runOp(world, create), ['n2']);
-  assert.deepEqual(log(world), ['the pre hooks of node n1 are left out: it is lost']);
+  assert.deepEqual(log(world), ['skipped the pre hooks on node n1: the node is down']);
   await runOp(world, { OP_ID: 'OP_GROUP_RENAME', group_name: 'default', new_name: 'rack' });
   engine.stop();
   assert.deepEqual(places(world).slice(2), ['pre n1', 'pre n2'], 'n3 is marked offline');

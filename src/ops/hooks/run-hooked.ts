@@ -181,7 +181,7 @@ export async function runPre(
 ): Promise<void> {
   const failed = await runOn(ctx, hook, 'pre', env, nodes);
   if (failed.length === 0) return;
-  throw new OpError('HooksAbort', `a hook says no: ${failed.join('; ')}`);
+  throw new OpError('HooksAbort', `aborted by a pre hook: ${failed.join('; ')}`);
 }
 
 /** Failures are told in the job's log, and answered. */
@@ -212,7 +212,7 @@ async function runOn(
         const done = await ctx.step(`${phase}-hooks-${uuid}`, uuid, 'node.hooks', args, {
           tolerate_lost: true,
         });
-        return { name, problem: done === null ? 'it is lost' : '', scripts: done?.scripts ?? [] };
+        return { name, problem: done === null ? 'the node is down' : '', scripts: done?.scripts ?? [] };
       } catch (error) {
         if (!(error instanceof OpError)) throw error;
         return { name, problem: error.message, scripts: [] };
@@ -220,8 +220,7 @@ async function runOn(
     }),
   );
   for (const { name, problem } of reports)
-    if (problem !== '')
-      await ctx.log(`the ${phase} hooks of node ${name} are left out: ${problem}`, 'warning');
+    if (problem !== '') await ctx.log(`skipped the ${phase} hooks on node ${name}: ${problem}`, 'warning');
   return reports.flatMap(({ name, scripts }) =>
     scripts
       .filter(({ problem }) => problem !== '')

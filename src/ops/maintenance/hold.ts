@@ -22,6 +22,6 @@ export async function whileHeld(ctx: RunContext): Promise<void> {
 /** Stops here until somebody lets the job go on, or cancels it. @param name unique within the op */
 export async function brake(ctx: RunContext, name: string, why: string): Promise<void> {
   await ctx.commit(`hold-${name}`, [{ type: 'job-hold', time: ctx.wall(), job: ctx.job, why }]);
-  await ctx.log(`waits: ${why}; to go on: skein maintenance resume ${ctx.job}`, 'warning');
+  await ctx.log(`on hold: ${why}; to continue: skein maintenance resume ${ctx.job}`, 'warning');
   await whileHeld(ctx);
 }

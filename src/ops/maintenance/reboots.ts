@@ -42,7 +42,7 @@ export async function needRebootPrograms(
     const path = ports.live(uuid)?.no_reboot_program;
     if (by === 'program' && path !== undefined) return `node ${node.name} has no executable ${path}`;
     const program = oobProgram(fillNdParams(clusterOf(state), needGroup(state, node.group), node));
-    return by === 'oob' && program === '' ? `node ${node.name} has no out-of-band program` : [];
+    return by === 'oob' && program === '' ? `node ${node.name} has no out-of-band script` : [];
   });
   if (lacking.length === 0) return;
   const more = lacking.length > most_named ? `, and ${lacking.length - most_named} more` : '';
@@ -85,7 +85,7 @@ export async function rebootAll(
   const names = targets.map((target) => target.name).join(', ');
   for (let attempt = 0; ; attempt += 1) {
     const at = `${name}-${attempt}`;
-    await ctx.log(rules.by === 'hand' ? `reboot ${names} by hand now` : `reboots ${names}`);
+    await ctx.log(rules.by === 'hand' ? `reboot ${names} manually now` : `rebooting ${names}`);
     const refused = await order(ctx, at, targets, rules.by);
     const found = await ctx.learn(`back-${at}`, () => refused ?? awaitBack(ctx, targets, rules));
     if (found === null) return 'done';
@@ -147,9 +147,9 @@ function helpersOf(ctx: RunContext, targets: readonly Target[], by: RebootBy): r
     const program = oobProgram(filled);
     if (program === '')
       return {
-        problem: `node ${name} has no out-of-band program: skein node modify ${name} --node-parameters oob_program=/path`,
+        problem: `node ${name} has no out-of-band script; set one: skein node modify ${name} --node-parameters oob_program=/path`,
       };
-    if (well === undefined) return { problem: `there is no other node that is well, to power cycle ${name}` };
+    if (well === undefined) return { problem: `no other healthy node is available to power-cycle ${name}` };
     return { node: well.uuid, program };
   });
 }

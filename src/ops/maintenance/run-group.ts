@@ -115,7 +115,7 @@ class GroupWork {
       if (op === null || !this.#touched.has(subjectOf(action))) continue;
       if (isMove(action) && !this.#rules.move_back) continue;
       if (!(await this.#once(name, action, op)))
-        await this.#ctx.log(`${described(action)} was left undone: the job was canceled`, 'warning');
+        await this.#ctx.log(`skipped ${described(action)}: the job was canceled`, 'warning');
     }
   }
 
@@ -224,7 +224,7 @@ function opOf(action: MaintenanceAction, rules: GroupRules): OpInput | null {
     case 'replace-secondary':
       throw new OpError(
         'OpExecError',
-        `${described(action)}: this version has no such step in a maintenance`,
+        `${described(action)}: this release does not support that step in a maintenance`,
         'internal_error',
       );
     default:

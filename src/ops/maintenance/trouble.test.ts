@@ -14,7 +14,7 @@ test('a second copy that does not count is waited for, unless nobody can bring i
   assert.equal(copyBehind(world.state), null);
   const disks = [{ uuid: 'disk-twin', if_epoch: 1 }];
   world.apply({ type: 'mirror-alone', time: 1, uuid: 'inst-twin', if_epoch: 1, disks });
-  assert.match(copyBehind(world.state)!, /second copy of disk\/0 of instance twin is not up to date/);
+  assert.match(copyBehind(world.state)!, /secondary replica of disk\/0 of instance twin is out of sync/);
   assert.equal(copyBehind(world.state, 'inst-other'), null);
 
   const second = { type: 'node-set', time: 1, uuid: node_uuid(2) } as const;
@@ -62,5 +62,5 @@ test('a host that is silent for a moment while copies are waited for is waited f
 
   silent.from_s = now_s();
   silent.to_s = Number.POSITIVE_INFINITY;
-  assert.deepEqual(await ask(), ['nothing is heard of node n2', 660]);
+  assert.deepEqual(await ask(), ['node n2 is unreachable', 660]);
 });

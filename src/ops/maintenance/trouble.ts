@@ -15,7 +15,7 @@ export function troubleOf(state: StateView, live: (uuid: string) => LiveNode | u
     if (node.offline) return [];
     if (node.health !== 'member') return [`node ${node.name} is ${node.health}`];
     const seen = live(node.uuid);
-    return seen === undefined || seen.age_ms > quiet_ms ? [`nothing is heard of node ${node.name}`] : [];
+    return seen === undefined || seen.age_ms > quiet_ms ? [`node ${node.name} is unreachable`] : [];
   });
   if (troubles.length === 0) return null;
   const shown = troubles.slice(0, 5).join(', ');
@@ -45,7 +45,7 @@ export function copyBehind(state: StateView, instance?: string): string | null {
     );
   if (behind === undefined) return null;
   const { name } = state.get('instances', behind.instance)!;
-  return `the second copy of ${behind.iv_name} of instance ${name} is not up to date`;
+  return `the secondary replica of ${behind.iv_name} of instance ${name} is out of sync`;
 }
 
 const isThere = (node: Node | undefined): boolean =>

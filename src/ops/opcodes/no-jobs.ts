@@ -2,5 +2,5 @@
 
 /** By name: why not. */
 export const no_jobs: ReadonlyMap<string, string> = new Map([
-  ['OP_EXT_STORAGE_DIAGNOSE', 'there is no disk template ext yet, and so no provider'],
+  ['OP_EXT_STORAGE_DIAGNOSE', 'the disk template ext is not supported, so there are no providers'],
 ]);

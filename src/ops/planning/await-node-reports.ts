@@ -21,5 +21,5 @@ export async function needHeard(
 ): Promise<void> {
   await awaitFirstWords(ctx, () => [uuid]);
   if (ctx.ports.live(uuid) === undefined)
-    throw new OpError('OpPrereqError', `node ${name} has not been heard of lately; try again`, 'wrong_state');
+    throw new OpError('OpPrereqError', `no recent heartbeat from node ${name}; try again`, 'wrong_state');
 }

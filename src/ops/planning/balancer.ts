@@ -8,9 +8,11 @@
  *   nearly balanced is left alone.
  * - It waits while anything is not well, while somebody else moves instances, and longer after each of its jobs that failed.
  */
+
 import type { StateView } from '../../config/api.ts';
 import type { Balancing, Job } from '../../config/model.ts';
 import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
+import { counted } from '../../text/quantities.ts';
 import { isFinal } from '../engine/job-runner.ts';
 import { troubleOf } from '../maintenance/trouble.ts';
 import { balance_id } from '../opcodes/cluster/balance-run.ts';
@@ -58,7 +60,7 @@ export function createBalancer(deps: BalancerDeps): Balancer {
     if (gain === 0 || (!begun.going_on && gain < start_gain)) return;
     const { allow_restart, min_gain, gain_per_gib, gain_per_down_s } = limits;
     const op = { OP_ID: balance_id, max_moves: 1, min_gain, gain_per_gib, gain_per_down_s, allow_restart };
-    const why = `balancing: ${gain.toFixed(4)} to be gained, at most ${moves_per_hour} moves an hour`;
+    const why = `automatic balancing: score can improve by ${gain.toFixed(4)}, at most ${counted(moves_per_hour, 'move')} per hour`;
     await deps.propose({
       type: 'job-submit',
       time: deps.wall_s(),
@@ -76,7 +78,9 @@ export function createBalancer(deps: BalancerDeps): Balancer {
     cancel = deps.after(between_ms, () => {
       looking = true;
       look(settings)
-        .catch((error: Error) => deps.log('info', 'balancing did not look', { error: error.message }))
+        .catch((error: Error) =>
+          deps.log('info', 'could not compute a balancing plan', { error: error.message }),
+        )
         .finally(() => {
           looking = false;
           schedule();

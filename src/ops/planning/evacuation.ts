@@ -63,11 +63,12 @@ export async function planEvacuation(
 function targetOf(state: StateView, from: string, ref: string): Node {
   const node = needNode(state, ref);
   const source = needNode(state, from);
-  if (node.uuid === from) throw wrongInput(`node ${node.name} is the one to be evacuated: name another`);
+  if (node.uuid === from)
+    throw wrongInput(`node ${node.name} is the node being evacuated; choose another target`);
   if (node.group !== source.group) {
     throw new OpError(
       'OpPrereqError',
-      `node ${node.name} is in another group than node ${source.name}: an evacuation stays in the group`,
+      `node ${node.name} is not in the same group as node ${source.name}; an evacuation stays within the group`,
       'wrong_input',
     );
   }
@@ -79,8 +80,8 @@ function whyItStays(state: StateView, { instance: { uuid }, to }: EvacuationMove
   const instance = state.get('instances', uuid);
   if (instance === undefined) return null;
   const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
-  if (!outlivesItsHost(instance, disks)) return 'its disks are not on storage that every node reaches';
-  if (nodesInSync(disks)?.has(to.uuid) === false) return `its copy on node ${to.name} is not up to date`;
+  if (!outlivesItsHost(instance, disks)) return 'its disks are not on shared storage';
+  if (nodesInSync(disks)?.has(to.uuid) === false) return `its replica on node ${to.name} is out of sync`;
   return null;
 }
 
@@ -101,7 +102,7 @@ export function evacuationRefusal({ moves, stuck }: EvacuationPlan, allow_restar
 export function restartRefusal(names: readonly string[]): OpError {
   return new OpError(
     'OpPrereqError',
-    `these instances run and cannot be migrated: ${listed(names)}; to have them stopped and started elsewhere: --allow-restart (allow_restart)`,
+    `these running instances cannot be migrated: ${listed(names)}; to restart them on other nodes, use --allow-restart`,
     'wrong_state',
   );
 }

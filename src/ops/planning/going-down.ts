@@ -22,4 +22,4 @@ export function goesDown(state: StateView, node: Pick<Node, 'uuid' | 'name'>): b
 
 /** @param so_far what was done, for people */
 export const gaveWay = (node: string, so_far: string): string =>
-  `node ${node} is about to be shut down, which empties it in its own way: ${so_far}`;
+  `interrupted because node ${node} is shutting down, and its shutdown policy now applies: ${so_far}`;

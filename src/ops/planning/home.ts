@@ -36,6 +36,6 @@ export async function setDrained(ctx: RunContext, node: Named, drained: boolean)
   if (problem !== null)
     throw new OpError(
       'OpExecError',
-      `job ${job}, ${drained ? '' : 'un'}draining node ${node.name}, failed: ${problem}`,
+      `job ${job} failed to ${drained ? 'drain' : 'undrain'} node ${node.name}: ${problem}`,
     );
 }

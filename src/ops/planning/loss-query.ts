@@ -23,14 +23,14 @@ export function needLoss(state: StateView, text: string): Loss {
   const known =
     'level' in loss ? levels.includes(loss.level) : loss.nodes >= 1 && loss.nodes <= most_lost_nodes;
   if (known) return loss;
-  throw wrongInput(`what may be lost is ${JSON.stringify(text)}: expected ${expectedLoss(levels)}`);
+  throw wrongInput(`invalid failure scenario ${JSON.stringify(text)}: expected ${expectedLoss(levels)}`);
 }
 
 function expectedLoss(levels: readonly string[]): string {
   const numbers = `a number of nodes from 1 to ${most_lost_nodes}`;
   return levels.length === 0
-    ? `${numbers}, or a level of failure domains, of which no node has any (skein:domain:rack:NAME)`
-    : `${numbers}, or a level of failure domains (${levels.join(', ')})`;
+    ? `${numbers}, or a failure domain level (none is defined; tag nodes with skein:domain:rack:NAME)`
+    : `${numbers}, or a failure domain level (${levels.join(', ')})`;
 }
 
 /**
@@ -56,6 +56,6 @@ export function readLost(state: StateView, text: string): { readonly lost: reado
   }
   const unknown = parts.find((_, at) => found[at] === undefined) ?? text;
   throw wrongInput(
-    `there is no node ${JSON.stringify(unknown)}: expected names of nodes (n3,n4), a failure domain (rack:r7), or ${expectedLoss(levels)}`,
+    `there is no node ${JSON.stringify(unknown)}: expected node names (n3,n4), a failure domain (rack:r7), or ${expectedLoss(levels)}`,
   );
 }

@@ -42,7 +42,7 @@ export async function runPlannedMove(
 ): Promise<ChildEnd> {
   const end = await runChild(ctx, name, op, why, isEnough, enough_ms);
   if (end.problem === null || !isRefusal(end.problem)) return end;
-  await ctx.log(`${end.problem}; looking for another node`, 'warning');
+  await ctx.log(`${end.problem}; trying another node`, 'warning');
   const { target_node: _name, target_node_uuid: _uuid, ...anywhere } = op;
   return runChild(ctx, `${name}-elsewhere`, anywhere, why, isEnough, enough_ms);
 }

@@ -22,9 +22,9 @@ test('a creation goes past locked nodes, and says whether trying again would hel
   world.submit([{ ...create('patient'), opportunistic_locking: false }]);
   assert.deepEqual(await runOp(world, create('a')), ['n2']);
   for (const [op, why] of [
-    [create('b'), /^OpPrereqError,.*room on n1,temp_insufficient_resources$/],
+    [create('b'), /^OpPrereqError,.*available on n1\),temp_insufficient_resources$/],
     [create('b', 5_000), /,insufficient_resources$/],
-    [{ ...create('b'), pnode: 'n2' }, /opportunistic_locking and the node n2 .*,wrong_input$/],
+    [{ ...create('b'), pnode: 'n2' }, /opportunistic locking cannot be combined .*n2.*,wrong_input$/],
   ] as const) {
     const [job] = world.submit([op]);
     await settle(world, () => ended(world, job!));

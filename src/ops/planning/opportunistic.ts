@@ -23,7 +23,7 @@ export function nodesNotHeld(state: StateView, job: number): readonly string[] {
 }
 
 /** @throws OpError where there is nothing to choose */
-export function checkOpportunistic(id: string, opportunistic: boolean, pnode: string | null): void {
+export function checkOpportunistic(opportunistic: boolean, pnode: string | null): void {
   if (opportunistic && pnode !== null)
-    throw wrongInput(`${id}: opportunistic_locking and the node ${pnode} are given: expected one of the two`);
+    throw wrongInput(`opportunistic locking cannot be combined with an explicit node (${pnode})`);
 }

@@ -44,7 +44,7 @@ export interface NewInstance {
 export const built_in_allocator: Param<string> = {
   // Ganeti's `.` is the cluster's default.
   ...oneOf('hail', '.'),
-  expected: 'hail, the built-in engine (no other chooses nodes)',
+  expected: 'hail, the built-in allocator (external allocators are not supported)',
 };
 
 /** What the cluster wants to be asked of N+1. */
@@ -96,7 +96,7 @@ export async function pickNode(
     picked(ctx, unlocked);
     throw new OpError(
       'OpPrereqError',
-      `no node will do while other jobs have their locks; try again: there is room on ${unlocked.nodes?.map(({ name }) => name).join(' and ')}`,
+      `all suitable nodes are locked by other jobs; try again later (capacity is available on ${unlocked.nodes?.map(({ name }) => name).join(' and ')})`,
       'temp_insufficient_resources',
     );
   }
@@ -118,7 +118,7 @@ export async function pickNamed(
   const node = needUsableNode(needNode(ctx.state, name));
   const second = second_name === null ? null : needUsableNode(needNode(ctx.state, second_name));
   if (second?.uuid === node.uuid)
-    throw wrongInput(`node ${node.name} was given twice: expected two nodes for template mirror`);
+    throw wrongInput(`node ${node.name} was given twice; the primary and secondary nodes must differ`);
   const answer = await ctx.ports.placement.choose(
     {
       type: 'admit',
@@ -164,7 +164,7 @@ export async function admitStart(ctx: RunContext, instance: Instance): Promise<v
   if (answer.refused.length === 0) return;
   throw new OpError(
     'OpPrereqError',
-    `instance ${instance.name} has no room where it is: ${explainRefusals(answer.refused)}`,
+    `instance ${instance.name} does not fit on its current node: ${explainRefusals(answer.refused)}`,
     'insufficient_resources',
   );
 }
@@ -220,7 +220,7 @@ function againstPolicy(
     const violations = broken.get(node.group) ?? [];
     return violations.length === 0
       ? []
-      : [[node.uuid, `is out by policy: ${violations.join('; ')}`] as const];
+      : [[node.uuid, `is excluded by policy: ${violations.join('; ')}`] as const];
   });
 }
 
@@ -249,7 +249,7 @@ function picked(ctx: RunContext, answer: PlacementAnswer): Picked {
   if (first !== undefined) return { node: needNode(ctx.state, first.node), warning };
   throw new OpError(
     'OpPrereqError',
-    `no node will do: ${explainRefusals(answer.refused)}`,
+    `no suitable node: ${explainRefusals(answer.refused)}`,
     'insufficient_resources',
   );
 }
@@ -258,10 +258,10 @@ function picked(ctx: RunContext, answer: PlacementAnswer): Picked {
 export function warningOf({ state }: RunContext, { nodes, unsafe }: PlacementAnswer): string {
   if (unsafe === null) return '';
   const any = describeLoss(admissionOf(clusterOf(state)).loss);
-  if (nodes !== null) return `${any} could be lost before, and not any more: ${unsafe}`;
+  if (nodes !== null) return `the cluster can no longer survive the failure of ${any}: ${unsafe}`;
   throw new OpError(
     'OpPrereqError',
-    `${any} can be lost now, and could not any more: ${unsafe} (the cluster's admission is refuse)`,
+    `the cluster could no longer survive the failure of ${any}: ${unsafe} (refused because the cluster has --admission refuse)`,
     'insufficient_resources',
   );
 }
@@ -271,7 +271,7 @@ export function needUsableNode(node: Node): Node {
   const against = [
     node.offline && 'is marked offline',
     node.drained && 'is drained',
-    node.returns !== undefined && 'goes down',
+    node.returns !== undefined && 'is shutting down',
     !node.vm_capable && 'is not vm_capable',
     node.health !== 'member' && `is ${node.health}`,
   ].filter((text) => text !== false);
@@ -293,7 +293,7 @@ export async function pickTargetWithDisks(
   if (named?.uuid === from)
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} is on node ${named.name} already`,
+      `instance ${instance.name} is already on node ${named.name}`,
       'wrong_state',
     );
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -306,9 +306,9 @@ export async function pickTargetWithDisks(
       node_count: 1,
       group: (named ?? needNode(state, from)).group,
       exclude: [
-        [from, 'is where it is'],
+        [from, 'is already its primary node'],
         ...passed,
-        ...others.map(({ uuid }) => [uuid, 'is not the node asked for'] as const),
+        ...others.map(({ uuid }) => [uuid, 'is not the requested node'] as const),
       ],
       admission: 'off',
       check_policy: false,
@@ -360,7 +360,7 @@ export async function pickCopy(
     if (may_stay && named === null) return { node: needNode(state, from), warning: '' };
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} ${named === null ? 'has no other node to go to' : `cannot go to node ${named.name}`}: its disks are up to date on ${nodes.join(' and ')} only`,
+      `instance ${instance.name} ${named === null ? 'cannot move to another node' : `cannot move to node ${named.name}`}: its disks are in sync only on ${nodes.join(' and ')}`,
       'wrong_state',
     );
   }
@@ -389,7 +389,7 @@ function warningOnly({ state }: RunContext, { admin_state }: Instance): Pick<Adm
 export async function secondWarning(ctx: RunContext, instance: Instance, second: Node): Promise<string> {
   const answer = await tryPlace(ctx, instance, { node: instance.owner.node, second: second.uuid });
   if (!answer.refused.some(({ node }) => node === second.uuid)) return warningOf(ctx, answer);
-  return `instance ${instance.name} could not be taken over there: ${explainRefusals(answer.refused)}`;
+  return `instance ${instance.name} could not fail over to that node: ${explainRefusals(answer.refused)}`;
 }
 
 /**
@@ -410,7 +410,7 @@ export async function pickSecond(
       instance: row,
       node_count: 1,
       group: needNode(state, instance.owner.node).group,
-      exclude: taken.map((uuid) => [uuid, 'has a copy already'] as const),
+      exclude: taken.map((uuid) => [uuid, 'is already holding a replica'] as const),
       admission: 'off',
       check_policy: false,
     },
@@ -432,7 +432,7 @@ export async function pickTarget(
     if (may_stay) return { node: named, warning: '' };
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} is on node ${named.name} already`,
+      `instance ${instance.name} is already on node ${named.name}`,
       'wrong_state',
     );
   }
@@ -448,6 +448,6 @@ export async function pickTarget(
   );
   // Said, but no reason to stay: it is in the cluster already.
   const { node, warning } = picked(ctx, answer);
-  const forced = answer.forced ? `node ${node.name} takes it beyond its soft limits` : '';
+  const forced = answer.forced ? `node ${node.name} will exceed its soft limits` : '';
   return { node, warning: [forced, warning].filter((text) => text !== '').join('; ') };
 }

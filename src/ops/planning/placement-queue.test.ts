@@ -150,11 +150,14 @@ test('admission: the log says what can no longer be lost, or the job is refused,
   assert.equal(warned, 'success');
   assert.match(
     warning!,
-    /^warning: any one node could be lost before, and not any more: if node n1 were lost, a needs 2500 MiB of memory, the most that is free is 1596 MiB on n2 \(904 MiB short\)$/,
+    /^warning: the cluster can no longer survive the failure of any one node: if node n1 failed, a needs 2500 MiB of memory, but at most 1596 MiB is free, on n2 \(904 MiB short\)$/,
   );
   const [refused, , why] = await outcome('refuse');
   assert.equal(refused, 'error');
-  assert.match(why!, /could not any more: if node n1 were lost.*admission is refuse.*insufficient_resources/);
+  assert.match(
+    why!,
+    /could no longer survive .*: if node n1 failed.*--admission refuse.*insufficient_resources/,
+  );
 });
 
 test('admission is about what loss the cluster says: two nodes at once, or a rack', async () => {
@@ -170,7 +173,7 @@ test('admission is about what loss the cluster says: two nodes at once, or a rac
   };
   assert.match(
     await run(modify('rack')),
-    /^error .*what may be lost is \\"rack\\": expected a number of nodes from 1 to 3, or a level of failure domains, of which no node has any/,
+    /^error .*invalid failure scenario \\"rack\\": expected a number of nodes from 1 to 3, or a failure domain level \(none is defined/,
   );
   assert.match(await run(modify('4')), /^error .*expected a number of nodes from 1 to 3/);
   assert.match(await run(modify('2')), /^success/);
@@ -178,7 +181,7 @@ test('admission is about what loss the cluster says: two nodes at once, or a rac
   assert.match(await run(create('b', 2_500)), /^success/);
   assert.match(
     await run(create('c', 2_500)),
-    /^error .*any 2 nodes of a group can be lost now, and could not any more: if nodes n\d and n\d were lost, \w needs 2500 MiB/,
+    /^error .*any 2 nodes of a group: if nodes n\d and n\d failed, \w needs 2500 MiB/,
   );
   assert.match(await run(modify('1')), /^success/);
   assert.match(await run(create('c', 2_500)), /^success/);
@@ -202,7 +205,7 @@ test('more memory for an instance that is up is admitted like a new one', async 
   assert.equal(world.job(refused!).status, 'error');
   assert.match(
     JSON.stringify(world.job(refused!).ops[0]?.result),
-    /if node n1 were lost, web needs 4000 MiB of memory/,
+    /if node n1 failed, web needs 4000 MiB of memory/,
   );
   engine.stop();
 });
@@ -226,7 +229,7 @@ describe('the desk', () => {
       desk.choose(admit, () => null),
       {
         ecode: 'temp_insufficient_resources',
-        message: 'placement gave no answer: the thread died',
+        message: 'placement failed: the thread died',
       },
     );
   });
@@ -249,7 +252,7 @@ describe('the desk', () => {
     const all = Array.from({ length: most_waiting }, () => desk.choose(admit, () => null));
     await assert.rejects(
       desk.choose(admit, () => null),
-      /200 jobs wait for placement already/,
+      /too many jobs are waiting for placement \(200\)/,
     );
     assert.equal(asked, 1);
     release();

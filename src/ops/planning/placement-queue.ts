@@ -105,7 +105,7 @@ export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps):
     },
     choose(ask, choiceOf) {
       if (waiting >= most_waiting) {
-        const text = `${waiting} jobs wait for placement already; try again`;
+        const text = `too many jobs are waiting for placement (${waiting}); try again later`;
         return Promise.reject(new OpError('OpExecError', text, 'temp_insufficient_resources'));
       }
       waiting += 1;
@@ -145,7 +145,7 @@ function subjectOf(ask: PlacementAsk): string | null {
 
 function noAnswer(error: unknown): OpError {
   const why = error instanceof Error ? error.message : String(error);
-  return new OpError('OpExecError', `placement gave no answer: ${why}`, 'temp_insufficient_resources');
+  return new OpError('OpExecError', `placement failed: ${why}`, 'temp_insufficient_resources');
 }
 
 /** Its op runs, and has not recorded its plan: the first thing that ops which choose do. */

@@ -192,7 +192,7 @@ test('the first loss that cannot be borne is the one found by playing all throug
       .filter((lost) => lossOf(redundancy, lost.nodes).homeless.length > 0)
       .map(({ name }) => `if ${name}`)
       .sort();
-    assert.equal(firstUnbearable(redundancy)?.split(' were lost')[0], first, `seed ${seed}`);
+    assert.equal(firstUnbearable(redundancy)?.split(' failed')[0], first, `seed ${seed}`);
     if (first === undefined) borne += 1;
   }
   assert.ok(borne > 0.1 * rounds && borne < 0.9 * rounds, `${borne} bear every loss`);

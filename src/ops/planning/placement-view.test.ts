@@ -41,10 +41,10 @@ describe('nodes that take nothing', () => {
     ['drained', { drained: true }, aReport(), 'is drained'],
     ['lost', { health: 'lost' }, aReport(), 'is lost'],
     ['returning', { health: 'returning' }, aReport(), 'is returning'],
-    ['ailing', { ailing: { since: 1, text: 'smoke' } }, aReport(), 'is ailing (smoke)'],
-    ['not heard', {}, undefined, 'has not reported its resources lately'],
-    ['of no memory', {}, aReport({ total_memory_mib: 0 }), 'has not reported its resources lately'],
-    ['last heard a lease ago', {}, aReport({ age_ms: 10_001 }), 'has not reported its resources lately'],
+    ['ailing', { ailing: { since: 1, text: 'smoke' } }, aReport(), 'is degraded (smoke)'],
+    ['not heard', {}, undefined, 'has not reported its resources recently'],
+    ['of no memory', {}, aReport({ total_memory_mib: 0 }), 'has not reported its resources recently'],
+    ['last heard a lease ago', {}, aReport({ age_ms: 10_001 }), 'has not reported its resources recently'],
   ];
   for (const [what, changes, report, text] of cases) {
     it(what, () => {

@@ -296,11 +296,11 @@ function standingRefusal(
   if (!node.vm_capable) return { code: 'not-vm-capable', text: 'is not vm_capable' };
   if (node.offline) return { code: 'offline', text: 'is offline' };
   if (node.drained) return { code: 'drained', text: 'is drained' };
-  if (node.returns !== undefined) return { code: 'drained', text: 'goes down' };
+  if (node.returns !== undefined) return { code: 'drained', text: 'is shutting down' };
   if (node.health !== 'member') return { code: 'not-well', text: `is ${node.health}` };
-  if (ailing.has(node.uuid)) return { code: 'ailing', text: `is ailing (${node.ailing?.text})` };
+  if (ailing.has(node.uuid)) return { code: 'ailing', text: `is degraded (${node.ailing?.text})` };
   if (report === undefined || report.total_memory_mib <= 0 || report.age_ms > lease_ms) {
-    return { code: 'no-live-data', text: 'has not reported its resources lately' };
+    return { code: 'no-live-data', text: 'has not reported its resources recently' };
   }
   return null;
 }

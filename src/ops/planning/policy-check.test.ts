@@ -24,22 +24,20 @@ const said = (changes: Partial<PolicySubject>, of = policy) =>
 test('which limit is broken and by how much; diskless has no number of disks', () => {
   assert.deepEqual(said({}), []);
   assert.deepEqual(said({ memory_mib: 40_000 }), [
-    'memory-size 40000 is above 32768, the maximum of group default (7232 more)',
+    'memory-size 40000 MiB is above the maximum of 32768 MiB for group default',
   ]);
   assert.deepEqual(
     said({ memory_mib: 100, vcpus: 9, spindle_use: 13, nic_count: 0, disks_mib: [1024, 512] }),
     [
-      'memory-size 100 is below 128, the minimum of group default (28 less)',
-      'cpu-count 9 is above 8, the maximum of group default (1 more)',
-      'disk-size/1 512 is below 1024, the minimum of group default (512 less)',
-      'nic-count 0 is below 1, the minimum of group default (1 less)',
-      'spindle-use 13 is above 12, the maximum of group default (1 more)',
+      'memory-size 100 MiB is below the minimum of 128 MiB for group default',
+      'cpu-count 9 is above the maximum of 8 for group default',
+      'disk-size/1 512 MiB is below the minimum of 1024 MiB for group default',
+      'nic-count 0 is below the minimum of 1 for group default',
+      'spindle-use 13 is above the maximum of 12 for group default',
     ],
   );
   assert.deepEqual(said({ disk_template: 'diskless', disks_mib: [] }), []);
-  assert.deepEqual(said({ disks_mib: [] }), [
-    'disk-count 0 is below 1, the minimum of group default (1 less)',
-  ]);
+  assert.deepEqual(said({ disks_mib: [] }), ['disk-count 0 is below the minimum of 1 for group default']);
   assert.deepEqual(said({ disk_template: 'file' }), [
     'disk template file is not allowed in group default (allowed: sharedfile, diskless)',
   ]);
@@ -53,11 +51,11 @@ test('of several pairs one has to fit; if none does, the one of which least is b
   const two = { ...policy, minmax: [range, large] };
   assert.deepEqual(said({ memory_mib: 65_536, vcpus: 16 }, two), []);
   assert.deepEqual(said({ memory_mib: 40_000, vcpus: 16 }, two), [
-    'memory-size 40000 is below 65536, the minimum of group default (25536 less)',
+    'memory-size 40000 MiB is below the minimum of 65536 MiB for group default',
   ]);
 });
 
-test('whatever lies within a pair keeps to it; what is moved out of it by some is told with that much', () => {
+test('whatever lies within a pair keeps to it; what is moved out of it by some is reported with the limit', () => {
   const names: readonly (keyof InstanceSpec)[] = ['memory-size', 'cpu-count', 'nic-count', 'spindle-use'];
   const fields = ['memory_mib', 'vcpus', 'nic_count', 'spindle_use'] as const;
   fc.assert(
@@ -72,7 +70,12 @@ test('whatever lies within a pair keeps to it; what is moved out of it by some i
         const inside = Math.floor(min + (max - min) * at);
         assert.deepEqual(said({ [fields[which]!]: inside }), []);
         const [text = ''] = said({ [fields[which]!]: above ? max + by : min - by });
-        assert.match(text, new RegExp(`^${name} .*\\(${by} ${above ? 'more' : 'less'}\\)$`));
+        assert.match(
+          text,
+          new RegExp(
+            `^${name} ${above ? max + by : min - by}( MiB)? is ${above ? `above the maximum of ${max}` : `below the minimum of ${min}`}\\b`,
+          ),
+        );
       },
     ),
   );
@@ -136,7 +139,7 @@ test('creation: refused with what and how much, or a warning in the log of the j
     result: [
       'OpPrereqError',
       [
-        'instance web violates policy: memory-size 128 is above 100, the maximum of group small (28 more) (--ignore-ipolicy sets this aside)',
+        'instance web violates policy: memory-size 128 MiB is above the maximum of 100 MiB for group small (use --ignore-ipolicy to override)',
         'wrong_input',
       ],
     ],
@@ -146,7 +149,7 @@ test('creation: refused with what and how much, or a warning in the log of the j
   assert.deepEqual(world.calls, [], 'no node was asked for anything');
   assert.equal((await run(world, { ...create, instance_name: 'here' })).status, 'success');
   assert.deepEqual((await run(world, { ...create, pnode: 'n3', ignore_ipolicy: true })).warnings, [
-    'instance web violates policy: memory-size 128 is above 100, the maximum of group small (28 more); ignored, as asked for',
+    'instance web violates policy: memory-size 128 MiB is above the maximum of 100 MiB for group small; ignored as requested',
   ]);
   assert.equal(world.state.count('instances'), 2);
 });
@@ -159,13 +162,13 @@ test('modification: both ends of the memory have to fit; what is of old is no hi
   const both = await modify({ minmem: 64, maxmem: 256 });
   assert.match(
     JSON.stringify(both.result),
-    /memory-size 256 is above 200, .*\(56 more\); memory-size 64 is below 120, .*\(56 less\)/,
+    /memory-size 256 MiB is above the maximum of 200 MiB .*; memory-size 64 MiB is below the minimum of 120 MiB/,
   );
   assert.deepEqual(world.state.get('instances', 'inst-web')?.beparams, {});
   assert.equal((await modify({ memory: 200 })).status, 'success');
   const ignored = await modify({ vcpus: 9 }, { ignore_ipolicy: true });
   assert.equal(ignored.status, 'success');
-  assert.match(ignored.warnings[0] ?? '', /cpu-count 9 is above 8.*; ignored, as asked for/);
+  assert.match(ignored.warnings[0] ?? '', /cpu-count 9 is above the maximum of 8.*; ignored as requested/);
   const os = await run(world, {
     OP_ID: 'OP_INSTANCE_SET_PARAMS',
     instance_name: 'web',
@@ -187,7 +190,7 @@ test('failover: the policy of the group it goes to, not within its own; a repair
   assert.equal(away.status, 'error');
   assert.match(
     JSON.stringify(away.result),
-    /OpPrereqError.*memory-size 128 is above 100, the maximum of group small/,
+    /OpPrereqError.*memory-size 128 MiB is above the maximum of 100 MiB for group small/,
   );
   assert.equal(world.state.get('instances', 'inst-web')?.owner.node, 'node-2');
   for (const [name, how] of [
@@ -197,7 +200,7 @@ test('failover: the policy of the group it goes to, not within its own; a repair
     world.addInstance(name);
     const gone = await run(world, { ...failover({ target_node: 'n3', ...how }), instance_name: name });
     assert.equal(gone.status, 'success', name);
-    assert.match(gone.warnings.join(), /memory-size 128 is above 100/);
+    assert.match(gone.warnings.join(), /memory-size 128 MiB is above the maximum of 100 MiB/);
   }
 });
 
@@ -260,13 +263,17 @@ test('a change that leaves instances outside warns of them by name, once; verify
   assert.deepEqual(await verify(), [true, []]);
   const set = (ipolicy: unknown) => run(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ipolicy });
   const first = await set(bounds({ min: { 'disk-size': 1024 } }));
-  assert.deepEqual(first.warnings, ['instances that violate their policy after this change, and go on: a']);
+  assert.deepEqual(first.warnings, [
+    'these instances violate the instance policy after this change and are left as they are: a',
+  ]);
   const second = await run(world, {
     OP_ID: 'OP_GROUP_SET_PARAMS',
     group_name: 'default',
     ipolicy: bounds({ min: { 'disk-size': 1024, 'nic-count': 1 } }),
   });
-  assert.deepEqual(second.warnings, ['instances that violate their policy after this change, and go on: b']);
+  assert.deepEqual(second.warnings, [
+    'these instances violate the instance policy after this change and are left as they are: b',
+  ]);
   assert.deepEqual(await verify(), [
     true,
     [
@@ -275,14 +282,14 @@ test('a change that leaves instances outside warns of them by name, once; verify
         'EINSTANCEPOLICY',
         'instance',
         'a',
-        'violates its instance policy: disk-size/0 128 is below 1024, the minimum of group default (896 less); nic-count 0 is below 1, the minimum of group default (1 less)',
+        'violates its instance policy: disk-size/0 128 MiB is below the minimum of 1024 MiB for group default; nic-count 0 is below the minimum of 1 for group default',
       ],
       [
         'WARNING',
         'EINSTANCEPOLICY',
         'instance',
         'b',
-        'violates its instance policy: nic-count 0 is below 1, the minimum of group default (1 less)',
+        'violates its instance policy: nic-count 0 is below the minimum of 1 for group default',
       ],
     ],
   ]);

@@ -1,6 +1,6 @@
 /**
  * Does an instance keep to the instance policy of the group that it is in, or is to come into? Pure: says which limits
- * are broken and by how much, and what an opcode makes of that. The two ratios of a policy are no matter of one
+ * are broken, and what an opcode makes of that. The two ratios of a policy are no matter of one
  * instance: placement looks at them, node by node.
  *
  * As in Ganeti: of several min-max pairs, none of which fits, the one of which least is broken is told; a diskless
@@ -42,7 +42,7 @@ export function policySubjectOf(state: StateView, cluster: Cluster, instance: In
   });
 }
 
-/** E.g. `memory-size 8192 is above 4096, the maximum of group default (4096 more)`; empty: it keeps to the policy. */
+/** E.g. `memory-size 8192 MiB is above the maximum of 4096 MiB for group default`; empty: it keeps to the policy. */
 export function policyViolations(subject: PolicySubject, policy: IPolicy, whose: string): readonly string[] {
   const { disk_template } = subject;
   const allowed = policy['disk-templates'];
@@ -56,20 +56,21 @@ export function policyViolations(subject: PolicySubject, policy: IPolicy, whose:
 
 function pairViolations(subject: PolicySubject, { min, max }: SpecRange, whose: string): readonly string[] {
   const found: string[] = [];
-  const look = (name: keyof InstanceSpec, value: number, which = ''): void => {
+  const check = (name: keyof InstanceSpec, value: number, which = ''): void => {
     const broken = limitBroken(value, min[name], max[name]);
     if (broken === null) return;
-    const [end, more] = broken.side === 'below' ? ['minimum', 'less'] : ['maximum', 'more'];
+    const end = broken.side === 'below' ? 'minimum' : 'maximum';
+    const unit = name.endsWith('-size') ? ' MiB' : '';
     found.push(
-      `${name}${which} ${value} is ${broken.side} ${broken.limit}, the ${end} of ${whose} (${broken.by} ${more})`,
+      `${name}${which} ${value}${unit} is ${broken.side} the ${end} of ${broken.limit}${unit} for ${whose}`,
     );
   };
-  look('memory-size', subject.memory_mib);
-  look('cpu-count', subject.vcpus);
-  if (hasDisks(subject.disk_template)) look('disk-count', subject.disks_mib.length);
-  for (const [at, size_mib] of subject.disks_mib.entries()) look('disk-size', size_mib, `/${at}`);
-  look('nic-count', subject.nic_count);
-  look('spindle-use', subject.spindle_use);
+  check('memory-size', subject.memory_mib);
+  check('cpu-count', subject.vcpus);
+  if (hasDisks(subject.disk_template)) check('disk-count', subject.disks_mib.length);
+  for (const [at, size_mib] of subject.disks_mib.entries()) check('disk-size', size_mib, `/${at}`);
+  check('nic-count', subject.nic_count);
+  check('spindle-use', subject.spindle_use);
   return found;
 }
 
@@ -106,8 +107,8 @@ export function violators(
 export function obeyPolicy(name: string, violations: readonly string[], ignore: boolean): string | null {
   if (violations.length === 0) return null;
   const what = `instance ${name} violates policy: ${violations.join('; ')}`;
-  if (ignore) return `${what}; ignored, as asked for`;
-  throw new OpError('OpPrereqError', `${what} (--ignore-ipolicy sets this aside)`, 'wrong_input');
+  if (ignore) return `${what}; ignored as requested`;
+  throw new OpError('OpPrereqError', `${what} (use --ignore-ipolicy to override)`, 'wrong_input');
 }
 
 /** For a change of policies: what is to be said of the instances that keep to them no more, or null. */
@@ -119,5 +120,5 @@ export function newViolators(
   if (names.length === 0) return null;
   const shown =
     names.length > 20 ? `${names.slice(0, 20).join(', ')} and ${names.length - 20} more` : names.join(', ');
-  return `instances that violate their policy after this change, and go on: ${shown}`;
+  return `these instances violate the instance policy after this change and are left as they are: ${shown}`;
 }

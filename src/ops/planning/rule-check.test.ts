@@ -38,15 +38,15 @@ test('a rule that cannot be read, or be kept beside the others, is refused with 
       'instance',
       'a',
       'skein:node:must:n9',
-      /instance a has the tag .*n9: expected the name of a node, and there is no node n9/,
+      /instance a has the tag .*n9: expected a node name, but there is no node n9/,
     ],
     [
       'instance',
       'a',
       'skein:anti-affinity:must:x@rack',
-      /expected a level that nodes have \(node\), and none has rack/,
+      /expected a failure domain level in use \(node\), but no node has rack/,
     ],
-    ['cluster', '', 'skein:domain:rack:r1:in:rack:r1', /put rack r1 inside itself: expected no circle/],
+    ['cluster', '', 'skein:domain:rack:r1:in:rack:r1', /put rack r1 inside itself/],
   ];
   for (const [kind, name, bad, text] of table) {
     const outcome = await tag(kind, name, bad);

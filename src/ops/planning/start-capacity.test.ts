@@ -28,7 +28,7 @@ test('more than its node has free: refused before anything, and it stays down', 
   assert.equal(status, 'error');
   assert.match(
     result,
-    /instance web has no room where it is: n1: needs 5000 MiB of memory, has 4096 MiB free/,
+    /instance web does not fit on its current node: n1: needs 5000 MiB of memory, has 4096 MiB free/,
   );
   assert.equal(world.state.list('instances')[0]!.admin_state, 'down');
   assert.equal((await run(world, sized('web', 4_000))).status, 'success');
@@ -58,7 +58,7 @@ test('room that a failover under way has chosen is not given to a start', async 
   await settle(world, () => stopping);
   const refused = await run(world, start('web'));
   assert.equal(refused.status, 'error');
-  assert.match(refused.result, /web has no room where it is/);
+  assert.match(refused.result, /web does not fit on its current node/);
   release();
   await settle(world, () => ended(world, failover!));
   assert.equal(world.job(failover!).status, 'success');
@@ -72,7 +72,7 @@ test('a leader that has not heard a node yet waits for its first word before a g
     assert.equal((await run(world, sized('db', 5_000))).status, 'success');
     const failover = { OP_ID: 'OP_INSTANCE_FAILOVER', instance_name: 'db', target_node: 'n2' };
     world.silent.add(node_uuid(2));
-    assert.match((await run(world, failover)).result, /node n2 has not been heard of lately/);
+    assert.match((await run(world, failover)).result, /no recent heartbeat from node n2/);
     const [id] = world.submit([failover]);
     await settle(world, () => world.job(id!).status === 'running');
     world.advance(1_000);

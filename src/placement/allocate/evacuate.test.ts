@@ -74,7 +74,7 @@ describe('evacuating', () => {
     );
   });
 
-  it('says why no node will do, and leaves everything as it was', () => {
+  it('says why no suitable node, and leaves everything as it was', () => {
     const crowded = [
       node('a'),
       node('b'),

@@ -144,7 +144,10 @@ describe('the plan of an evacuation', () => {
     );
     const { moves } = evacuationPlan(viewOf(of, { a: drained }), { node: 'a', to: null, mode: 'all' });
     assert.equal(moves.length, 1);
-    assert.match(moves[0]!.warning ?? '', /any one node could be lost before, and not any more: if node b/);
+    assert.match(
+      moves[0]!.warning ?? '',
+      /the cluster can no longer survive the failure of any one node: if node b/,
+    );
     const roomy = { ...of, nodes: [...of.nodes, free('d', 1_600)] };
     const safe = evacuationPlan(viewOf(roomy, { a: drained }), { node: 'a', to: null, mode: 'all' });
     assert.deepEqual([safe.moves[0]!.to.name, safe.moves[0]!.warning], ['d', null]);
@@ -203,15 +206,17 @@ describe('mirrored instances', () => {
     };
     const { stuck } = told(view, 'secondary-only');
     assert.deepEqual(stuck, [
-      'copy: its second copy: c: needs 15000 MiB of disk, has 9000 MiB free (6000 MiB short)',
+      'copy: its secondary replica: c: needs 15000 MiB of disk, has 9000 MiB free (6000 MiB short)',
     ]);
     assert.deepEqual(told(of, 'primary-only', { c: drained }).stuck, [
-      'own: its second copy is on node c, which is drained',
+      'own: its secondary replica is on node c, which is drained',
     ]);
   });
 
   it('have one copy only while they are down, and the plan says so', () => {
     const of = cluster(hosts, [mirrored('copy', 2, 0, { status: 'ADMIN_down' })]);
-    assert.deepEqual(told(of, 'secondary-only').warnings, ['it has one copy only until it runs again']);
+    assert.deepEqual(told(of, 'secondary-only').warnings, [
+      'it has only one replica until it is started again',
+    ]);
   });
 });

@@ -79,11 +79,11 @@ export function evacuationPlan(given: PlacementView, { node, to, mode }: Evacuat
     if (mirrorKind[template] === 'internal') return takeOver(view, table, index, to, allowed);
     if (mirrorKind[template] !== 'external') return `Instances of type ${template} cannot be relocated`;
     const unwanted = (at: number): Refusal | null => {
-      if (at === source) return { code: 'excluded', text: 'is the node to be left' };
+      if (at === source) return { code: 'excluded', text: 'is the node being evacuated' };
       if (to !== null && cluster.nodes[at]!.uuid !== to)
-        return { code: 'excluded', text: 'is not the node asked for' };
+        return { code: 'excluded', text: 'is not the requested node' };
       if (allowed(at)) return null;
-      return { code: 'rules', text: 'does not take all that have to stay on one node' };
+      return { code: 'rules', text: 'cannot take all instances that must stay together' };
     };
     const { nodes, refused, unsafe, forced } = placeElsewhere(
       view,
@@ -97,8 +97,10 @@ export function evacuationPlan(given: PlacementView, { node, to, mode }: Evacuat
     const target = cluster.nodes.findIndex(({ uuid }) => uuid === found.node);
     move(table, index, target);
     const warning = [
-      ...(forced ? [`node ${found.name} takes it beyond its soft limits`] : []),
-      ...(unsafe === null ? [] : [`any one node could be lost before, and not any more: ${unsafe}`]),
+      ...(forced ? [`node ${found.name} will exceed its soft limits`] : []),
+      ...(unsafe === null
+        ? []
+        : [`the cluster can no longer survive the failure of any one node: ${unsafe}`]),
     ].join('; ');
     if (warning === '') warnings.delete(index);
     else warnings.set(index, warning);
@@ -132,11 +134,11 @@ function takeOver(
   allowed: (primary: number) => boolean,
 ): readonly MoveStep[] | string {
   const secondary = table.secondary[index]!;
-  if (secondary < 0) return 'it has no second copy to go to';
+  if (secondary < 0) return 'it has no secondary replica';
   const { name, uuid } = cluster.nodes[secondary]!;
   const refusal = refusals[secondary] ?? null;
-  if (refusal !== null) return `its second copy is on node ${name}, which ${refusal.text}`;
-  if (to !== null && uuid !== to) return `its second copy is on node ${name}`;
+  if (refusal !== null) return `its secondary replica is on node ${name}, which ${refusal.text}`;
+  if (to !== null && uuid !== to) return `its secondary replica is on node ${name}`;
   const wanted = { index, instance: cluster.instances[index]!, demand: table.demands[index]! };
   const short = memoryRefusal(table, secondary, wanted);
   if (short !== null) return `${name}: ${short.text}`;
@@ -144,7 +146,7 @@ function takeOver(
   const failure = allowed(secondary) ? tryMove(table, index, FAILOVER, -1, true) : NO_RULE;
   if (failure === FITS) return [{ kind: 'take-over', node: secondary }];
   const [rule] = table.rules === null ? [] : reasonsOf(table.rules, index, secondary, from);
-  return `${name}: ${rule ?? `will not do (${failureName[failureOf(failure)]})`}`;
+  return `${name}: ${rule ?? `not suitable (${failureName[failureOf(failure)]})`}`;
 }
 
 type LeavingCopy = CopyMove | { readonly instance: Named; readonly reason: string };
@@ -176,14 +178,14 @@ function copiesLeaving(
       const reasons = targets.map((at): NodeRefusal => {
         const refusal = secondRefusal(table, at, primary, wanted);
         const { name, uuid: node } = cluster.nodes[at]!;
-        return { node, name, ...(refusal ?? { code: 'rules', text: 'is ruled out by tags' }) };
+        return { node, name, ...(refusal ?? { code: 'rules', text: 'is excluded by tags' }) };
       });
-      return { instance: named(instance), reason: `its second copy: ${refusalText(reasons)}` };
+      return { instance: named(instance), reason: `its secondary replica: ${refusalText(reasons)}` };
     }
     const target = cluster.nodes[table.secondary[index]!]!;
     const warning = [
-      ...(forced ? [`node ${target.name} takes it beyond its soft limits`] : []),
-      ...(isRunning(instance.status) ? [] : ['it has one copy only until it runs again']),
+      ...(forced ? [`node ${target.name} will exceed its soft limits`] : []),
+      ...(isRunning(instance.status) ? [] : ['it has only one replica until it is started again']),
     ].join('; ');
     return { instance: named(instance), to: named(target), warning: warning === '' ? null : warning };
   });

@@ -77,7 +77,7 @@ describe('balance plan', () => {
         1,
         'gain_per_down_s',
         'gain_per_gib',
-        /, stands still for about 40 s$/,
+        /, downtime about 40 s$/,
       ],
     ] as const;
     for (const [of, cost, unit, dear_by, free_by, line] of prices) {
@@ -92,7 +92,7 @@ describe('balance plan', () => {
       assert.ok(dear!.not_worth > 0);
       assert.match(
         balanceLines({ groups: [dear!] })[0]!,
-        /nothing to do; \d+ moves gain less than they cost/,
+        /nothing to do; skipped \d+ moves with more cost than gain/,
       );
     }
   });

@@ -5,6 +5,7 @@
  * the best of the other instances is looked for.
  */
 
+import { counted } from '../../text/quantities.ts';
 import type { Named } from '../maintenance/maintenance-plan.ts';
 import { howItMoves, mirrorKind, type PlacementCluster } from '../model/cluster.ts';
 import { clusterScore } from '../model/score.ts';
@@ -131,10 +132,10 @@ function described(table: Table, step: Step, before: number): PlannedMove {
 /** Lines for people. */
 export function balanceLines({ groups }: BalancePlan): readonly string[] {
   return groups.flatMap(({ group, before, after, moves, not_worth }) => [
-    `group ${group.name}: score ${before.toFixed(8)}${moves.length === 0 ? ', nothing to do' : ` -> ${after.toFixed(8)} in ${moves.length} moves`}${not_worth === 0 ? '' : `; ${not_worth} moves gain less than they cost`}`,
+    `group ${group.name}: score ${before.toFixed(8)}${moves.length === 0 ? ', nothing to do' : ` -> ${after.toFixed(8)} in ${counted(moves.length, 'move')}`}${not_worth === 0 ? '' : `; skipped ${counted(not_worth, 'move')} with more cost than gain`}`,
     ...moves.map(
       ({ instance, from, to, gain, mib, down_s }) =>
-        `  ${instance.name} ${from.name} -> ${to.name}: gains ${gain.toFixed(8)}${mib === 0 ? '' : `, sends ${mib} MiB`}${down_s === 0 ? '' : `, stands still for about ${down_s} s`}`,
+        `  ${instance.name} ${from.name} -> ${to.name}: gains ${gain.toFixed(8)}${mib === 0 ? '' : `, sends ${mib} MiB`}${down_s === 0 ? '' : `, downtime about ${down_s} s`}`,
     ),
   ]);
 }

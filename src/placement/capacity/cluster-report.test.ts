@@ -41,7 +41,7 @@ test('what fits is counted group by group, so that any one node of it may still 
       ['one', 2, 3, null],
       // Nobody can make up for one node alone.
       ['two', 1, 3, null],
-      ['three', 0, 0, 'no node of it takes instances'],
+      ['three', 0, 0, 'no node in the group accepts instances'],
     ],
   );
   assert.deepEqual(groups[0]!.tiered[0], {
@@ -82,7 +82,7 @@ test('of each node: its instances that would find no place; or of one node only'
     [
       ['a', 0, []],
       ['b', 0, []],
-      ['c', 1, ['x has no other node to go to']],
+      ['c', 1, ['x has no other node to run on']],
       ['d', 0, []],
     ],
   );
@@ -116,7 +116,7 @@ test('of several at once, and of a failure domain, with what has both of its cop
   const racks = reportCluster(given, { ...ask, losses: [{ level: 'rack' }] });
   assert.deepEqual(told(racks), [
     ['node d', 1, []],
-    ['rack r1 (a, b)', 2, ['near has both of its copies there']],
+    ['rack r1 (a, b)', 2, ['near would lose both of its replicas']],
     ['rack r2 (c)', 1, []],
   ]);
   assert.deepEqual(racks.borne, []);
@@ -126,8 +126,8 @@ test('of several at once, and of a failure domain, with what has both of its cop
       'nodes a, b and d',
       3,
       [
-        'near has both of its copies there',
-        'large needs 10000 MiB of memory, the most that is free is 5360 MiB on c (4640 MiB short)',
+        'near would lose both of its replicas',
+        'large needs 10000 MiB of memory, but at most 5360 MiB is free, on c (4640 MiB short)',
       ],
     ],
   ]);

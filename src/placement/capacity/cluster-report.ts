@@ -128,8 +128,8 @@ function reportGroup(
   const standard = sizeOf(policy.std);
   const empty = { standard: { size: standard, count: 0 }, tiered: [] };
   const report = { name, alloc_policy, nodes: own.nodes.length, usable };
-  if (usable === 0) return { ...report, ...empty, stopped: 'no node of it takes instances' };
-  if (alloc_policy === 'unallocable') return { ...report, ...empty, stopped: 'it is unallocable' };
+  if (usable === 0) return { ...report, ...empty, stopped: 'no node in the group accepts instances' };
+  if (alloc_policy === 'unallocable') return { ...report, ...empty, stopped: 'the group is unallocable' };
   // One node alone was never to be made up for.
   const alone = usable === 1;
   const measured = measureCapacity(tableOf(own), {
@@ -140,9 +140,9 @@ function reportGroup(
   });
   if (typeof measured === 'string') return { ...report, ...empty, stopped: measured };
   const stopped = measured.tiered.stopped
-    ? 'a node of it could not take over from another already'
+    ? 'a node already lacks the memory to take over its secondary instances'
     : !alone && measured.bad_groups.length > 0
-      ? 'the loss of some node of it could not be made up for already'
+      ? 'the group is already not N+1 redundant'
       : null;
   return {
     ...report,

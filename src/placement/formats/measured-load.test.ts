@@ -98,7 +98,7 @@ describe('parseReports', () => {
   });
 
   const refusals: readonly (readonly [string, RegExp])[] = [
-    ['[1', /no JSON: .*: expected a list of objects/],
+    ['[1', /invalid JSON: .*: expected a list of objects/],
     ['{}', /Unable to read list: expected a list of objects/],
     ['[1]', /item 0: Unable to read JSObject from 1: expected an object/],
     ['[{"node":5}]', /item 0: key 'node': Unable to read String from 5/],

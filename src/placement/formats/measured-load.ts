@@ -37,7 +37,7 @@ function listOf(text: string): readonly unknown[] {
   } catch (error) {
     throw new InputError(
       'file',
-      `no JSON: ${error instanceof Error ? error.message : String(error)}`,
+      `invalid JSON: ${error instanceof Error ? error.message : String(error)}`,
       expected,
     );
   }

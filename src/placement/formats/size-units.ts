@@ -17,7 +17,7 @@ const in_mib: { readonly [unit: string]: number } = {
 export function parseSize(what: string, text: string): number {
   const match = /^\s*(-?\d+)\s*(.*)$/.exec(text);
   if (match === null) {
-    throw new InputError(what, `Can't parse string ${quoted(text)}`, 'a whole number and perhaps a unit');
+    throw new InputError(what, `Can't parse string ${quoted(text)}`, 'an integer with an optional unit');
   }
   const [, digits = '', unit = ''] = match;
   const upper = unit.toUpperCase();
@@ -28,9 +28,13 @@ export function parseSize(what: string, text: string): number {
       : unit;
   const factor = Object.hasOwn(in_mib, letter) ? in_mib[letter] : undefined;
   if (factor === undefined) {
-    throw new InputError(what, `Unknown unit ${quoted(unit)}`, 'm, g, t (of 1024) or M, G, T (of 1000)');
+    throw new InputError(
+      what,
+      `Unknown unit ${quoted(unit)}`,
+      'm, g, t (powers of 1024) or M, G, T (powers of 1000)',
+    );
   }
   const size = Math.trunc(Number(digits) * factor);
-  if (size < 0) throw new InputError(what, `${quoted(text)} is negative`, 'a size from 0');
+  if (size < 0) throw new InputError(what, `${quoted(text)} is negative`, 'a size of 0 or more');
   return size;
 }

@@ -207,7 +207,7 @@ function best(
         continue;
       }
       if (rules !== null && breaksMore(rules, model.broken_before, instance, primary, secondary)) {
-        if (force) missed('its rules');
+        if (force) missed('placement rules');
         continue;
       }
       const cost =
@@ -224,7 +224,10 @@ function best(
   if (chosen >= 0) return chosen;
   const listed = [...reasons].map(([why, count]) => `${why}: ${count}`).join(', ');
   return {
-    refused: candidates.length === 0 ? 'no other node of its group is there' : `no node has room (${listed})`,
+    refused:
+      candidates.length === 0
+        ? 'no other node of its group is available'
+        : `no node has enough capacity (${listed})`,
   };
 }
 
@@ -268,7 +271,7 @@ function ruleRefusal(
 }
 
 function refused(table: Table, node: number, failure: number): string {
-  return `${nameOf(table, node)} has no room (${failureName[failureOf(failure)]})`;
+  return `${nameOf(table, node)} does not have enough capacity (${failureName[failureOf(failure)]})`;
 }
 
 function nameOf(table: Table, node: number): string {

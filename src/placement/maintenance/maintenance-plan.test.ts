@@ -242,9 +242,13 @@ describe('a maintenance plan', () => {
 
   it('says why it is not better', () => {
     const not_live = 'template drbd has no live migration';
-    assert.deepEqual(reasonsOf(drbd), [not_live, '1 instance has no second copy meanwhile', not_live]);
+    assert.deepEqual(reasonsOf(drbd), [
+      not_live,
+      '1 instance has no secondary replica during the reboot',
+      not_live,
+    ]);
     assert.deepEqual(reasonsOf(drbd, { live_migration: all_live }), [
-      '1 instance has no second copy meanwhile',
+      '1 instance has no secondary replica during the reboot',
     ]);
     const fixed: SmallCluster = { ...drbd, instances: [['i', 'a b', { migratable: false }]] };
     assert.deepEqual(actionsOf(fixed, { live_migration: all_live })[0], 'failover i a>b');
@@ -258,7 +262,7 @@ describe('a maintenance plan', () => {
         ],
         instances: [['i', 'a']],
       })[0]!,
-      /no node has room \(FailMem: 1\)/,
+      /no node has enough capacity \(FailMem: 1\)/,
     );
     assert.match(reasonsOf({ nodes: [['a', x]], instances: [['i', 'a']] })[0]!, /no other node of its group/);
     assert.match(
@@ -279,7 +283,7 @@ describe('a maintenance plan', () => {
         ],
         instances: [['i', 'a b']],
       })[0]!,
-      /b has no room \(FailMem\)/,
+      /b does not have enough capacity \(FailMem\)/,
     );
     const hypervisors: SmallCluster = {
       nodes: [
@@ -289,7 +293,10 @@ describe('a maintenance plan', () => {
       tags: ['htools:migration:hv'],
       instances: [['i', 'a b']],
     };
-    assert.match(reasonsOf(hypervisors, { live_migration: all_live })[0]!, /b has no room \(FailMig\)/);
+    assert.match(
+      reasonsOf(hypervisors, { live_migration: all_live })[0]!,
+      /b does not have enough capacity \(FailMig\)/,
+    );
     assert.equal(reasonsOf(hypervisors)[0], not_live, 'stopped, it may');
   });
 
@@ -382,7 +389,7 @@ describe('a maintenance plan', () => {
     ]);
     const reasons = reasonsOf(shape, { rules });
     assert.match(reasons[0]!, /m cannot be on b: skein:anti-affinity:must:db: n is there/);
-    assert.match(reasons[5]!, /no node has room \(its rules: 3\)/);
+    assert.match(reasons[5]!, /no node has enough capacity \(placement rules: 3\)/);
     assert.equal(actionsOf(shape)[2], 'failover i a>b', 'where the rules do not count');
   });
 
@@ -442,12 +449,12 @@ describe('a maintenance plan', () => {
         '  failover i a -> b: 40 s, down for 40 s, score S',
         '    template drbd has no live migration',
         '  reboot a: 5 min, score S',
-        '    1 instance has no second copy meanwhile',
+        '    1 instance has no secondary replica during the reboot',
         '  check a: 20 s, score S',
         '  failover i b -> a: 40 s, down for 40 s, score S',
         '    template drbd has no live migration',
         '  undrain a: score S',
-        'in all: about 7 min, 0 MiB over the network, instances down for 80 s in sum',
+        'total: about 7 min, 0 MiB over the network, combined instance downtime 80 s',
       ],
     );
   });

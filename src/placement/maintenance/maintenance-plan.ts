@@ -165,7 +165,7 @@ function planGroup(
   for (const node of nodes) add(making, { kind: 'drain', node: nodeAt(table, node) }, {});
   for (const node of nodes) {
     if (!table.cluster.nodes[node]!.master) continue;
-    add(making, { kind: 'hand-over', node: nodeAt(table, node) }, { why: 'it acts as master' });
+    add(making, { kind: 'hand-over', node: nodeAt(table, node) }, { why: 'it is the leader' });
   }
   const running = instancesOn(table, table.primary, nodes).filter((i) => table.demands[i]!.uses_memory);
   takeOff(model, running);
@@ -184,8 +184,10 @@ function planGroup(
     const notes = [
       ...(left === 0
         ? []
-        : [`${left} ${left === 1 ? 'instance has' : 'instances have'} no second copy meanwhile`]),
-      ...(risk === null || node !== nodes[0] ? [] : [`no other node may be lost meanwhile: ${risk}`]),
+        : [
+            `${left} ${left === 1 ? 'instance has' : 'instances have'} no secondary replica during the reboot`,
+          ]),
+      ...(risk === null || node !== nodes[0] ? [] : [`no redundancy during the reboot: ${risk}`]),
     ];
     const why = notes.length === 0 ? null : notes.join('; ');
     add(

@@ -1,4 +1,5 @@
 /** A maintenance plan for people: a line for each step. */
+import { counted } from '../../text/quantities.ts';
 import type { MaintenanceAction, MaintenancePlan } from './maintenance-plan.ts';
 
 /** Lines without line ends. */
@@ -19,7 +20,7 @@ export function maintenanceLines(plan: MaintenancePlan): readonly string[] {
     }
   });
   lines.push(
-    `in all: about ${duration(plan.seconds)}, ${plan.mib} MiB over the network, instances down for ${duration(plan.down_s)} in sum`,
+    `total: about ${duration(plan.seconds)}, ${plan.mib} MiB over the network, combined instance downtime ${duration(plan.down_s)}`,
   );
   return lines;
 }
@@ -40,8 +41,8 @@ function described(action: MaintenanceAction): string {
 }
 
 function load({ score, n1_failures }: MaintenancePlan['before']): string {
-  const shown = score === null ? 'no node is there' : `score ${score.toFixed(8)}`;
-  return n1_failures === 0 ? shown : `${shown}, ${n1_failures} not N+1`;
+  const shown = score === null ? 'no node is online' : `score ${score.toFixed(8)}`;
+  return n1_failures === 0 ? shown : `${shown}, ${counted(n1_failures, 'node')} not N+1 redundant`;
 }
 
 function duration(seconds: number): string {

@@ -93,7 +93,7 @@ describe('reboot plan', () => {
     const [reboot] = risky.groups[0]!.steps.filter(({ action }) => action.kind === 'reboot');
     assert.match(
       reboot?.why ?? '',
-      /^no other node may be lost meanwhile: if node a were lost, x needs 9000 MiB of memory, the most that is free is 7384 MiB on b/,
+      /^no redundancy during the reboot: if node a failed, x needs 9000 MiB of memory, but at most 7384 MiB is free, on b/,
     );
   });
 
@@ -132,7 +132,7 @@ describe('reboot plan', () => {
   it('says so when there is no room elsewhere', () => {
     const big = { memory_mib: 10_000 };
     const of = cluster(four.slice(0, 2), [on('x', 0, big), on('y', 1, big)]);
-    assert.match(groupsOf(plan(viewOf(of))), /not room enough elsewhere/);
+    assert.match(groupsOf(plan(viewOf(of))), /the other nodes lack the capacity/);
     assert.equal(groupsOf(plan(viewOf(of), { offline: true })).split(' ').length, 2);
     const local = { ...big, template: 'file' } as const;
     const stopped = cluster(four.slice(0, 2), [on('x', 0, local), on('y', 1, local)]);

@@ -101,13 +101,13 @@ function groupsOf(
   if (!('failure' in found)) return found.groups.flatMap((group) => inParts(group, most));
   switch (found.failure) {
     case 'no-nodes':
-      return { problem: 'none of the nodes is there and online' };
+      return { problem: 'none of the nodes exists and is online' };
     case 'non-redundant':
     case 'migrate':
     case 'secondaries':
       return {
         problem:
-          'there is not room enough elsewhere for what runs on the nodes, not even for one node at a time: stop some of it, or ask for an offline maintenance',
+          'the other nodes lack the capacity for the running instances, even with one node rebooted at a time; stop some instances, or use an offline maintenance',
       };
     default:
       return found.failure satisfies never;

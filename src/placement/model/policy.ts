@@ -92,7 +92,7 @@ function spindleBreach(
   if (unknown !== -1) {
     return {
       failure: 'spindles',
-      text: `disk ${unknown} does not say how many spindles it needs, and storage is exclusive`,
+      text: `disk ${unknown} has no spindle count, which exclusive storage requires`,
     };
   }
   const spindles = subject.disks.reduce((sum, disk) => sum + (disk.spindles ?? 0), 0);
@@ -101,94 +101,17 @@ function spindleBreach(
 
 function difference(what: string, value: number, limit: number, unit: string): string {
   return value < limit
-    ? `${what} of ${value}${unit} is ${limit - value}${unit} less than the least, ${limit}${unit}`
-    : `${what} of ${value}${unit} is ${value - limit}${unit} more than the most, ${limit}${unit}`;
-}
-
-/** What a node carries, for the two ratios. */
-export interface NodeLoad {
-  readonly cpus: number;
-  /** Virtual ones of its instances, and those that it keeps for itself. */
-  readonly used_cpus: number;
-  readonly spindles: number;
-  readonly used_spindles: number;
-  readonly exclusive_storage: boolean;
-}
-
-/** Both ratios; empty if the node keeps to them. */
-export function nodeBreaches(load: NodeLoad, policy: InstancePolicy): readonly PolicyBreach[] {
-  const breaches: PolicyBreach[] = [];
-  const most_cpus = load.cpus * policy.vcpu_ratio;
-  if (load.used_cpus > most_cpus) {
-    breaches.push({
-      failure: 'cpu',
-      text: ratioText('virtual CPUs', load.used_cpus, most_cpus, policy.vcpu_ratio, `${load.cpus} CPUs`),
-    });
-  }
-  const most_spindles = load.spindles * policy.spindle_ratio;
-  if (!load.exclusive_storage && load.used_spindles > most_spindles) {
-    breaches.push({
-      failure: 'disk',
-      text: ratioText(
-        'spindles in use',
-        load.used_spindles,
-        most_spindles,
-        policy.spindle_ratio,
-        `${load.spindles} spindles`,
-      ),
-    });
-  }
-  return breaches;
-}
-
-function ratioText(what: string, used: number, most: number, ratio: number, of: string): string {
-  return `${used} ${what} are ${used - most} more than the most, ${most} (${ratio} for each of ${of})`;
-}
-
-/** What is wrong with a policy itself, in words; empty if nothing is. `where` names it, e.g. `group web`. */
-export function policyFaults(policy: InstancePolicy, where: string): readonly string[] {
-  const faults: string[] = [];
-  if (policy.minmax.length === 0) faults.push(`${where}: no min-max specs: expected at least one pair`);
-  if (policy.disk_templates.length === 0) {
-    faults.push(`${where}: no disk templates: expected at least one`);
-  }
-  for (const [at, { min, max }] of policy.minmax.entries()) {
-    for (const key of spec_keys) {
-      if (min[key] <= max[key]) continue;
-      faults.push(
-        `${where}: pair ${at}: least ${key} ${min[key]} is ${min[key] - max[key]} more than the greatest, ${max[key]}`,
-      );
-    }
-  }
-  const outside = policy.minmax.map((pair) => outsidePair(policy.std, pair));
-  if (outside.length > 0 && outside.every((text) => text !== null)) {
-    faults.push(`${where}: the standard spec fits no pair: ${outside[0] ?? ''}`);
-  }
-  if (policy.vcpu_ratio < 1) faults.push(`${where}: vcpu ratio ${policy.vcpu_ratio}: expected 1 or more`);
-  if (policy.spindle_ratio < 1) {
-    faults.push(`${where}: spindle ratio ${policy.spindle_ratio}: expected 1 or more`);
-  }
-  return faults;
-}
-
-const spec_keys = ['memory_mib', 'cpus', 'disk_mib', 'disk_count', 'nic_count', 'spindle_use'] as const;
-
-function outsidePair(spec: Spec, { min, max }: MinMaxSpec): string | null {
-  for (const key of spec_keys) {
-    const broken = limitBroken(spec[key], min[key], max[key]);
-    if (broken !== null) return difference(key, spec[key], broken.limit, '');
-  }
-  return null;
+    ? `${what} of ${value}${unit} is below the minimum of ${limit}${unit}`
+    : `${what} of ${value}${unit} is above the maximum of ${limit}${unit}`;
 }
 
 export interface BrokenLimit {
   readonly side: 'below' | 'above';
   readonly limit: number;
-  readonly by: number;
 }
 
-/** Which end of a range a value is beyond, and by how much; null: neither. */
+/** Which end of a range a value is beyond; null: neither. */
 export function limitBroken(value: number, min: number, max: number): BrokenLimit | null {
-  if (value < min) return { side: 'below', limit: min, by: min - value };
-  return value > max ? { side: 'above', limit: max, by: value - max } : null;
+  if (value < min) return { side: 'below', limit: min };
+  return value > max ? { side: 'above', limit: max } : null;
 }

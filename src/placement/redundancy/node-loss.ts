@@ -46,7 +46,7 @@ export function firstUnbearable(redundancy: Redundancy): string | null {
     const [first] = homeless;
     if (first === undefined) continue;
     const others = homeless.length === 1 ? '' : ` (and ${homeless.length - 1} more)`;
-    return `if ${name} were lost, ${first.text}${others}`;
+    return `if ${name} failed, ${first.text}${others}`;
   }
   return null;
 }
@@ -58,7 +58,7 @@ function homelessInstance(
   gone: readonly number[],
 ): HomelessInstance {
   if (rescue === TAKES_OVER && gone.includes(secondary)) {
-    const text = `${instance.name} has both of its copies there`;
+    const text = `${instance.name} would lose both of its replicas`;
     return { instance, short_memory_mib: 0, short_disk_mib: 0, text };
   }
   const online = targets.filter((node) => table.offline[node] === 0);
@@ -71,12 +71,12 @@ function homelessInstance(
     return best;
   };
   const say = (need: number, what: string, best: { readonly node: number; readonly free: number }): string =>
-    `${instance.name} needs ${need} MiB of ${what}, the most that is free is ${best.free} MiB on ` +
+    `${instance.name} needs ${need} MiB of ${what}, but at most ${best.free} MiB is free, on ` +
     `${table.cluster.nodes[best.node]!.name} (${shortOf(need, best.free)} MiB short)`;
   const memory = demand.uses_memory ? demand.memory : 0;
   const by_memory = place((node) => unallocatedMemory(table, node));
   if (by_memory === null) {
-    const text = `${instance.name} has no other node to go to`;
+    const text = `${instance.name} has no other node to run on`;
     return { instance, short_memory_mib: memory, short_disk_mib: 0, text };
   }
   if (by_memory.free <= memory) {
@@ -96,7 +96,7 @@ function homelessInstance(
       text: say(demand.disk, 'disk', by_disk),
     };
   }
-  const text = `${instance.name} finds no node with enough memory and disk that its tags and policies allow`;
+  const text = `${instance.name} fits on no node that its tags and policies allow`;
   return { instance, short_memory_mib: 0, short_disk_mib: 0, text };
 }
 

@@ -20,7 +20,7 @@ function said(web: Partial<Instance>, n3: Partial<Node>, second = 'u-n2'): strin
     .join();
 }
 
-const short = /^web needs 1024 MiB of memory, the most that is free is 800 MiB on n2/;
+const short = /^web needs 1024 MiB of memory, but at most 800 MiB is free, on n2/;
 
 test('a guest needs its maxmem on a usable node of its group', () => {
   assert.equal(said({}, {}), '');

@@ -78,7 +78,10 @@ describe('failure domains', () => {
   it('refuses two domains of one level, and names both tags', () => {
     const direct = domainsOf([['skein:domain:rack:r1', 'skein:domain:rack:r2']]);
     assert.deepEqual(direct.errors[0]!.tags, ['skein:domain:rack:r1', 'skein:domain:rack:r2']);
-    assert.match(direct.errors[0]!.text, /node n0 is in rack r1 .* and in rack r2 .*: expected one rack/);
+    assert.match(
+      direct.errors[0]!.text,
+      /node n0 is in rack r1 .* and in rack r2 .*, but can only be in one rack/,
+    );
     const by_parents = domainsOf(
       [['skein:domain:rack:r1', 'skein:domain:room:b']],
       ['skein:domain:rack:r1:in:room:a'],

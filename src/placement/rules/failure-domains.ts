@@ -50,7 +50,7 @@ export function failureDomains(cluster: Located, errors: RuleError[]): FailureDo
         errors.push({
           objects: [`node ${node.name}`],
           tags: [other.tag, tag],
-          text: `node ${node.name} is in ${level} ${other.domain} (${other.tag}) and in ${level} ${domain} (${tag}): expected one ${level}`,
+          text: `node ${node.name} is in ${level} ${other.domain} (${other.tag}) and in ${level} ${domain} (${tag}), but can only be in one ${level}`,
         });
         return;
       }
@@ -120,7 +120,7 @@ function nesting(tags: readonly string[], errors: RuleError[]): ReadonlyMap<stri
         errors.push({
           objects: ['the cluster'],
           tags: circle,
-          text: `the cluster's tags ${circle.join(', ')} put ${shown(step.key)} inside itself: expected no circle`,
+          text: `the cluster tags ${circle.join(', ')} form a cycle: they put ${shown(step.key)} inside itself`,
         });
       } else {
         walk(step.key);

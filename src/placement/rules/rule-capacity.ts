@@ -3,6 +3,7 @@
  * more than once. Per node there are sums only: which core or NUMA node it is, is for the hypervisor to choose, and it
  * may choose anew, so that free ones are never scattered.
  */
+import { counted } from '../../text/quantities.ts';
 import type { PlacementInstance } from '../model/cluster.ts';
 import type { RuleModel } from './rule-model.ts';
 
@@ -142,18 +143,18 @@ export function capacityFailures(
   if (numa > there_are)
     found.push({
       rule: 'skein:numa:exclusive',
-      why: `${numa} NUMA nodes would be given away of ${there_are}`,
+      why: `${counted(numa, 'NUMA node')} would be dedicated, but the node has ${there_are}`,
     });
   if (cpus > 0 && cpus + cpuShare(shared_cpus, cpu_ratio) > capacity.cpus[node]! + rounding)
     found.push({
       rule: 'skein:cpu:exclusive',
-      why: `${shown(cpus)} CPUs would belong to one instance each, and ${shown(shared_cpus)} virtual ones share the rest at ${shown(cpu_ratio)} to one; there are ${shown(capacity.cpus[node]!)}`,
+      why: `${shown(cpus)} dedicated CPUs and ${shown(shared_cpus)} shared virtual CPUs at a ratio of ${shown(cpu_ratio)}:1 exceed the node's ${shown(capacity.cpus[node]!)} CPUs`,
     });
   if (memory_mib > 0 || memory_ratio !== 1) {
     if (memory_mib + shared_memory_mib / memory_ratio > capacity.memory_mib[node]! + rounding)
       found.push({
         rule: memory_mib > 0 ? 'skein:memory:exclusive' : 'memory_ratio',
-        why: `${shown(memory_mib)} MiB of memory would be given away and ${shown(shared_memory_mib)} MiB promised at ${shown(memory_ratio)} to one, of ${shown(capacity.memory_mib[node]!)} MiB`,
+        why: `${shown(memory_mib)} MiB of dedicated memory and ${shown(shared_memory_mib)} MiB of shared memory at a ratio of ${shown(memory_ratio)}:1 exceed the node's ${shown(capacity.memory_mib[node]!)} MiB`,
       });
   }
   return found;

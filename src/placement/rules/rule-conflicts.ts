@@ -46,7 +46,7 @@ function ownNodes(model: RuleModel): readonly RuleError[] {
       errors.push({
         objects: [object],
         tags,
-        text: `${object} has the tags ${tags.join(' and ')}: no node is in all`,
+        text: `${object} has the tags ${tags.join(' and ')}, but no node matches all of them`,
       });
       continue;
     }
@@ -62,7 +62,7 @@ function ownNodes(model: RuleModel): readonly RuleError[] {
       errors.push({
         objects: [object],
         tags: all,
-        text: `${object} has the tags ${all.join(' and ')}, which leave it one ${model.domains.levels[level]}: expected two, one for its secondary`,
+        text: `${object} has the tags ${all.join(' and ')}, which allow only one ${model.domains.levels[level]}, but its secondary needs another`,
       });
       break;
     }
@@ -105,7 +105,7 @@ function ownContradiction(model: RuleModel, instance: number, apart: PairRule, o
   return {
     objects: [object],
     tags: [own.tag, apart.tag],
-    text: `${object} has the tags ${own.tag} and ${apart.tag}: expected one of them`,
+    text: `${object} has the conflicting tags ${own.tag} and ${apart.tag}; remove one of them`,
   };
 }
 
@@ -123,7 +123,7 @@ function contradiction(
   return {
     objects: [`instance ${first}`, `instance ${second}`],
     tags: [...together, apart.tag],
-    text: `instances ${first} and ${second} must be together (${together.join(', ')}) and must be apart (${apart.tag}): expected one of them`,
+    text: `instances ${first} and ${second} must be together (${together.join(', ')}) and must be apart (${apart.tag}); remove one of the rules`,
   };
 }
 

@@ -40,13 +40,13 @@ export function ruleFailures(
 
   for (const { instance: limited, strength, tags, nodes } of rules.model.nodes) {
     if (limited !== instance) continue;
-    if (!nodes.has(primary)) add(strength, primary, tags.join(' or '), 'it is none of these');
+    if (!nodes.has(primary)) add(strength, primary, tags.join(' or '), 'the node does not match');
     if (strength === 'must' && secondary >= 0 && !nodes.has(secondary))
       add(
         strength,
         secondary,
         tags.join(' or '),
-        'it is none of these, and the instance may be failed over to it',
+        'the node does not match, and the instance may fail over to it',
       );
   }
   for (let at = rules.pairs.start[instance]!; at < rules.pairs.start[instance + 1]!; at++) {
@@ -55,7 +55,7 @@ export function ruleFailures(
     const level = domains.levels[rule.level]!;
     const domain = domainOf(rule.level, primary);
     if (domain === 'unknown' && rule.strength === 'must' && carrier)
-      add(rule.strength, primary, rule.tag, `it is not known what ${level} the node is in`);
+      add(rule.strength, primary, rule.tag, `the ${level} of the node is unknown`);
     const others = othersInTheWay(rules, rule, instance, carrier, primary);
     if (others.length === 0) continue;
     const where = rule.level === 0 ? 'there' : `in ${level} ${domain}`;

@@ -158,7 +158,7 @@ function readTags(
       });
     };
     if ('unknown' in read) {
-      warnings.push(`${object} has the tag ${tag}, which no rule of this version is called`);
+      warnings.push(`${object} has the tag ${tag}, which is not a placement rule in this release`);
     } else if ('wrong' in read) {
       refuse(read.wrong);
     } else {
@@ -176,14 +176,14 @@ function readTags(
 /** What was expected in the place of a name that means nothing here, or null. */
 function unknownName(rule: RuleTag, known: Known): string | null {
   if (rule.kind === 'node') {
-    return known.nodes.has(rule.node) ? null : `the name of a node, and there is no node ${rule.node}`;
+    return known.nodes.has(rule.node) ? null : `a node name, but there is no node ${rule.node}`;
   }
   if (rule.kind === 'domain' || rule.kind === 'nested' || !('level' in rule)) return null;
   const level = known.levels.get(rule.level);
   if (level === undefined)
-    return `a level that nodes have (${known.domains.levels.join(', ')}), and none has ${rule.level}`;
+    return `a failure domain level in use (${known.domains.levels.join(', ')}), but no node has ${rule.level}`;
   if (rule.kind === 'within' && !known.domains.names[level]!.includes(rule.domain))
-    return `a ${rule.level} that a node is in, and none is in ${rule.domain}`;
+    return `an existing ${rule.level}, but no node is in ${rule.domain}`;
   return null;
 }
 

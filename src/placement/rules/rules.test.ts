@@ -516,14 +516,14 @@ describe('what is said of broken rules', () => {
     const texts = (node: number, secondary = -1): readonly string[] =>
       ruleFailures(rules, 5, node, secondary).map(({ text }) => text);
     assert.deepEqual(texts(0, 1), [
-      'new cannot be on n1: skein:node:must:n2 or skein:node:must:n3: it is none of these',
+      'new cannot be on n1: skein:node:must:n2 or skein:node:must:n3: the node does not match',
       'new cannot be on n1: skein:anti-affinity:must:web@rack: a, b, c and 1 more are in rack r1',
       'new cannot be on n1: skein:spread:must:rack: its secondary n2 is in rack r1, the node in r1',
-      'new cannot be on n1: skein:cpu:exclusive: 99 CPUs would belong to one instance each, and 4 virtual ones share the rest at 4 to one; there are 16',
+      "new cannot be on n1: skein:cpu:exclusive: 99 dedicated CPUs and 4 shared virtual CPUs at a ratio of 4:1 exceed the node's 16 CPUs",
     ]);
     assert.match(
       texts(4).join('\n'),
-      /new cannot be on n5: skein:anti-affinity:must:web@rack: it is not known what rack the node is in/,
+      /new cannot be on n5: skein:anti-affinity:must:web@rack: the rack of the node is unknown/,
     );
     assert.match(
       texts(2).join('\n'),
@@ -535,11 +535,11 @@ describe('what is said of broken rules', () => {
       node: 'n1',
       strength: 'must',
       rule: 'skein:node:must:n2 or skein:node:must:n3',
-      text: 'new cannot be on n1: skein:node:must:n2 or skein:node:must:n3: it is none of these',
+      text: 'new cannot be on n1: skein:node:must:n2 or skein:node:must:n3: the node does not match',
     });
     assert.match(
       ruleFailures(rules, 5, 1, 4)[0]!.text,
-      /new cannot be on n5: skein:node:must:n2 or skein:node:must:n3: it is none of these, and the instance may be failed over to it/,
+      /new cannot be on n5: skein:node:must:n2 or skein:node:must:n3: the node does not match, and the instance may fail over to it/,
     );
   });
 });

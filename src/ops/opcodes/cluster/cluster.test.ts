@@ -45,9 +45,12 @@ test('settings without a use here are taken as they are anyway, and refused othe
   assert.equal(world.state.list('cluster')[0], before);
   const refused: readonly [object, RegExp][] = [
     [{}, /nothing to change/],
-    [{ vg_name: 'xenvg' }, /vg_name is "xenvg": expected null or "": disks are files, and there is no LVM/],
-    [{ enabled_data_collectors: { lv: false } }, /all true: nodes report by themselves/],
-    [{ hidden_os: [['drop', 'x']] }, /hidden_os is .*"add" or "remove"/],
+    [
+      { vg_name: 'xenvg' },
+      /invalid vg_name "xenvg": expected null or "": disks are files, and LVM is not supported/,
+    ],
+    [{ enabled_data_collectors: { lv: false } }, /all true: Skein has no data collectors/],
+    [{ hidden_os: [['drop', 'x']] }, /invalid hidden_os .*"add" or "remove"/],
   ];
   for (const [changes, error] of refused) assert.match(String(await set(changes)), error);
   engine.stop();
@@ -109,7 +112,7 @@ test('a blacklisted OS is installed no more', async () => {
   });
   const { blacklisted_os, hidden_os } = world.state.list('cluster')[0]!;
   assert.deepEqual([blacklisted_os, hidden_os], [['b', 'noop'], ['x']]);
-  assert.match(String(await runOp(world, { ...create, os_type: 'noop+v1' })), /the OS noop is blacklisted/);
+  assert.match(String(await runOp(world, { ...create, os_type: 'noop+v1' })), /OS noop is blacklisted/);
   await set({ blacklisted_os: [['remove', 'noop']] });
   assert.deepEqual(await runOp(world, create), ['n1']);
   engine.stop();
@@ -142,7 +145,10 @@ test('verify names a node whose instances would find no place, unless that check
   const engine = lead(world, 1);
   const said = async (skip_checks: string[]) =>
     String(await runOp(world, { OP_ID: 'OP_CLUSTER_VERIFY', skip_checks }));
-  assert.match(await said([]), /ERROR,ENODEN1,node,n1,if it failed, 1 of its instances/);
+  assert.match(
+    await said([]),
+    /ERROR,ENODEN1,node,n1,is not N\+1 redundant: if it failed, 1 of its instances/,
+  );
   assert.doesNotMatch(await said(['nplusone_mem']), /ENODEN1/);
   engine.stop();
 });

@@ -16,7 +16,7 @@ test('ranges come and go; instances and the feature level hold them', async () =
     });
   const lower = { type: 'cluster-set', time: 1, changes: { feature_level: 1 } } as const;
   await set({ enabled_hypervisors: ['fake', 'kvm'] });
-  assert.match(await add('file'), /expected users in the cluster's uid_pool/);
+  assert.match(await add('file'), /needs a UID pool/);
   for (const range of [[0, 5], [7, 6], [7]])
     assert.match(await set({ uid_pool: [range] }), /a first and a last/);
   await set({ uid_pool: [[40, 49]], add_uids: [[7, 7]] });

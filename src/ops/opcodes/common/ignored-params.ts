@@ -16,9 +16,9 @@ function allOf(value: unknown, why: string): Param<null> {
   };
 }
 
-const no_lvm = 'disks are files, and there is no LVM';
+const no_lvm = 'disks are files, and LVM is not supported';
 const no_drbd = 'disks are mirrored without DRBD (docs/mirror.md)';
-const no_collectors = 'nodes report by themselves, and nothing is collected';
+const no_collectors = 'Skein has no data collectors; nodes report their own status';
 
 /** Of a new instance, and of a conversion. */
 export const file_driver = idle('blktap and blktap2 belong to Xen', null, 'loop');
@@ -28,14 +28,19 @@ export const idle_cluster_params = {
   vg_name: idle(no_lvm, null, ''),
   reserved_lvs: idle(no_lvm, null, []),
   drbd_helper: idle(no_drbd, null, '', '/bin/true'),
-  max_tracked_jobs: idle('no job is followed through files: max_running_jobs is the limit', null, 25),
-  maintain_node_health: idle('hosts that are cut off end their guests themselves (docs/ha.md)', null, false),
-  prealloc_wipe_disks: idle('new disks are empty files: there is nothing to wipe', null, false),
+  max_tracked_jobs: idle('Skein does not track job files; use max_running_jobs', null, 25),
+  maintain_node_health: idle('an isolated host always stops its own guests (docs/ha.md)', null, false),
+  prealloc_wipe_disks: idle('new disks are empty files and need no wiping', null, false),
   default_iallocator: idle('placement is built in', null, '', 'hail'),
   default_iallocator_params: idle('placement is built in', null, {}),
-  modify_etc_hosts: idle('agents find one another without /etc/hosts, and leave it alone', null, true, false),
-  gluster_storage_dir: idle('there are no gluster disks', null, '', '/var/run/ganeti/gluster'),
-  compression_tools: idle('nothing is compressed by a tool', null, [], ['gzip', 'gzip-fast', 'gzip-slow']),
+  modify_etc_hosts: idle('Skein neither needs nor changes /etc/hosts', null, true, false),
+  gluster_storage_dir: idle('Gluster disks are not supported', null, '', '/var/run/ganeti/gluster'),
+  compression_tools: idle(
+    'Skein uses no external compression tools',
+    null,
+    [],
+    ['gzip', 'gzip-fast', 'gzip-slow'],
+  ),
   enabled_data_collectors: allOf(true, no_collectors),
   data_collector_interval: allOf(5_000_000, no_collectors),
 };

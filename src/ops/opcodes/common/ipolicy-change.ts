@@ -30,7 +30,7 @@ export const ipolicySchema = (...others: readonly object[]) => ({
 
 /** Only the outer shape: what is in it is checked when it is merged, with an error that names the part. An empty one is none. */
 export const ipolicyChange: Param<IPolicyChange | null> = {
-  expected: 'an object with parts of an instance policy',
+  expected: 'an object with instance policy settings',
   required: true,
   schema: ipolicySchema({ enum: ['default', null] }, { type: 'array', items: { const: 'default' } }),
   read: (value) => {

@@ -25,7 +25,7 @@ export const node_ref = { node_name: optional(name, ''), node_uuid: nullable(nam
 /** What names the object: the uuid if one is given. Throws when neither is. */
 export function refOf(kind: string, given_name: string | null, uuid: string | null): string {
   const ref = uuid ?? given_name ?? '';
-  if (ref === '') throw wrongInput(`${kind} is missing: expected the name or the UUID of one`);
+  if (ref === '') throw wrongInput(`no ${kind} was given: expected a name or UUID`);
   return ref;
 }
 
@@ -45,7 +45,7 @@ export function refuseBlacklisted(cluster: Cluster, os: string): void {
   if (listed !== undefined)
     throw new OpError(
       'OpPrereqError',
-      `the OS ${listed} is blacklisted: skein os modify --blacklisted no ${shellWord(listed)}`,
+      `OS ${listed} is blacklisted; to allow it: skein os modify --blacklisted no ${shellWord(listed)}`,
       'wrong_state',
     );
 }
@@ -220,7 +220,7 @@ export function instanceFacts(state: StateView, ref: string): InstanceFacts {
   if (!facts.forthcoming) return facts;
   throw new OpError(
     'OpPrereqError',
-    `instance ${facts.name} is forthcoming: expected it to be made first: skein instance add --commit ${facts.name}`,
+    `instance ${facts.name} is only reserved (forthcoming); create it first: skein instance add --commit ${facts.name}`,
     'wrong_state',
   );
 }
@@ -232,7 +232,7 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
   if (!node)
     throw new OpError(
       'OpExecError',
-      `instance ${instance.name} is owned by ${instance.owner.node}, which is no node`,
+      `instance ${instance.name} belongs to the unknown node ${instance.owner.node}`,
       'internal_error',
     );
   return {

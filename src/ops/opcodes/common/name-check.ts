@@ -28,16 +28,16 @@ export async function checkName(
   if (found === null)
     throw new OpError(
       'OpPrereqError',
-      `the name ${name} has no address: expected one, or neither name_check nor ip_check`,
+      `cannot resolve the name ${name}; add it to DNS, or turn off the name check and the IP check`,
       'resolver_error',
     );
   const { full_name, address, in_use } = found;
   if (!isOwnName(name, full_name))
-    throw wrongInput(`the name ${name} stands for ${full_name}: expected a name of its own`);
+    throw wrongInput(`the name ${name} resolves to a different host, ${full_name}`);
   if (in_use)
     throw new OpError(
       'OpPrereqError',
-      `address ${address} of ${name} is in use: expected nobody to answer there`,
+      `address ${address} of ${name} is already in use: another host answers on it`,
       'resource_not_unique',
     );
 }

@@ -140,11 +140,11 @@ export function checkHvConflicts(
   const filled = fillHvParams(cluster, instance);
   if (filled['security_model'] === 'pool' && !cluster.uid_pool?.length)
     throw wrongInput(
-      `instance ${instance.name}: hypervisor parameter security_model="pool": expected users in the cluster's uid_pool: gnt-cluster modify --uid-pool FIRST-LAST`,
+      `instance ${instance.name}: security_model=pool needs a UID pool; set one: gnt-cluster modify --uid-pool FIRST-LAST`,
     );
   const [conflict] = hypervisorTraits(instance.hypervisor)?.conflicts(filled, instance.disk_template) ?? [];
   if (conflict !== undefined)
-    throw wrongInput(`instance ${instance.name}: ${conflict.text}; give it another value with -H`);
+    throw wrongInput(`instance ${instance.name}: ${conflict.text}; change it with -H`);
 }
 
 /** `memory` stays as it is: it stands for both. Sizes become MiB. */
@@ -157,7 +157,7 @@ export function checkBeParams(given: Params): Params {
     const mib = value === 'default' || value === null ? 'default' : sizeMib(value);
     if (mib === null)
       throw wrongInput(
-        `backend parameter ${key} is ${shorten(value)}: expected a size in MiB, or such as 512m or 2g`,
+        `backend parameter ${key} is ${shorten(value)}: expected a size such as 512m or 2g (a plain number is in MiB)`,
       );
     sizes[key] = mib;
   }
@@ -208,7 +208,7 @@ export function checkDiskParams(template: string, given: Params): Params {
   const rate = checked['resync-rate'];
   if (typeof rate === 'number' && (!Number.isSafeInteger(rate) || rate < 0 || rate > most_resync_kib_s))
     throw wrongInput(
-      `${template} disk parameter resync-rate is ${rate}: expected KiB a second, from 0 (no limit) to ${most_resync_kib_s}`,
+      `${template} disk parameter resync-rate is ${rate}: expected 0 (unlimited) to ${most_resync_kib_s} KiB/s`,
     );
   return checked;
 }

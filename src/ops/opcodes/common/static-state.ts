@@ -24,13 +24,13 @@ function readAmount(value: unknown): Params[string] | undefined {
 }
 
 const hvState: Param<ParamSets> = {
-  expected: `by hypervisor (${hypervisor_names.join(', ')}) whole numbers for ${hv_state_keys.join(', ')}`,
+  expected: `integers for ${hv_state_keys.join(', ')}, per hypervisor (${hypervisor_names.join(', ')})`,
   required: true,
   read: (value) => readEach(value, hypervisor_names, (set) => readEach(set, hv_state_keys, readAmount)),
 };
 
 const diskState: Param<Readonly<Record<string, ParamSets>>> = {
-  expected: `by kind of storage (${disk_state_templates.join(', ')}) and its name MiB for ${disk_state_keys.join(', ')}`,
+  expected: `sizes in MiB for ${disk_state_keys.join(', ')}, per storage type (${disk_state_templates.join(', ')}) and name`,
   required: true,
   read: (value) =>
     readEach(value, disk_state_templates, (named) =>

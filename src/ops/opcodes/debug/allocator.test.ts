@@ -27,6 +27,6 @@ test('each mode makes a message that hail reads, and has its answer', async () =
     assert.match(await ask('out', mode, name), answer);
   }
   assert.match(await ask('out', 'allocate', 'new', { memory: 2 ** 30 }), /"success":false/);
-  assert.match(await ask('in', 'allocate', 'db'), /there is an instance db already/);
+  assert.match(await ask('in', 'allocate', 'db'), /instance db already exists/);
   assert.match(await ask('in', 'relocate', 'nosuch'), /no instance.*nosuch/);
 });

@@ -71,7 +71,7 @@ export const testAllocator: Opcode<Given> = {
     if (text.length <= most_chars) return text;
     throw new OpError(
       'OpExecError',
-      `the result has ${text.length} characters: expected ${most_chars} at most`,
+      `the result has ${text.length} characters; the maximum is ${most_chars}`,
       'insufficient_resources',
     );
   },
@@ -109,7 +109,7 @@ function requestOf(state: StateView, given: Given): object {
 
 function newInstance(state: StateView, given: Given, name: string): object {
   if (state.find('instances', `name ${name}`).length > 0)
-    throw new OpError('OpPrereqError', `there is an instance ${name} already`, 'already_exists');
+    throw new OpError('OpPrereqError', `instance ${name} already exists`, 'already_exists');
   const cluster = clusterOf(state);
   const { maxmem, vcpus } = fillBeParams(cluster, { beparams: {} });
   const template = fromGanetiTemplate(given.disk_template ?? cluster.enabled_disk_templates[0]!);

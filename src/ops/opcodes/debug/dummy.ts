@@ -20,7 +20,7 @@ export const testDummy: Opcode<ReturnType<typeof parse>> = {
   locks: () => [],
   async run(ctx, { result, messages, fail }) {
     for (const message of messages ?? []) await ctx.log(message);
-    if (fail) throw new OpError('OpExecError', `it was told to fail: ${shorten(result)}`);
+    if (fail) throw new OpError('OpExecError', `failed as requested: ${shorten(result)}`);
     return result;
   },
 };

@@ -6,7 +6,7 @@ import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared } from '../common/lookup.ts';
 
 /** Ganeti's tell its test through a socket of the master's how far they are. */
-const seen = 'whoever watches a job sees each of its changes';
+const seen = 'job watchers receive every change, so no notification is needed';
 
 const parse = parser({
   log_messages: optional(listOf(text, 1_000), []),
@@ -23,7 +23,7 @@ export const testJqueue: Opcode<{ readonly log_messages: readonly string[]; read
   locks: () => [cluster_shared],
   async run(ctx: RunContext, { log_messages, fail }) {
     for (const message of log_messages) await ctx.log(message);
-    if (fail) throw new OpError('OpExecError', 'it was told to fail');
+    if (fail) throw new OpError('OpExecError', 'failed as requested');
     return true;
   },
 };

@@ -14,7 +14,7 @@ export const testOsParams: Opcode<{ readonly secrets: Readonly<Record<string, st
   parse(input) {
     const secrets = osParamTexts(parse(input).osparams_secret ?? {});
     if (Object.keys(secrets).length === 0)
-      throw wrongInput('OP_TEST_OS_PARAMS: osparams_secret names none: expected at least one parameter');
+      throw wrongInput('osparams_secret is empty: expected at least one parameter');
     return { secrets };
   },
   summary: () => summary('OP_TEST_OS_PARAMS', null),

@@ -69,9 +69,9 @@ test('what is not safe is refused, and changes nothing', async () => {
     [change('a', ['attach', { uuid: 'disk-b' }]), /no detached disk "disk-b"/],
     [change('a', attach, attach), /same uuid/],
     [change('a', attach, ['remove', {}]), /lack one that is attached/],
-    [change('a', attach), /n2 does not have disk/],
+    [change('a', attach), /is missing on node n2/],
     [change('b', ['detach', { name: 'data' }]), /NAME:detach/],
-    [change('b', ['detach', {}]), /not known to be down/],
+    [change('b', ['detach', {}]), /cannot confirm that .* is stopped/],
   ] as const)
     assert.match(await run(op), why);
   assert.equal(world.state.tableHashes().disks, before);

@@ -34,8 +34,8 @@ test('refused, and nothing is touched', async () => {
     ['diskless', false, { disk_template: 'file' }, /template diskless, and no disks/],
     ['file', false, { disk_template: 'diskless' }, /"diskless.*expected one of file, sharedfile, mirror/],
     ['file', false, { disk_template: 'plain' }, /"plain.*expected one of file, sharedfile, mirror/],
-    ['mirror', false, { disk_template: 'file', remote_node: 'n2' }, /n2 is given: expected it with/],
-    ['file', false, { remote_node: 'n2' }, /n2 is given: expected it with disk_template mirror only/],
+    ['mirror', false, { disk_template: 'file', remote_node: 'n2' }, /n2 is only valid when/],
+    ['file', false, { remote_node: 'n2' }, /n2 is only valid when converting to the disk template mirror/],
     [
       'file',
       false,
@@ -43,7 +43,12 @@ test('refused, and nothing is touched', async () => {
       /is on node n1: expected another.*wrong_state/,
     ],
     ['file', false, { disk_template: 'mirror', remote_node: 'n9' }, /there is no node .*n9/],
-    ['file', false, { disk_template: 'mirror', beparams: { vcpus: 2 } }, /expected it alone/],
+    [
+      'file',
+      false,
+      { disk_template: 'mirror', beparams: { vcpus: 2 } },
+      /cannot be combined with other changes/,
+    ],
   ];
   for (const [template, up, more, expected] of cases) {
     const world = createFakeWorld();
@@ -69,7 +74,7 @@ test('a policy and the enabled templates are kept to; a policy can be set aside'
   assert.match(refused.result, /disk template mirror is not allowed in group default/);
   const ignored = await run(prepared(), modify({ disk_template: 'mirror', ignore_ipolicy: true }));
   assert.equal(ignored.status, 'success', ignored.result);
-  assert.match(ignored.log, /not allowed in group default.*ignored, as asked for/);
+  assert.match(ignored.log, /not allowed in group default.*ignored as requested/);
   const world = prepared();
   world.apply({ type: 'cluster-set', time: 1, changes: { enabled_disk_templates: ['file'] } });
   const disabled = await run(world, modify({ disk_template: 'sharedfile' }));
@@ -91,7 +96,7 @@ test('N+1: told, or refused where the cluster says so; a second node without the
     return world;
   };
   const op = modify({ disk_template: 'mirror', remote_node: 'n2' });
-  const unsafe = /if node n1 were lost, web needs 4000 MiB of memory/;
+  const unsafe = /if node n1 failed, web needs 4000 MiB of memory/;
   const warned = await run(prepared('warn'), op);
   assert.equal(warned.status, 'success', warned.result);
   assert.match(warned.log, unsafe);

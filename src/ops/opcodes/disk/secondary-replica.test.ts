@@ -81,10 +81,10 @@ test('it keeps no repair waiting when the guest ends', async () => {
 });
 
 for (const [op, said] of [
-  [{ OP_ID: 'OP_INSTANCE_FAILOVER' }, /could be lost before, and not any more/],
+  [{ OP_ID: 'OP_INSTANCE_FAILOVER' }, /can no longer survive the failure of/],
   [
     { OP_ID: 'OP_INSTANCE_REPLACE_DISKS', mode: 'replace_new_secondary', remote_node: 'n3' },
-    /not any more: if node n1 were lost, web needs 2500 MiB/,
+    /any one node: if node n1 failed, web needs 2500 MiB/,
   ],
 ] as const) {
   test(`${op.OP_ID} says when it makes N+1 worse, and only then`, async () => {

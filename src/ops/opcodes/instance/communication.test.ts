@@ -19,7 +19,7 @@ test('the network is made and reaches every group; the NIC comes and goes', asyn
       ...more,
     });
   const addresses = () => world.state.list('instances')[0]!.nics.map(({ ip }) => ip);
-  assert.match(await add(), /expected a network for it/);
+  assert.match(await add(), /needs a network/);
   await run('CLUSTER_SET_PARAMS', { instance_communication_network: 'talk' });
   await run('NETWORK_RENAME', { network_name: 'talk', new_name: 'chat' });
   await run('GROUP_ADD', { group_name: 'later' });

@@ -21,7 +21,7 @@ function nicFields(state: StateView, instance_name: string): Record<string, unkn
   if (network !== undefined) return { name: `${prefix}${instance_name}`.slice(0, 128), ip: 'pool', network };
   throw new OpError(
     'OpPrereqError',
-    'instance_communication is true: expected a network for it: gnt-cluster modify --instance-communication-network NAME',
+    'instance communication needs a network; set one: gnt-cluster modify --instance-communication-network NAME',
     'wrong_state',
   );
 }
@@ -35,7 +35,7 @@ export function withCommunication(
   if (nics.some(communicates)) return nics;
   if (nics.length >= max_nics)
     throw wrongInput(
-      `${nics.length} NICs are given: expected at most ${max_nics - 1} with instance_communication`,
+      `too many NICs (${nics.length}): the maximum with instance communication is ${max_nics - 1}`,
     );
   return [...nics, readNic(nicFields(state, name), nics.length)];
 }

@@ -40,6 +40,6 @@ export function consoleData(
   return {
     instance,
     kind: 'msg',
-    message: `Instance ${instance} has no serial console, and no screen on a port`,
+    message: `Instance ${instance} has no serial console and no graphical console on a TCP port`,
   };
 }

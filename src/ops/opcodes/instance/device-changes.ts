@@ -100,7 +100,7 @@ export function changeDevices<T extends Device>(
       const index = which === -1 ? after.length : which;
       if (typeof index !== 'number' || index > after.length)
         throw wrongInput(
-          `${kind} ${which} cannot be added: expected an index from 0 to ${after.length}, or -1`,
+          `cannot add ${kind} ${which}: expected an index from 0 to ${after.length}, or -1 for the end`,
         );
       const { device, shown } = make.add(fields, index, verb);
       after.splice(index, 0, device);
@@ -112,7 +112,7 @@ export function changeDevices<T extends Device>(
       // Or `remove:name=data` would take the last one.
       if (Object.keys(fields).length > 0)
         throw wrongInput(
-          `${kind} ${which}: ${verb} is given with fields: expected none, as in --${kind === 'nic' ? 'net' : kind} NAME:${verb}`,
+          `${kind} ${which}: ${verb} takes no settings; use --${kind === 'nic' ? 'net' : kind} NAME:${verb}`,
         );
       make.take?.(after[index]!, verb);
       after.splice(index, 1);
@@ -124,7 +124,9 @@ export function changeDevices<T extends Device>(
     for (const [key, value] of Object.entries(shown)) report.push([`${kind}.${key}/${index}`, value]);
   }
   if (after.length > most)
-    throw wrongInput(`the instance would have ${after.length} of kind ${kind}: expected at most ${most}`);
+    throw wrongInput(
+      `too many ${kind === 'nic' ? 'NICs' : 'disks'} (${after.length}): the maximum is ${most}`,
+    );
   return { after, report };
 }
 

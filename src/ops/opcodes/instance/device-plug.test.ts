@@ -82,7 +82,7 @@ test("what could not be plugged after all is the instance's, and the job says fr
   const world = led({}, { call: fails('instance.plug')! });
   assert.match(
     String(await modify(world, { disks: [add] })),
-    /has what it was to get, but its guest only from its next start on .*the guest did not/,
+    /was modified, but hotplug failed, so the change takes effect at the next start .*the guest did not/,
   );
   assert.equal(web(world).disks.length, 2);
   assert.deepEqual(leftovers(world), []);
@@ -93,10 +93,10 @@ test('where nothing can be plugged: refused, or at the next start; below feature
   world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 2 } });
   const before = world.state.tableHashes();
   const table: readonly (readonly [Record<string, unknown>, RegExp])[] = [
-    [{ disks: [add] }, /web is up: nothing can be plugged .*\(nothing is .* container\).*shutdown web/],
-    [{ disks: [add], hotplug: true, hotplug_if_possible: true }, /nothing can be plugged/],
-    [{ disks: [add, ['remove', 0, {}]], hotplug_if_possible: true }, /cannot be taken from it/],
-    [{ disks: [['remove', 0, {}]], hotplug: false }, /cannot be taken .*\(hotplug is not wanted\)/],
+    [{ disks: [add] }, /web is running: hotplug is not possible .*\(nothing is .* container\).*shutdown web/],
+    [{ disks: [add], hotplug: true, hotplug_if_possible: true }, /hotplug is not possible/],
+    [{ disks: [add, ['remove', 0, {}]], hotplug_if_possible: true }, /cannot be hot-unplugged or changed/],
+    [{ disks: [['remove', 0, {}]], hotplug: false }, /cannot be hot-unplugged .*\(hotplug is turned off\)/],
   ];
   for (const [given, why] of table) assert.match(String(await modify(world, given)), why);
   for (const name of ['instances', 'disks'] as const)
@@ -107,14 +107,17 @@ test('where nothing can be plugged: refused, or at the next start; below feature
   assert.deepEqual([web(world).disks.length, web(world).nics.length], [3, 1]);
   assert.ok(!verbs(world).includes('instance.plug'));
   const { log } = world.job(7).ops[0]!;
-  assert.match(JSON.stringify(log), /after its next start/);
+  assert.match(JSON.stringify(log), /at the next start/);
 });
 
 test('a mirrored disk comes while the guest runs, on both nodes, or not at all; it does not go', async () => {
   const world = led({ template: 'mirror' });
   const refused: readonly (readonly [Record<string, unknown>, RegExp])[] = [
-    [{ disks: [add, ['remove', 0, {}]] }, /a mirrored disk is not taken from a guest that runs; stop it/],
-    [{ disks: [add], hotplug: false }, /comes at once or not at all \(hotplug is not wanted\)/],
+    [{ disks: [add, ['remove', 0, {}]] }, /a mirrored disk cannot be hot-unplugged; .*instance shutdown/],
+    [
+      { disks: [add], hotplug: false },
+      /only be added by hotplug, which is not possible \(hotplug is turned off\)/,
+    ],
   ];
   for (const [given, why] of refused) assert.match(String(await modify(world, given)), why);
   assert.deepEqual(verbs(world), []);

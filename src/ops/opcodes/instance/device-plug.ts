@@ -50,10 +50,12 @@ function changeOf({ disks, nics }: Changes): PlugChange {
   };
 }
 
-const stopFirst = (name: string): string => `stop it first: skein instance shutdown ${name}`;
-
 function refusal({ name }: InstanceFacts, why: string): OpError {
-  return new OpError('OpPrereqError', `instance ${name} is up: ${why}; ${stopFirst(name)}`, 'wrong_state');
+  return new OpError(
+    'OpPrereqError',
+    `instance ${name} is running: ${why}; to change it while stopped, first run skein instance shutdown ${name}`,
+    'wrong_state',
+  );
 }
 
 /** Asks its host, if its guest runs. @throws OpError where what is asked for can be neither now nor at the next start */
@@ -72,12 +74,11 @@ export async function whenToPlug(
   if (!change.disks && !change.nics) return later;
   const mirrored = change.disks && usesDiskGate(facts.disk_template);
   // Its mirror would have to end under the guest, which may keep the disk all the same, and write on.
-  if (mirrored && given.disks.some(takes))
-    throw refusal(facts, 'a mirrored disk is not taken from a guest that runs');
+  if (mirrored && given.disks.some(takes)) throw refusal(facts, 'a mirrored disk cannot be hot-unplugged');
   const { hotplug, hotplug_if_possible } = given;
   const must = hotplug ?? !hotplug_if_possible;
   const { problem, able = [] } =
-    must || hotplug_if_possible ? await askHost(ctx, facts, change) : { problem: 'hotplug is not wanted' };
+    must || hotplug_if_possible ? await askHost(ctx, facts, change) : { problem: 'hotplug is turned off' };
   const too_old = mirrored && problem === null && !able.includes('mirrored');
   if (problem === null && !too_old) return { when: 'now', reconnects: able.includes('reconnect') };
   const loses = [...given.disks, ...given.nics].some(takes);
@@ -85,20 +86,20 @@ export async function whenToPlug(
   if (takes_away && !facts.may_retire)
     throw refusal(
       facts,
-      `what its guest has cannot be taken from it or changed now (${problem}), and a change at its next start needs feature level 3 (skein cluster upgrade)`,
+      `the device cannot be hot-unplugged or changed (${problem}), and deferring the change to the next start needs feature level 3 (skein cluster upgrade)`,
     );
   // The log would wait for copies that nobody makes.
   if (mirrored)
     throw refusal(
       facts,
-      `a mirrored disk comes at once or not at all (${problem ?? 'its node has an earlier version'})`,
+      `a mirrored disk can only be added by hotplug, which is not possible (${problem ?? 'the node runs an older release'})`,
     );
   if (must)
     throw refusal(
       facts,
-      `nothing can be plugged into its guest now (${problem}); with --hotplug-if-possible it has it at its next start; otherwise`,
+      `hotplug is not possible (${problem}); use --hotplug-if-possible to apply the change at the next start`,
     );
-  await ctx.log(`not plugged into the running guest: ${problem}`);
+  await ctx.log(`not hotplugged: ${problem}`);
   return later;
 }
 
@@ -146,7 +147,7 @@ export async function plug(
     if (!(error instanceof OpError)) throw error;
     throw new OpError(
       'OpExecError',
-      `instance ${name} has what it was to get, but its guest only from its next start on (skein instance reboot): ${error.message}`,
+      `instance ${name} was modified, but hotplug failed, so the change takes effect at the next start (skein instance reboot): ${error.message}`,
     );
   }
 }

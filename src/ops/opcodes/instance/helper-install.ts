@@ -39,14 +39,14 @@ interface HelperPlan {
 export function planHelper(ctx: RunContext, { instance, nics, hvparams, reserved }: Plan): HelperPlan {
   const { install_image: image, instance_communication_network } = clusterOf(ctx.state);
   const lacks = (what: string) =>
-    wrongInput(`OS ${instance.os} has create_untrusted, which a helper guest runs: expected ${what}`);
+    wrongInput(`OS ${instance.os} is installed by a helper guest (create_untrusted), which ${what}`);
   // Were it undone, the next commit would start a second guest of this uuid under epoch 1.
-  if (reserved) throw lacks('an instance that was not reserved, or no_install');
-  if (!image) throw lacks('gnt-cluster modify --install-image first');
+  if (reserved) throw lacks('cannot install a forthcoming instance; use --no-install');
+  if (!image) throw lacks('needs an image; set one: gnt-cluster modify --install-image IMAGE');
   if (!instance_communication_network)
-    throw lacks('gnt-cluster modify --instance-communication-network first');
+    throw lacks('needs a network; set one: gnt-cluster modify --instance-communication-network NAME');
   if (!hypervisorHas(instance.hypervisor, 'helper'))
-    throw lacks(`the hypervisor ${hypervisorsWith('helper')}, not ${instance.hypervisor}`);
+    throw lacks(`needs the hypervisor ${hypervisorsWith('helper')}, not ${instance.hypervisor}`);
   const nic = instance.nics.find(
     (each, at) =>
       communicates(each) &&
@@ -55,7 +55,7 @@ export function planHelper(ctx: RunContext, { instance, nics, hvparams, reserved
       nics[at].link === communication_link,
   );
   if (nic === undefined)
-    throw lacks(`instance_communication (-c yes), on the routed link ${communication_link}`);
+    throw lacks(`needs instance communication (-c yes) on the routed link ${communication_link}`);
   checkHelperImage('install_image', image, instance.name, hvparams);
   return { helper: { id: ctx.draw.uuid(), image }, nic: nic.uuid };
 }
@@ -67,7 +67,7 @@ export async function installByHelper(
   { helper, nic }: HelperPlan,
   given: HelperTimeouts & { readonly osparams_secret: Params | null; readonly force_variant: boolean },
 ): Promise<void> {
-  await ctx.log(`installing ${os} in a helper guest that boots ${helper.image}`);
+  await ctx.log(`installing ${os} with a helper guest booted from ${helper.image}`);
   const install = {
     nic,
     startup_ms: (given.helper_startup_timeout ?? default_startup_s) * 1000,

@@ -22,15 +22,15 @@ test('a reservation holds name and room, and no host does anything for it', asyn
   const forthcoming = true;
   assert.match(
     await add('big', { forthcoming, pnode: 'n1', disks: [{ size: '900t' }], ignore_ipolicy: true }),
-    /of disk that is not reserved/,
+    /of unreserved disk space/,
   );
   const nodes = await Promise.all(['a', 'b', 'c'].map((name) => add(name, { forthcoming })));
   assert.deepEqual(nodes.toSorted(), ['n1', 'n2', 'n3']);
-  assert.match(await add('a'), /there is an instance a already/);
-  assert.match(await add('d'), /no node will do/);
-  assert.match(await add('d', { pnode: 'n1' }), /of memory that is not reserved/);
+  assert.match(await add('a'), /instance a already exists/);
+  assert.match(await add('d'), /no suitable node/);
+  assert.match(await add('d', { pnode: 'n1' }), /of unreserved memory/);
   for (const op of ['STARTUP', 'REINSTALL', 'RECREATE_DISKS'])
-    assert.match(await run(op, 'a'), /is forthcoming/);
+    assert.match(await run(op, 'a'), /is only reserved/);
   assert.equal(await run('RENAME', 'a', { new_name: 'z' }), 'z');
   assert.equal(await run('REMOVE', 'z'), 'null');
   assert.deepEqual([...new Set(world.calls.map(({ verb }) => verb))], ['node.check']);
@@ -57,14 +57,14 @@ test('it is made as it was reserved, and stays reserved where that fails', async
     { disks: [{ size: 256 }] },
     { nics: [{ link: 'x' }] },
   ])
-    assert.match(await commit(other), /as it was reserved/);
+    assert.match(await commit(other), /, but .* was reserved|has only/);
   assert.match(await commit({ os_type: null }), /without an OS/);
   assert.match(await commit(), /no image/);
   assert.deepEqual(seen(), [reserved]);
   fails = false;
   assert.equal(await commit(), 'n2');
   assert.deepEqual([seen(), leftovers(world)], [[{ ...reserved, forthcoming: undefined }], []]);
-  assert.match(await commit(), /is made already/);
+  assert.match(await commit(), /already exists; only a forthcoming/);
 });
 
 test('it gets other nodes, disks and NICs where there is room, and is made so', async () => {
@@ -78,20 +78,20 @@ test('it gets other nodes, disks and NICs where there is room, and is made so', 
     run('SET_PARAMS', 'web', { ignore_ipolicy: true, wait_for_sync: true, ...more });
   await add('web', { forthcoming: true, pnode: 'n1' });
   await add('other', { forthcoming: true, pnode: 'n3', disk_template: 'sharedfile' });
-  assert.match(await run('MOVE', 'web', { target_node: 'n3' }), /no node will do/);
+  assert.match(await run('MOVE', 'web', { target_node: 'n3' }), /no suitable node/);
   assert.equal(await run('MOVE', 'web', { target_node: 'n2' }), 'null');
   await modify({ disk_template: 'mirror', remote_node: 'n3' });
   assert.deepEqual(nodes(), ['n2', 'n3']);
-  assert.match(await run('FAILOVER', 'web'), /memory that is not reserved/);
+  assert.match(await run('FAILOVER', 'web'), /unreserved memory/);
   await run('REPLACE_DISKS', 'web', { mode: 'replace_new_secondary' });
   await run('FAILOVER', 'web');
   assert.deepEqual(nodes(), ['n1', 'n2']);
   assert.equal(await run('MIGRATE', 'other'), 'null');
   assert.equal(await run('SET_PARAMS', 'other', { pnode: 'n3' }), 'pnode,n3');
-  assert.match(await modify({ beparams: { memory: 9000 } }), /no node will do/);
-  assert.match(await modify({ disks: [['add', -1, { size: '900t' }]] }), /no node will do/);
-  assert.match(await run('GROW_DISK', 'web', { disk: 0, amount: 2 ** 29 }), /no node will do/);
-  assert.match(await modify({ disks: [['detach', 0, {}]] }), /is forthcoming/);
+  assert.match(await modify({ beparams: { memory: 9000 } }), /no suitable node/);
+  assert.match(await modify({ disks: [['add', -1, { size: '900t' }]] }), /no suitable node/);
+  assert.match(await run('GROW_DISK', 'web', { disk: 0, amount: 2 ** 29 }), /no suitable node/);
+  assert.match(await modify({ disks: [['detach', 0, {}]] }), /is only reserved/);
   await modify({ disks: [['add', -1, { size: 200 }]], nics: [['add', -1, {}]] });
   await modify({ disks: [['remove', 0, {}]] });
   await run('GROW_DISK', 'web', { disk: 0, amount: 56, wait_for_sync: true });

@@ -8,6 +8,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '../../../config/params.ts';
 import { addressesOf, isWish } from '../../../config/pool.ts';
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceBackup } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
@@ -37,12 +38,11 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   const { state } = ctx;
   const cluster = clusterOf(state);
   const found = findInstance(state, given.name);
-  if (!found)
-    throw wrongInput(`there is no instance ${shorten(given.name)}: expected a forthcoming one with commit`);
+  if (!found) throw wrongInput(`there is no forthcoming instance ${shorten(given.name)} to commit`);
   if (!found.forthcoming)
     throw new OpError(
       'OpPrereqError',
-      `instance ${found.name} is made already: expected a forthcoming one with commit`,
+      `instance ${found.name} already exists; only a forthcoming instance can be committed`,
       'wrong_state',
     );
   const had = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -55,7 +55,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
   const osparams = { ...found.osparams, ...given.osparams };
   if (os === '' && osImageIn(osparams) === '' && given.install && had.length > 0)
     throw wrongInput(
-      `instance ${found.name} was reserved without an OS: expected os_type (-o), the OS parameter os-image, or no_install`,
+      `instance ${found.name} was reserved without an OS; use -o OS, -O os-image=IMAGE or --no-install`,
     );
   refuseBlacklisted(cluster, os);
   const disks = planNewDisks(ctx, found, found.disk_template, node.uuid, second);
@@ -91,7 +91,7 @@ export function intoReserved(state: StateView, asked: CreateParams, backup: Inst
   const disks = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   if (disks.length < backup.disks.length)
     throw wrongInput(
-      `${disks.length} disks are reserved: expected at least the ${backup.disks.length} of the backup`,
+      `the backup has ${counted(backup.disks.length, 'disk')}, but the reservation has only ${disks.length}`,
     );
   disksOf(
     disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name })),
@@ -112,7 +112,7 @@ export function refuseRecovered(found: Instance): void {
   if (found.last_epoch !== undefined)
     throw new OpError(
       'OpPrereqError',
-      `instance ${found.name} was reserved before the cluster was recovered, and may have been made since: add it anew after skein instance remove ${found.name}`,
+      `instance ${found.name} was reserved before the cluster was recovered and may have been created since; remove it and add it again: skein instance remove ${found.name}`,
       'wrong_state',
     );
 }
@@ -138,7 +138,7 @@ function refuseOtherwise(
   function same(what: string, asked: unknown, reserved: unknown): void {
     if (asked === null || isDeepStrictEqual(asked, reserved)) return;
     throw wrongInput(
-      `${what} is ${shorten(asked)}: expected ${shorten(reserved ?? null)}, as it was reserved; leave it out, or reserve anew after skein instance remove ${found.name}`,
+      `${what} is ${shorten(asked)}, but ${shorten(reserved ?? null)} was reserved; omit it, or remove the reservation and add it again: skein instance remove ${found.name}`,
     );
   }
   function sameParams(what: string, asked: Params, reserved: Params): void {

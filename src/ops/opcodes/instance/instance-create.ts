@@ -235,12 +235,10 @@ export const instanceCreate: Opcode<CreateParams> = {
       checkInstanceName(instance_name) ??
       rest.tags.map((tag) => checkTag(tag)).find((verdict) => verdict !== null) ??
       null;
-    if (wrong !== null) throw wrongInput(`OP_INSTANCE_CREATE: ${wrong}`);
+    if (wrong !== null) throw wrongInput(wrong);
     const diskless = rest.disk_template !== null && !hasDisks(rest.disk_template);
     if (diskless && disks.length > 0)
-      throw wrongInput(
-        `OP_INSTANCE_CREATE: ${disks.length} disks are given: expected none with the disk template diskless`,
-      );
+      throw wrongInput(`the disk template diskless allows no disks, but the request has ${disks.length}`);
     const imports = mode === 'import';
     const sender = senderOf(mode, {
       ...{ source_handshake, source_instance_name, source_x509_ca, source_shutdown_timeout },
@@ -248,26 +246,20 @@ export const instanceCreate: Opcode<CreateParams> = {
     });
     const src = src_node_uuid ?? src_node;
     if (!imports && (src !== null || src_path !== null))
-      throw wrongInput(
-        `OP_INSTANCE_CREATE: ${src === null ? 'src_path' : 'src_node'} is given: expected it in mode import only`,
-      );
-    if (rest.skein_no_nics && nics.length > 0)
-      throw wrongInput(`OP_INSTANCE_CREATE: ${nics.length} NICs are given: expected none with skein_no_nics`);
-    if (rest.forthcoming && rest.commit)
-      throw wrongInput('OP_INSTANCE_CREATE: forthcoming and commit are given: expected one of the two');
+      throw wrongInput(`${src === null ? 'src_path' : 'src_node'} is only valid for an import`);
+    if (rest.skein_no_nics && nics.length > 0) throw wrongInput('skein_no_nics cannot be combined with nics');
+    if (rest.forthcoming && rest.commit) throw wrongInput('forthcoming and commit cannot be combined');
     if (rest.forthcoming && Object.keys(rest.osparams_secret ?? {}).length > 0)
       throw wrongInput(
-        'OP_INSTANCE_CREATE: osparams_secret are never kept: expected them with commit, not with forthcoming',
+        'secret OS parameters are not stored; pass them with --commit, not with --forthcoming',
       );
     const is_new = !imports && sender === null && !(no_install ?? false);
     const install = is_new && !diskless;
     const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
     if (install && rest.os_type === null && image === '' && !rest.forthcoming && !rest.commit)
-      throw wrongInput(
-        'OP_INSTANCE_CREATE: parameter os_type is missing: expected the name of an OS definition, the OS parameter os-image, or no_install',
-      );
+      throw wrongInput('no OS was given; use -o OS (os_type), -O os-image=IMAGE or --no-install');
     const where = { pnode: pnode_uuid ?? pnode, snode: snode_uuid ?? snode };
-    checkOpportunistic('OP_INSTANCE_CREATE', rest.opportunistic_locking, where.pnode);
+    checkOpportunistic(rest.opportunistic_locking, where.pnode);
     const disk_requests = disks.map(readDisk);
     const source = imports ? sourceOf(instance_name, src, src_path) : null;
     if (rest.disk_template !== null) checkSecondNode({ ...where, disks: disk_requests }, rest.disk_template);
@@ -418,7 +410,7 @@ function imageFor({ instance, disks }: Plan, given: CreateParams): string {
   if (given.source !== null || given.sender !== null) return '';
   const image = osImageIn(instance.osparams);
   if (image === '' || disks.length > 0) return image;
-  throw wrongInput(`instance ${instance.name} has no disks: expected one for the OS parameter os-image`);
+  throw wrongInput(`instance ${instance.name} has no disk to write the OS image to`);
 }
 
 /** What was not asked for is as the backup has it. */
@@ -449,7 +441,7 @@ async function restore(
   const { primary_node, uuid } = instance;
   for (const [at, { uuid: image, size }] of backup.disks.entries()) {
     const disk = disks[at]!;
-    await ctx.log(`filling disk ${at} (${size} MiB) from backup ${backup.name}`);
+    await ctx.log(`restoring disk ${at} (${size} MiB) from backup ${backup.name}`);
     const part = size < disk.size ? { image_mib: size } : {};
     const args = {
       disk: disk.uuid,
@@ -473,14 +465,14 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     : asked;
   const cluster = clusterOf(state);
   if (findInstance(state, given.name))
-    throw new OpError('OpPrereqError', `there is an instance ${given.name} already`, 'already_exists');
+    throw new OpError('OpPrereqError', `instance ${given.name} already exists`, 'already_exists');
   const disk_template = enabled('disk template', given.disk_template, cluster.enabled_disk_templates);
   checkSecondNode(given, disk_template);
   const hypervisor = enabled('hypervisor', given.hypervisor, cluster.enabled_hypervisors);
   if (!hasDisks(disk_template) && given.disks.length > 0)
-    throw wrongInput(`${given.disks.length} disks are given: expected none with the disk template diskless`);
+    throw wrongInput(`the disk template diskless allows no disks, but the request has ${given.disks.length}`);
   if (hasDisks(disk_template) && given.disks.length === 0)
-    throw wrongInput(`no disks are given: expected at least one with the disk template ${disk_template}`);
+    throw wrongInput(`the disk template ${disk_template} needs at least one disk; use -s SIZE or --disk`);
   const hvparams = checkHvParams(hypervisor, given.hvparams);
   const os = given.os_type ?? '';
   refuseBlacklisted(cluster, os);
@@ -488,7 +480,8 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const be = fillBeParams(cluster, own);
   checkCpuMask(cluster, own);
   checkHvConflicts(cluster, { ...own, name: given.name, disk_template });
-  if (be.minmem > be.maxmem) throw wrongInput(`minmem ${be.minmem} is more than maxmem ${be.maxmem}`);
+  if (be.minmem > be.maxmem)
+    throw wrongInput(`minmem (${be.minmem} MiB) is larger than maxmem (${be.maxmem} MiB)`);
 
   const group =
     given.group_name === null
@@ -580,15 +573,15 @@ function checkSecondNode(
   if (!isReplicated(disk_template)) {
     if (snode === null) return;
     throw wrongInput(
-      `a second node, ${snode}, is given: expected none with the disk template ${disk_template}`,
+      `the disk template ${disk_template} has no secondary node, but ${snode} was given as one`,
     );
   }
   if ((pnode === null) !== (snode === null))
     throw wrongInput(
-      `one node is given, ${pnode ?? snode}: expected two with the disk template mirror (-n NODE1:NODE2), or none`,
+      `the disk template mirror needs two nodes, but only ${pnode ?? snode} was given; use -n NODE1:NODE2, or omit -n`,
     );
   if (disks.some((disk) => disk.mode === 'ro'))
-    throw wrongInput('a disk of mode ro is given: expected rw with the disk template mirror');
+    throw wrongInput('the disk template mirror does not support read-only disks (mode=ro)');
 }
 
 const runsScripts = ({ instance, disks }: Plan, given: CreateParams): boolean =>
@@ -633,7 +626,7 @@ async function checkSecond(ctx: RunContext, { instance, disks }: Plan): Promise<
   if (problems.length === 0) return;
   throw new OpError(
     'OpPrereqError',
-    `node ${needNode(ctx.state, second).name} cannot keep the second copy of instance ${instance.name}: ${problems.join('; ')}`,
+    `node ${needNode(ctx.state, second).name} cannot hold the secondary replica of instance ${instance.name}: ${problems.join('; ')}`,
     'environment_error',
   );
 }

@@ -76,14 +76,14 @@ test('what cannot be is refused, and changes nothing', async () => {
   const world = led();
   const before = world.state.tableHashes();
   const table: readonly (readonly [Record<string, unknown>, RegExp])[] = [
-    [{ disks: [['remove', 0, {}]] }, /would have no disks/],
+    [{ disks: [['remove', 0, {}]] }, /cannot remove the last disk/],
     [{ disks: [['remove', 7, {}]] }, /no disk 7: expected an index from 0 to 0/],
-    [{ disks: [['add', 5, { size: 1 }]] }, /disk 5 cannot be added: expected an index from 0 to 1/],
+    [{ disks: [['add', 5, { size: 1 }]] }, /disk 5: expected an index from 0 to 1/],
     [{ disks: [['modify', 0, { size: 9 }]] }, /grow-disk web 0/],
-    [{ disks: [['add', -1, {}]] }, /disk 1: size is undefined/],
+    [{ disks: [['add', -1, {}]] }, /disk 1: invalid size null/],
     [{ nics: [['modify', 0, { link: 'br1' }]] }, /no nic 0: it has none/],
     [{ nics: [['add', -1, { network: 'lan' }]] }, /there is no network "lan"/],
-    [{ nics: Array.from({ length: 9 }, () => ['add', -1, {}]) }, /9 of kind nic: expected at most 8/],
+    [{ nics: Array.from({ length: 9 }, () => ['add', -1, {}]) }, /too many NICs \(9\): the maximum is 8/],
     [{ disks: [['add', -1, { size: 64 }]], nics: [['add', -1, { ip: 'x' }]] }, /nic 0: "x" is no IP address/],
   ];
   for (const [given, why] of table) assert.match(String(await modify(world, given)), why);
@@ -98,7 +98,7 @@ test('a guest that runs though it should not is found out; names change all the 
   world.apply({ type: 'instance-set', time: 1, uuid: 'inst-web', if_epoch: null, changes });
   assert.match(
     String(await modify(world, { disks: [['add', -1, { size: 64 }]] })),
-    /not known to be down: it runs on node n1/,
+    /cannot confirm that .* is stopped: it is still running on node n1/,
   );
   assert.deepEqual(await modify(world, { disks: [['modify', 0, { name: 'root' }]] }), [
     ['disk.name/0', 'root'],

@@ -174,12 +174,12 @@ function changeDisks(
   const { disk_template } = instance;
   const check = ({ mode }: { readonly mode: string }): void => {
     if (usesDiskGate(disk_template) && mode === 'ro')
-      throw wrongInput('a disk of mode ro is given: expected rw with the disk template mirror');
+      throw wrongInput('the disk template mirror does not support read-only disks (mode=ro)');
   };
   if (!hasDisks(disk_template))
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} has disk template diskless: expected another one for it to have disks`,
+      `cannot add a disk to instance ${instance.name}: its disk template is diskless`,
       'wrong_state',
     );
   const mirrored = detachedTemplate(disk_template) !== disk_template;
@@ -191,7 +191,7 @@ function changeDisks(
     if (isReplicated(template) && second === null)
       throw new OpError(
         'OpPrereqError',
-        `instance ${instance.name} has no second node: expected one for a new disk; skein instance replace-disks -n NODE ${instance.name}`,
+        `instance ${instance.name} has no secondary node for the new disk; assign one: skein instance replace-disks -n NODE ${instance.name}`,
         'wrong_state',
       );
     const nodes = isReplicated(template) ? [instance.owner.node, second!] : null;
@@ -233,7 +233,7 @@ function changeDisks(
       const { size, mode } = disk;
       if (fields.size !== undefined)
         throw wrongInput(
-          `disk ${index}: size is ${shorten(fields.size)}: expected it not to change here; make it larger: skein instance grow-disk ${instance.name} ${index} AMOUNT`,
+          `disk ${index}: the size cannot be set to ${shorten(fields.size)} here; to enlarge the disk: skein instance grow-disk ${instance.name} ${index} AMOUNT`,
         );
       const request = { ...readDisk({ size, mode, ...fields }, index), ...keptName(disk, fields) };
       check(request);
@@ -245,7 +245,7 @@ function changeDisks(
   });
   if (changed.after.length === 0)
     throw wrongInput(
-      `instance ${instance.name} would have no disks: expected at least one with the disk template ${disk_template}`,
+      `cannot remove the last disk of instance ${instance.name}: the disk template ${disk_template} needs at least one`,
     );
   return { ...changed, attach, detach, loose, sources };
 }
@@ -270,7 +270,9 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
     modify(nic, fields, index) {
       // Who repeats what a NIC was made with does not mean its guest to get another one.
       if (fields.mac === 'auto')
-        throw wrongInput(`nic ${index}: mac is auto: expected an address, or generate for a new one`);
+        throw wrongInput(
+          `nic ${index}: mac=auto is only valid for a new NIC; give an address, or use mac=generate`,
+        );
       const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
       const place = nic.slot === undefined ? {} : { slot: nic.slot };
       const device: Nic = { ...planned, ...keptName(nic, fields), uuid: nic.uuid, ...place };
@@ -313,7 +315,7 @@ export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise
     if (!exists)
       throw new OpError(
         'OpPrereqError',
-        `node ${facts.node_name} does not have disk ${uuid}: expected the file ${path}`,
+        `disk ${uuid} is missing on node ${facts.node_name}: ${path} does not exist`,
         'environment_error',
       );
   }
@@ -356,20 +358,20 @@ export async function clearDevices(ctx: RunContext, plan: DevicePlan): Promise<v
   }
   for (const { uuid, copy } of plan.handed?.detach ?? [])
     await ctx.log(
-      `disk ${uuid} is detached${copy ? ` as the file disk ${copy.uuid}` : ''}, and keeps its data (skein disk list)`,
+      `detached disk ${uuid}${copy ? ` as the file disk ${copy.uuid}` : ''}; its data is kept (skein disk list)`,
     );
   for (const { uuid, copy } of plan.handed?.attach ?? [])
     if (copy)
       await ctx.log(
-        `disk ${uuid} is attached as the mirrored disk ${copy}; its second copy is filled when the guest runs`,
+        `attached disk ${uuid} as the mirrored disk ${copy}; its secondary replica syncs while the instance runs`,
       );
   if (plan.when === 'next-start')
-    await ctx.log('the running guest has it so after its next start (skein instance reboot)', 'warning');
+    await ctx.log('the change takes effect at the next start (skein instance reboot)', 'warning');
   if (plan.retire)
     await ctx.log('the disks and addresses that the running guest still uses stay reserved until it stops');
   await plug(ctx, plan.facts, plan.coming);
   if (plan.when === 'now' && plan.made.some(({ mirror }) => mirror !== undefined))
     await ctx.log(
-      `the second copy of what is new counts once it is up to date: until then instance ${plan.facts.name} can run on this node only (skein instance list -o name,mirror)`,
+      `instance ${plan.facts.name} cannot fail over or migrate until the secondary replica of the new disk is in sync (skein instance list -o name,mirror)`,
     );
 }

@@ -45,13 +45,13 @@ test('a failover stops no guest for a node that lacks its bridge, nor does a rep
   const { run, web, asked } = setUp({ template: 'sharedfile' }, 'br-gone');
   assert.match(await run('INSTANCE_FAILOVER', { target_node: 'n2' }), /n2 cannot take .* no bridge/);
   assert.deepEqual([asked('instance.stop'), web().owner.node], [false, node_uuid(1)]);
-  assert.match(await run('INSTANCE_FAILOVER', { skein_repair: true }), /no bridge.*no node will do/);
+  assert.match(await run('INSTANCE_FAILOVER', { skein_repair: true }), /no bridge.*no suitable node/);
   assert.equal(await setUp({ template: 'sharedfile' }).run('INSTANCE_FAILOVER'), 'null');
 });
 
 test('a NIC gets another MAC address by generate, not by auto', async () => {
   const { modify, web } = setUp({ up: false });
-  assert.match(await modify({ nics: [['modify', 0, { mac: 'auto' }]] }), /mac is auto/);
+  assert.match(await modify({ nics: [['modify', 0, { mac: 'auto' }]] }), /mac=auto is only valid/);
   await modify({ nics: [['modify', 0, { mac: 'generate' }]] });
   assert.notEqual(web().nics[0]!.mac, 'aa:00:00:00:00:01');
 });

@@ -26,12 +26,12 @@ test('of many instances none is made if one cannot be read, is there, or fits no
   const make = (...instances: unknown[]) => runOp(world, { OP_ID: 'OP_INSTANCE_MULTI_ALLOC', instances });
   for (const [instances, why] of [
     [[one, { ...one, instance_name: 'x', color: 'red' }], /instance 1: .*unknown parameter "color"/],
-    [[one, one], /web is given twice/],
-    [[one, { ...one, instance_name: 'db' }], /there is an instance db already/],
+    [[one, one], /web is listed twice/],
+    [[one, { ...one, instance_name: 'db' }], /instance db already exists/],
     [[one, { ...one, OP_ID: 'OP_TEST_DELAY' }], /instance 1: OP_ID is "OP_TEST_DELAY"/],
-    [[one, { ...one, instance_name: 'x', pnode: 'n1' }], /x has a pnode and web has none/],
-    [[{ ...one, iallocator: 'hail' }], /instance 0: iallocator is given/],
-    [['a', 'b', 'c', 'd'].map(large), /instance d: no node will do/],
+    [[one, { ...one, instance_name: 'x', pnode: 'n1' }], /x has a pnode but web does not/],
+    [[{ ...one, iallocator: 'hail' }], /instance 0: iallocator must be set for the whole request/],
+    [['a', 'b', 'c', 'd'].map(large), /instance d: no suitable node/],
     [[], /expected at least one/],
   ] as const)
     assert.match(String(await make(...instances)), why);
@@ -47,7 +47,7 @@ test('one of many that its group has no room for is left out, and a dry run says
   assert.deepEqual(await runOp(world, { ...op, dry_run: true }), { ...answer, jobs: [] });
   const jobs = [3, 4, 5];
   assert.deepEqual(await runOp(world, op), { ...answer, jobs: jobs.map((job) => [true, job]) });
-  assert.match(String(world.job(2).ops[0]!.log), /instance d: no node will do/);
+  assert.match(String(world.job(2).ops[0]!.log), /instance d: no suitable node/);
   await settle(world, () => jobs.every((job) => ended(world, job)));
   assert.deepEqual(jobs.map((job) => world.job(job).ops[0]!.input['pnode']).sort(), ['n1', 'n2', 'n3']);
   assert.equal(world.state.count('instances'), 3);
@@ -81,13 +81,13 @@ test('into another group each goes as it can: one that is down with its own disk
   const world = led(['web', { template: 'file', up: false }], ['db', {}], ['both', { template: 'mirror' }]);
   const change = (instance_name: string, target_groups: readonly string[] | null = null) =>
     runOp(world, { OP_ID: 'OP_INSTANCE_CHANGE_GROUP', instance_name, target_groups });
-  assert.match(String(await change('web')), /there is no node group but default/);
+  assert.match(String(await change('web')), /default is the only node group/);
   const { serial_no: _serial, ctime: _born, mtime: _changed, ...group } = world.state.list('groups')[0]!;
   world.apply({ type: 'group-add', time: 1, group: { ...group, uuid: 'group-2', name: 'other' } });
-  assert.match(String(await change('web', ['other'])), /no node will do/);
+  assert.match(String(await change('web', ['other'])), /no suitable node/);
   world.apply({ type: 'node-set', time: 1, uuid: node_uuid(3), changes: { group: 'group-2' } });
-  assert.match(String(await change('web', ['default'])), /default, where the instance is/);
-  assert.match(String(await change('both')), /no node will do/, 'one node is no place for two copies');
+  assert.match(String(await change('web', ['default'])), /already in group default/);
+  assert.match(String(await change('both')), /no suitable node/, 'one node is no place for two copies');
   for (const [name, OP_ID] of [
     ['web', 'OP_INSTANCE_MOVE'],
     ['db', 'OP_INSTANCE_MIGRATE'],
@@ -112,7 +112,7 @@ test('mirrored disks go to another group one copy after the other, while the gue
     world.apply({ type: 'node-set', time: 1, uuid: node_uuid(node), changes: { group: 'group-2' } });
   const change = (instance_name: string) =>
     runOp(world, { OP_ID: 'OP_INSTANCE_CHANGE_GROUP', instance_name });
-  assert.match(String(await change('off')), /copies are made while it runs: start it first/);
+  assert.match(String(await change('off')), /only sync while it runs; start it first/);
   const { jobs } = (await change('web')) as { readonly jobs: readonly (readonly [true, number])[] };
   const job = jobs[0]![1];
   const disk = () => world.state.get('disks', 'disk-web')!.mirror!;
@@ -134,11 +134,11 @@ test('out of a group goes what can, by failover if that is asked for; the job fa
   const world = led(['both', { template: 'mirror' }], ['web', {}]);
   const evacuate = async () =>
     String(await runOp(world, { OP_ID: 'OP_GROUP_EVACUATE', group_name: 'default', force_failover: true }));
-  assert.match(await evacuate(), /there is no node group but default/);
+  assert.match(await evacuate(), /default is the only node group/);
   await runOp(world, { OP_ID: 'OP_GROUP_ADD', group_name: 'other' });
   await runOp(world, { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'other', nodes: ['n3'] });
   assert.match(await evacuate(), /1 of 2 instances have not left group default/);
-  assert.match(JSON.stringify(world.job(4).ops[0]!.log), /instance both: no node will do/);
+  assert.match(JSON.stringify(world.job(4).ops[0]!.log), /instance both: no suitable node/);
   assert.equal(world.job(5).ops[0]!.input.OP_ID, 'OP_INSTANCE_FAILOVER');
   assert.equal(world.state.get('instances', 'inst-web')!.owner.node, node_uuid(3));
 });

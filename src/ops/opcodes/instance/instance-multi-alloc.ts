@@ -45,7 +45,7 @@ function readInstance(given: Readonly<Record<string, unknown>>, index: number): 
   if (OP_ID !== instanceCreate.id)
     throw wrongInput(`instance ${index}: OP_ID is ${JSON.stringify(OP_ID)}: expected ${instanceCreate.id}`);
   if (params['iallocator'] != null)
-    throw wrongInput(`instance ${index}: iallocator is given: expected it once, beside instances`);
+    throw wrongInput(`instance ${index}: iallocator must be set for the whole request, not per instance`);
   const op: OpInput = { mode: 'create', ...params, OP_ID: instanceCreate.id };
   try {
     return { op, given: instanceCreate.parse(op) };
@@ -62,7 +62,7 @@ const isPlacedHere = ({ pnode, commit, source }: CreateParams): boolean =>
 async function place(ctx: RunContext, given: CreateParams, opportunistic_locking: boolean): Promise<Place> {
   ctx.checkCanceled();
   if (!given.commit && findInstance(ctx.state, given.name) !== undefined)
-    throw new OpError('OpPrereqError', `there is an instance ${given.name} already`, 'already_exists');
+    throw new OpError('OpPrereqError', `instance ${given.name} already exists`, 'already_exists');
   if (!isPlacedHere(given)) return { params: opportunistic_locking ? { opportunistic_locking } : {} };
   try {
     const { node_name, disks } = await makePlan(ctx, { ...given, opportunistic_locking });
@@ -83,17 +83,17 @@ export const instanceMultiAlloc: Opcode<MultiAllocParams> = {
   parse(input) {
     const { instances: listed, opportunistic_locking } = parse(input);
     const instances = listed.map(readInstance);
-    if (instances.length === 0) throw wrongInput(`${id}: instances is []: expected at least one`);
+    if (instances.length === 0) throw wrongInput('instances is empty: expected at least one instance');
     const names = instances.map(({ given }) => given.name);
     const twice = names.find((name, at) => names.indexOf(name) !== at);
-    if (twice !== undefined) throw wrongInput(`${id}: ${twice} is given twice`);
+    if (twice !== undefined) throw wrongInput(`instance ${twice} is listed twice`);
     const named = instances.find(({ given }) => given.pnode !== null)?.given;
     const other = instances.find(({ given }) => given.pnode === null)?.given;
     if (named && other)
       throw wrongInput(
-        `${id}: ${named.name} has a pnode and ${other.name} has none: expected one of all, or of none`,
+        `${named.name} has a pnode but ${other.name} does not; set it for all instances or for none`,
       );
-    checkOpportunistic(id, opportunistic_locking, named?.pnode ?? null);
+    checkOpportunistic(opportunistic_locking, named?.pnode ?? null);
     return { instances, opportunistic_locking, dry_run: input['dry_run'] === true };
   },
   summary: () => summary(id, null),

@@ -25,9 +25,15 @@ function setUp() {
 
 test('names are looked up, and their addresses tried, where that is asked for', async () => {
   const { world, run, create } = setUp();
-  assert.match(await create('unknown', { name_check: true, dry_run: true }), /unknown has no address/);
-  assert.match(await create('alias', { name_check: true }), /stands for other.example.org/);
-  assert.match(await create('taken', { ip_check: true }), /192.0.2.77 of taken is in use/);
+  assert.match(
+    await create('unknown', { name_check: true, dry_run: true }),
+    /cannot resolve the name unknown/,
+  );
+  assert.match(
+    await create('alias', { name_check: true }),
+    /resolves to a different host, other.example.org/,
+  );
+  assert.match(await create('taken', { ip_check: true }), /192.0.2.77 of taken is already in use/);
   assert.equal(world.state.count('instances'), 0);
   assert.equal(await create('unknown'), 'n1');
   assert.equal(await create('web', { name_check: true, ip_check: true }), 'n1');
@@ -87,7 +93,7 @@ test('an import takes larger and more disks, no NICs, and the defaults of the cl
 test('one start may take less than the instance has, never more', async () => {
   const { run, create, instance, asked } = setUp();
   await create('web', { beparams: { maxmem: 300 } });
-  assert.match(await run('INSTANCE_STARTUP', 'web', { beparams: { memory: 301 } }), /at most the 300/);
+  assert.match(await run('INSTANCE_STARTUP', 'web', { beparams: { memory: 301 } }), /allows at most 300/);
   assert.equal(instance('web').admin_state, 'down');
   await run('INSTANCE_STARTUP', 'web', { beparams: { memory: 200 } });
   assert.deepEqual(asked('instance.start')[0]!.beparams, { maxmem: 200, minmem: 200 });
@@ -101,11 +107,12 @@ test('the memory of a guest that runs is set between minmem and maxmem, and is n
   const set = (runtime_mem: number) => run('INSTANCE_SET_PARAMS', 'web', { runtime_mem });
   assert.match(await set(250), /web is down/);
   await run('INSTANCE_STARTUP', 'web');
-  for (const beyond of [199, 301]) assert.match(await set(beyond), /from minmem, 200, to maxmem, 300/);
+  for (const beyond of [199, 301])
+    assert.match(await set(beyond), /from minmem \(200 MiB\) to maxmem \(300 MiB\)/);
   await run('INSTANCE_SET_PARAMS', 'web', { runtime_mem: 250, dry_run: true });
   assert.equal(await set(200), 'runtime_memory,200');
   const force = (runtime_mem: number) => run('INSTANCE_SET_PARAMS', 'web', { runtime_mem, force: true });
-  assert.match(await force(301), /to maxmem, 300/);
+  assert.match(await force(301), /to maxmem \(300 MiB\)/);
   await force(199);
   assert.deepEqual(
     asked('instance.balloon').map(({ memory_mib }) => memory_mib),
@@ -168,10 +175,10 @@ test('a new primary has the data, and a new epoch on evidence, whatever is force
   for (const template of ['file', 'mirror', 'sharedfile'])
     world.addInstance(template, { template, up: false });
   world.nodes.get(node_uuid(1))!.guests.set('sharedfile', 1);
-  assert.match(await give('up'), /is up/);
-  assert.match(await give('sharedfile'), /runs on node n1/);
+  assert.match(await give('up'), /is running/);
+  assert.match(await give('sharedfile'), /is still running on node n1/);
   assert.match(await give('file'), /instance move -n n3 file/);
-  assert.match(await give('mirror'), /cannot go to node n3/);
+  assert.match(await give('mirror'), /cannot move to node n3/);
   assert.equal(await give('mirror', 'n2'), 'pnode,n2');
   assert.deepEqual(last('mirror'), [node_uuid(2), 2, 'stopped']);
   world.evidence.set(node_uuid(1), { kind: 'power', text: 'off' });

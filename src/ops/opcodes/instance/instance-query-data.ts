@@ -36,7 +36,7 @@ export const instanceQueryData: Opcode<QueryParams> = {
     if (found.length > most_instances)
       throw new OpError(
         'OpPrereqError',
-        `${found.length} instances are asked for: expected at most ${most_instances} in one job`,
+        `too many instances (${found.length}): one job can query at most ${most_instances}`,
         'wrong_input',
       );
     const live = given.static ? null : ports.live;

@@ -52,7 +52,7 @@ export const instanceReboot: Opcode<RebootParams> = {
       if (found.admin_state === 'offline') {
         throw new OpError(
           'OpPrereqError',
-          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
+          `instance ${found.name} is marked offline; set it online first: skein instance modify --online ${found.name}`,
           'wrong_state',
         );
       }
@@ -70,7 +70,7 @@ export const instanceReboot: Opcode<RebootParams> = {
     ctx.checkCanceled();
     const { uuid, name, hypervisor, owner, key } = facts;
     if (facts.admin_state === 'down') {
-      await ctx.log(`instance ${name} is down: it is started`);
+      await ctx.log(`instance ${name} is stopped; starting it`);
       return instanceStartup.run(
         ctx,
         instanceStartup.parse({ OP_ID: instanceStartup.id, instance_name: uuid }),
@@ -86,7 +86,7 @@ export const instanceReboot: Opcode<RebootParams> = {
     if (!(await stopGuest(ctx, facts, given.shutdown_timeout))) {
       throw new OpError(
         'OpExecError',
-        `node ${facts.node_name} was lost while instance ${name} was stopped there`,
+        `node ${facts.node_name} went down while instance ${name} was being stopped`,
         'environment_error',
       );
     }

@@ -65,23 +65,17 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       if (found.admin_state === 'offline')
         throw new OpError(
           'OpPrereqError',
-          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
+          `instance ${found.name} is marked offline; set it online first: skein instance modify --online ${found.name}`,
           'wrong_state',
         );
       const instance = needInstance(ctx.state, found.uuid);
       const had = instance.os;
       const wanted = given.os_type ?? had;
       if (found.disks.length === 0)
-        throw new OpError(
-          'OpPrereqError',
-          `instance ${found.name} has no disks: expected one to install on`,
-          'wrong_input',
-        );
+        throw new OpError('OpPrereqError', `instance ${found.name} has no disk to install on`, 'wrong_input');
       const image = osImageIn({ ...instance.osparams, ...given.osparams });
       if (wanted === '' && image === '')
-        throw wrongInput(
-          `instance ${found.name} has no OS definition: expected one in os_type, or the OS parameter os-image`,
-        );
+        throw wrongInput(`instance ${found.name} has no OS; use -o OS (os_type) or -O os-image=IMAGE`);
       if (wanted !== had) {
         refuseBlacklisted(clusterOf(ctx.state), wanted);
         checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });

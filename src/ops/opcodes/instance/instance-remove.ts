@@ -57,11 +57,11 @@ export const instanceRemove: Opcode<RemoveParams> = {
     const stop = { ...guest, timeout_ms: given.shutdown_timeout * 1000, cleanup: true };
     const stopped = await ctx.step('stop', owner.node, 'instance.stop', stop, { tolerate_lost: true });
     if (stopped === null) {
-      const text = `node ${facts.node_name} is lost: nothing was removed there`;
+      const text = `node ${facts.node_name} is down, so nothing was removed from it`;
       if (!given.ignore_failures) {
         throw new OpError(
           'OpExecError',
-          `${text}; to remove instance ${facts.name} from the configuration all the same: skein instance remove --ignore-failures ${facts.name}`,
+          `${text}; to remove instance ${facts.name} from the configuration anyway: skein instance remove --ignore-failures ${facts.name}`,
           'environment_error',
         );
       }
@@ -104,7 +104,7 @@ async function removeEverything(
       await work();
     } catch (error) {
       if (!ignore_failures || !(error instanceof OpError)) throw error;
-      await ctx.log(`${what} is left behind: ${error.message}`, 'warning');
+      await ctx.log(`could not remove ${what}: ${error.message}`, 'warning');
     }
   };
   // It has ended; what a lost node keeps of it are sockets and logs.
@@ -119,7 +119,7 @@ async function removeEverything(
       ),
     );
   if (facts.disks.some(({ others = [] }) => others.length > 0))
-    await attempt('a second copy', () => removeSecondCopies(ctx, facts));
+    await attempt('a secondary replica', () => removeSecondCopies(ctx, facts));
   for (const disk of facts.disks)
     await attempt(`disk ${disk.spec.index}`, () => removeDisk(ctx, owner.node, disk));
 }
@@ -140,14 +140,14 @@ async function removeSecondCopies(ctx: RunContext, facts: InstanceFacts): Promis
       await ctx.until(
         () => left().length === 0,
         second_copies_timeout_ms,
-        'the second copies of its disks to be removed',
+        'the secondary replicas to be removed',
       )
     )
       return null;
     const names = [...new Set(left())].map((node) => ctx.state.get('nodes', node)?.name ?? node);
     throw new OpError(
       'OpExecError',
-      `node ${names.join(' and ')} has not removed its copies of instance ${name}, and does so once it is back; to remove the instance all the same: skein instance remove --ignore-failures ${name}`,
+      `the replicas of instance ${name} on ${names.join(' and ')} are not removed yet and will be when the node is reachable; to remove the instance anyway: skein instance remove --ignore-failures ${name}`,
       'environment_error',
     );
   });

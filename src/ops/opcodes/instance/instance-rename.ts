@@ -32,7 +32,7 @@ export const instanceRename: Opcode<RenameParams> = {
   parse(input) {
     const { instance_name, instance_uuid, new_name, ...checks } = parse(input);
     const wrong = checkInstanceName(new_name);
-    if (wrong !== null) throw wrongInput(`OP_INSTANCE_RENAME: new_name: ${wrong}`);
+    if (wrong !== null) throw wrongInput(`new_name: ${wrong}`);
     return { instance: refOf('instance_name', instance_name, instance_uuid), new_name, ...checks };
   },
   summary: (given) => summary('OP_INSTANCE_RENAME', given.instance),
@@ -46,7 +46,7 @@ export const instanceRename: Opcode<RenameParams> = {
       refuseUnlessDown(found);
       // To the name that it has: only its OS definition is told again.
       if (new_name !== found.name && findInstance(ctx.state, new_name) !== undefined)
-        throw new OpError('OpPrereqError', `there is an instance ${new_name} already`, 'already_exists');
+        throw new OpError('OpPrereqError', `instance ${new_name} already exists`, 'already_exists');
       const { os } = ctx.state.get('instances', found.uuid)!;
       return { ...found, has_os: os !== '' && found.disks.length > 0 };
     });
@@ -60,7 +60,7 @@ export const instanceRename: Opcode<RenameParams> = {
     ctx.pointOfNoReturn();
     if (facts.forthcoming) return new_name;
     const former = { instance: uuid, name: old_name, hypervisor };
-    await orWarn(ctx, 'logs and sockets of the former name are left', () =>
+    await orWarn(ctx, 'the logs and sockets with the old name could not be removed', () =>
       ctx.step('clear', owner.node, 'instance.cleanup', former),
     );
     if (has_os) await tellSystem(ctx, uuid, owner.node, old_name);
@@ -69,7 +69,7 @@ export const instanceRename: Opcode<RenameParams> = {
 };
 
 export function tellSystem(ctx: RunContext, uuid: string, node: string, old_name: string): Promise<void> {
-  return orWarn(ctx, 'what is installed on its disks was not told', () =>
+  return orWarn(ctx, 'the OS rename script failed', () =>
     ctx.step('tell-os', node, 'os.rename', { instance: uuid, old_name }),
   );
 }
@@ -80,6 +80,6 @@ async function orWarn(ctx: RunContext, what: string, act: () => Promise<unknown>
     await act();
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
-    await ctx.log(`the instance has its new name, but ${what}: ${error.message}`, 'warning');
+    await ctx.log(`the instance was renamed, but ${what}: ${error.message}`, 'warning');
   }
 }

@@ -79,9 +79,9 @@ const parse = parser({
   hvparams: optional(params, {}),
   disk_template: {
     ...nullable(oneOf(...convertible)),
-    expected: `one of ${convertible.join(', ')} (diskless is not converted from or to), or null`,
+    expected: `one of ${convertible.join(', ')} (conversion from or to diskless is not supported)`,
   },
-  ext_params: idle('there is no disk template ext', {}),
+  ext_params: idle('the disk template ext is not supported', {}),
   file_driver,
   file_storage_dir: nullable(sub_directory),
   pnode: nullable(name),
@@ -172,15 +172,13 @@ export const instanceSetParams: Opcode<SetParams> = {
     const second = remote_node_uuid ?? remote_node;
     if ((second !== null || iallocator !== null) && !isReplicated(disk_template ?? ''))
       throw wrongInput(
-        `OP_INSTANCE_SET_PARAMS: ${second === null ? 'iallocator' : `remote_node ${second}`} is given: expected it with disk_template mirror only`,
+        `${second === null ? 'iallocator' : `remote_node ${second}`} is only valid when converting to the disk template mirror`,
       );
     if (second !== null && iallocator !== null)
-      throw wrongInput(
-        'OP_INSTANCE_SET_PARAMS: remote_node and iallocator are given: expected one of the two',
-      );
+      throw wrongInput('remote_node and iallocator cannot be combined');
     if (file_storage_dir !== null && disk_template === null)
       throw wrongInput(
-        `OP_INSTANCE_SET_PARAMS: file_storage_dir ${file_storage_dir} is given: expected it with disk_template only, for the converted disks`,
+        `file_storage_dir ${file_storage_dir} is only valid when converting to another disk template`,
       );
     const { ignore_ipolicy } = rest;
     const given: SetParams = {
@@ -199,16 +197,12 @@ export const instanceSetParams: Opcode<SetParams> = {
     const no_set =
       nothing && no_device && given.runtime_mem === null && given.os_name === null && given.offline === null;
     if (given.pnode !== null && (!no_set || given.conversion !== null))
-      throw wrongInput('OP_INSTANCE_SET_PARAMS: pnode is given with other changes: expected it alone');
+      throw wrongInput('a new primary node cannot be combined with other changes');
     if (no_set && given.conversion === null && given.pnode === null) {
-      throw wrongInput(
-        'OP_INSTANCE_SET_PARAMS: nothing to change: expected at least one of beparams, hvparams, osparams, os_name, offline, disks, nics, disk_template, runtime_mem, pnode',
-      );
+      throw wrongInput('nothing to change: give at least one setting');
     }
     if (!no_set && given.conversion !== null)
-      throw wrongInput(
-        'OP_INSTANCE_SET_PARAMS: disk_template is given with other changes: expected it alone',
-      );
+      throw wrongInput('a disk template conversion cannot be combined with other changes');
     return given;
   },
   summary: (given) => summary('OP_INSTANCE_SET_PARAMS', given.instance),
@@ -296,10 +290,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     const restart = [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
     if (plan.up && restart)
-      await ctx.log(
-        'the running guest has the new parameters after its next start (skein instance reboot)',
-        'warning',
-      );
+      await ctx.log('the new parameters take effect at the next start (skein instance reboot)', 'warning');
     if (devices !== null) await clearDevices(ctx, devices);
     if (given.wait_for_sync && devices?.made.length) await waitForSync(ctx, devices.facts);
     return [
@@ -354,7 +345,7 @@ async function checkStart(
     .then(({ problems: found, os_problem }) => [...found, ...(os_problem ? [os_problem] : [])])
     .catch(async (error: unknown) => {
       if (!(error instanceof OpError)) throw error;
-      await ctx.log(`its node was not asked whether it can do that: ${error.message}`, 'warning');
+      await ctx.log(`could not check the new settings on the node: ${error.message}`, 'warning');
       return [];
     });
   if (problems.length > 0) throw new OpError('OpPrereqError', problems.join('; '), 'wrong_input');
@@ -416,7 +407,7 @@ function changesOf(instance: Instance, given: SetParams, hvparams: Params): Chan
   if (given.offline === true && state === 'up') {
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} is up: expected it to be down before it is marked offline`,
+      `instance ${instance.name} is running; stop it before marking it offline: skein instance shutdown ${instance.name}`,
       'wrong_state',
     );
   }

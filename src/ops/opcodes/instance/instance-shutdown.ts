@@ -50,7 +50,7 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
       if (found.admin_state === 'offline' && !given.force) {
         throw new OpError(
           'OpPrereqError',
-          `instance ${found.name} is marked offline: it does not run`,
+          `instance ${found.name} is marked offline and is not running`,
           'wrong_state',
         );
       }
@@ -65,7 +65,7 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
     });
     ctx.checkCanceled();
     if (given.skein_if_ended && (await runs(ctx, facts))) {
-      await ctx.log(`instance ${facts.name} runs again`);
+      await ctx.log(`instance ${facts.name} is running again`);
       return null;
     }
     ctx.pointOfNoReturn();
@@ -73,7 +73,7 @@ export const instanceShutdown: Opcode<ShutdownParams> = {
       await commitAdminState(ctx, facts, 'down', given.admin_state_source ?? 'admin');
     }
     if (facts.node_offline) {
-      await ctx.log(`node ${facts.node_name} is offline: only marked as down`, 'warning');
+      await ctx.log(`node ${facts.node_name} is offline; the instance was only marked as stopped`, 'warning');
       return null;
     }
     if (!(await stopGuest(ctx, facts, given.timeout))) {
@@ -117,7 +117,7 @@ async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void>
     ]); // prettier-ignore
   }
   await ctx.log(
-    `node ${facts.node_name} is lost: the instance counts as stopped; if it still runs there it is ended when the node returns`,
+    `node ${facts.node_name} is down; the instance is marked as stopped, and if it is still running there it is killed when the node returns`,
     'warning',
   );
 }

@@ -38,21 +38,21 @@ const word = (description: string) => ({ type: ['string', 'null'], description }
 
 /** JSON Schemas of what {@link readDisk} takes. */
 export const disk_fields = {
-  size: { type: ['integer', 'string'], description: 'MiB, or such as 512m or 10g' },
+  size: { type: ['integer', 'string'], description: 'A number of MiB, or a size such as 512m or 10g' },
   mode: { enum: ['rw', 'ro', null] },
-  name: word('By which it may be called in place of its index'),
+  name: word('A name that can be used instead of the index'),
 };
 
 /** JSON Schemas of what {@link readNic} takes. */
 export const nic_fields = {
   mac: word('An address, or auto'),
-  ip: word('An address, none, pool, pool4 or pool6; several are joined by +'),
+  ip: word('An address, none, pool, pool4 or pool6; separate several with +'),
   mode: word('bridged, routed, openvswitch or user'),
   link: word('Bridge, switch or routing table'),
-  bridge: word('The former name of link'),
+  bridge: word('Old name for link'),
   vlan: { type: ['string', 'integer', 'null'], description: 'Such as .10 (untagged) or :20:30 (tagged)' },
   name: disk_fields.name,
-  network: word('Name or UUID; it brings mode, link and vlan'),
+  network: word('Name or UUID of a network, which sets mode, link and vlan'),
 };
 
 /** JSON Schema of a disk or a NIC. Ganeti's clients send null for fields that there are not. */
@@ -102,10 +102,12 @@ export function readDisk(given: Record<string, unknown>, index: number): DiskReq
   only(what, given, Object.keys(disk_fields));
   const size_mib = sizeMib(given.size);
   if (size_mib === null)
-    throw wrongInput(`${what}: size is ${shorten(given.size)}: expected MiB, or such as 512m or 10g`);
+    throw wrongInput(
+      `${what}: invalid size ${shorten(given.size ?? null)}: expected a size such as 512m or 10g (a plain number is in MiB)`,
+    );
   if (size_mib > limits.disk_mib)
     throw wrongInput(
-      `${what}: size is ${shorten(given.size)}: expected at most ${limits.disk_mib} MiB (1 PiB)`,
+      `${what}: size ${shorten(given.size)} is too large: the maximum is ${limits.disk_mib} MiB (1 PiB)`,
     );
   const mode = given.mode ?? 'rw';
   if (mode !== 'rw' && mode !== 'ro')
@@ -128,7 +130,7 @@ export function readNic(given: Record<string, unknown>, index: number): NicReque
   );
   if (network !== null && Object.keys(set).length > 0)
     throw wrongInput(
-      `${what}: ${Object.keys(set).join(' and ')} given beside a network: expected neither mode, link nor vlan, which it brings`,
+      `${what}: ${Object.keys(set).join(' and ')} cannot be combined with network, which sets mode, link and vlan`,
     );
   return {
     mac: drawn ? null : mac,
@@ -144,16 +146,17 @@ function readAddresses(what: string, value: unknown, in_network: boolean): reado
   const ips = textOrNull(`${what}: ip`, value)?.toLowerCase().split('+') ?? [];
   for (const ip of ips) {
     if (isWish(ip) && in_network) continue;
-    if (isWish(ip)) throw wrongInput(`${what}: ip is ${ip}: expected a network beside it, or an address`);
+    if (isWish(ip))
+      throw wrongInput(`${what}: ip=${ip} needs a network; add network=NAME, or give an address`);
     if (ip === 'auto')
       throw wrongInput(
-        `${what}: ip is auto: expected an address, or a new instance with name_check (--name-check) whose own name has one`,
+        `${what}: ip=auto only works for a new instance with --name-check whose name resolves; give an address instead`,
       );
     const wrong = checkIp(ip);
     if (wrong !== null) throw wrongInput(`${what}: ${wrong}`);
   }
   if (ips.length > limits.addresses_per_nic)
-    throw wrongInput(`${what} has ${ips.length} addresses: expected ${limits.addresses_per_nic} at most`);
+    throw wrongInput(`${what} has ${ips.length} addresses; the maximum is ${limits.addresses_per_nic}`);
   return ips;
 }
 

@@ -66,7 +66,7 @@ export const instanceStartup: Opcode<StartupParams> = {
       if (found.admin_state === 'offline') {
         throw new OpError(
           'OpPrereqError',
-          `instance ${found.name} is marked offline; bring it back first: skein instance modify --online ${found.name}`,
+          `instance ${found.name} is marked offline; set it online first: skein instance modify --online ${found.name}`,
           'wrong_state',
         );
       }
@@ -95,7 +95,10 @@ export const instanceStartup: Opcode<StartupParams> = {
     });
     if (!given.no_remember) await commitAdminState(ctx, facts, 'up');
     if (facts.node_offline) {
-      await ctx.log(`node ${facts.node_name} is offline: only marked as up, not started`, 'warning');
+      await ctx.log(
+        `node ${facts.node_name} is offline; the instance was marked as up, but not started`,
+        'warning',
+      );
       return null;
     }
     const epoch = await ownForStart(ctx, facts, facts.guard_changes);
@@ -123,7 +126,7 @@ function checkForOnce({ state }: RunContext, uuid: string, given: StartupParams)
     const { [key]: value = own[key] } = beparams;
     if (typeof value !== 'number' || value > own[key])
       throw wrongInput(
-        `backend parameter ${key} is ${value}: expected at most the ${own[key]} of instance ${instance.name}; for more: skein instance modify -B`,
+        `backend parameter ${key} is ${value}, but instance ${instance.name} allows at most ${own[key]}; to raise the limit: skein instance modify -B`,
       );
   }
   checkCpuMask(cluster, {

@@ -10,7 +10,7 @@ export function refuseUnlessDown({ name, admin_state, node_name, node_offline }:
   if (admin_state === 'up')
     throw new OpError(
       'OpPrereqError',
-      `instance ${name} is up: expected it to be down; stop it first: skein instance shutdown ${name}`,
+      `instance ${name} is running; stop it first: skein instance shutdown ${name}`,
       'wrong_state',
     );
   if (node_offline)
@@ -32,6 +32,10 @@ export async function awaitDown(ctx: RunContext, facts: InstanceFacts): Promise<
     { tolerate_lost: true },
   );
   if (found?.runs === false) return releaseRetired(ctx, facts, 'down-');
-  const why = found === null ? `node ${node_name} is lost` : `it runs on node ${node_name}`;
-  throw new OpError('OpPrereqError', `instance ${name} is not known to be down: ${why}`, 'wrong_state');
+  const why = found === null ? `node ${node_name} is down` : `it is still running on node ${node_name}`;
+  throw new OpError(
+    'OpPrereqError',
+    `cannot confirm that instance ${name} is stopped: ${why}`,
+    'wrong_state',
+  );
 }

@@ -28,7 +28,7 @@ export function checkNics(
       throw new OpError('OpPrereqError', `${text}; connect it: skein network connect ${name}`, 'wrong_input');
     }
     if (lacksRoute(clusterOf(state), group, hypervisor, nic))
-      throw wrongInput('a NIC of mode routed has no ip: expected an address that is routed to it');
+      throw wrongInput('a routed NIC needs an IP address (ip=ADDRESS)');
     for (const ip of conflicts_check ? addressesOf(nic) : [])
       if (!isWish(ip)) checkAddress(state, group, nic, ip);
   }
@@ -51,7 +51,7 @@ export function checkNicDefaults(state: StateView, defaults: Pick<Cluster, 'nicp
     const at = nics.findIndex((nic) => lacksRoute(defaults, null, hypervisor, nic));
     if (at >= 0)
       throw wrongInput(
-        `NIC ${at} of instance ${name} would be routed: expected it to have an ip, or a mode of its own`,
+        `NIC ${at} of instance ${name} would become routed but has no IP address; set its ip or its mode first`,
       );
   }
 }
@@ -66,7 +66,7 @@ function checkAddress(state: StateView, group: NodeGroup | null, nic: Nic, ip: s
     if (taken)
       throw new OpError(
         'OpPrereqError',
-        `the address ${ip} is reserved in network ${network.name}: expected another, or no check for conflicts`,
+        `address ${ip} is reserved in network ${network.name}; use another address, or --no-conflicts-check`,
         'resource_not_unique',
       );
     return;
@@ -77,7 +77,7 @@ function checkAddress(state: StateView, group: NodeGroup | null, nic: Nic, ip: s
   if (owner !== undefined)
     throw new OpError(
       'OpPrereqError',
-      `the address ${ip} belongs to network ${owner.name}, which the NIC is not in: expected network=${owner.name}, or no check for conflicts`,
+      `address ${ip} belongs to network ${owner.name}, but the NIC is not in that network; add network=${owner.name}, or use --no-conflicts-check`,
       'wrong_state',
     );
 }

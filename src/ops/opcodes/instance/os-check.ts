@@ -33,7 +33,7 @@ export function osRefused(node_name: string, problem: string): OpError {
 /** Of a reinstallation, where the OS definition has `create_untrusted`. Ganeti has no helper for that either. */
 export function onlyAtCreation(os: string): OpError {
   return wrongInput(
-    `OS ${os} has create_untrusted, which a helper guest runs for new instances only: expected an OS with create`,
+    `OS ${os} is installed by a helper guest (create_untrusted), which only works for new instances; choose an OS with a create script`,
   );
 }
 

@@ -31,7 +31,7 @@ test('a new instance has its image and nothing over it, and needs no OS definiti
   const again = (image: string) => run('INSTANCE_REINSTALL', { osparams: { 'os-image': image } });
   assert.equal(await again('https://example.org/a?b=c'), 'https://example.org/a?b=c');
   assert.equal(await run('INSTANCE_REINSTALL', {}), '/srv/raw');
-  assert.match(await again(''), /has no OS definition/);
+  assert.match(await again(''), /has no OS; /);
 });
 
 test('as in Ganeti: that of an OS definition is for its scripts, and a reinstallation does both', async () => {
@@ -48,7 +48,7 @@ test('the zeroing image may be a URL, unless the guest is in a chroot', async ()
   world.addInstance('web', { hypervisor: 'kvm' });
   assert.equal(await run('CLUSTER_SET_PARAMS', { zeroing_image: 'http://example.org/zero' }), '');
   const backup = { instance_name: 'web', target_node: 'n3', compress: 'gzip', zero_free_space: true };
-  assert.match(await run('BACKUP_EXPORT', backup), /has use_chroot: expected a path/);
+  assert.match(await run('BACKUP_EXPORT', backup), /has use_chroot set, so \w+ must be a path/);
 });
 
 test('what is no image, or has no disk, is refused before a node is asked', async () => {
@@ -58,8 +58,11 @@ test('what is no image, or has no disk, is refused before a node is asked', asyn
     assert.match(await add(wrong), /os-image is .*: expected the absolute path/);
     assert.match(await run('INSTANCE_SET_PARAMS', wrong), /os-image is .*: expected the absolute path/);
   }
-  assert.match(await add({ os_type: 'plain', osparams_secret: osparams }), /among the open ones/);
-  assert.match(await add({ osparams, disk_template: 'diskless', disks: [] }), /has no disks/);
+  assert.match(
+    await add({ os_type: 'plain', osparams_secret: osparams }),
+    /cannot be a private or secret OS parameter/,
+  );
+  assert.match(await add({ osparams, disk_template: 'diskless', disks: [] }), /has no disk to write/);
   assert.deepEqual(world.calls, []);
 });
 

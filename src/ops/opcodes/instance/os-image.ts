@@ -12,7 +12,7 @@ const isUrl = (text: string): boolean => /^https?:\/\/[^\s/@]+(\/\S*)?$/.test(te
 /** Where a raw disk image is, for the node that needs it. */
 export const image_source: Param<string> = {
   expected:
-    'the absolute path of a raw disk image on the node, its URL (http, https) without user and password, or "" for none',
+    'the absolute path of a raw disk image on the node, an http or https URL without credentials, or "" for none',
   required: true,
   read: (value) =>
     typeof value === 'string' && (isUrl(value) || checkDirectory(value) === null) ? value : undefined,
@@ -21,15 +21,13 @@ export const image_source: Param<string> = {
 /** @throws OpError for a URL that QEMU could not read: each new connection needs the host's resolver and authorities */
 export function checkHelperImage(setting: string, image: string, instance: string, hvparams: Params): void {
   if (isUrl(image) && hvparams['use_chroot'] === true)
-    throw wrongInput(`instance ${instance} has use_chroot: expected a path as ${setting}, not a URL`);
+    throw wrongInput(`instance ${instance} has use_chroot set, so ${setting} must be a path, not a URL`);
 }
 
 /** The image that OS parameters name; '': none. @throws OpError for what is no image, and for one among the `sealed` */
 export function osImageIn(open: Params | null, ...sealed: readonly (Params | null | undefined)[]): string {
   if (sealed.some((set) => (set?.[os_image_param] ?? null) !== null))
-    throw wrongInput(
-      `${os_image_param} is a private or secret OS parameter: expected it among the open ones (-O)`,
-    );
+    throw wrongInput(`${os_image_param} cannot be a private or secret OS parameter; pass it with -O`);
   const value = open?.[os_image_param] ?? '';
   const image = image_source.read(value);
   if (image !== undefined) return image;

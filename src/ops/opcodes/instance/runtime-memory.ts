@@ -19,13 +19,13 @@ export function planMemory(
   if (admin_state !== 'up')
     throw new OpError(
       'OpPrereqError',
-      `instance ${name} is ${admin_state}: expected it to run for runtime_mem (skein instance startup ${name})`,
+      `instance ${name} is ${admin_state}; runtime memory can only be changed while it runs (skein instance startup ${name})`,
       'wrong_state',
     );
   const { minmem, maxmem } = fillBeParams(cluster, instance);
   if ((memory_mib < minmem && !force) || memory_mib > maxmem)
     throw wrongInput(
-      `runtime_mem is ${memory_mib}: expected from minmem, ${minmem}, to maxmem, ${maxmem}; for less: --force; for others: skein instance modify -B`,
+      `runtime memory of ${memory_mib} MiB is outside the range from minmem (${minmem} MiB) to maxmem (${maxmem} MiB); use --force to go below it, or change it with skein instance modify -B`,
     );
   return { instance: instance.uuid, epoch: instance.owner.epoch, memory_mib };
 }
@@ -35,7 +35,7 @@ export async function setMemory(ctx: RunContext, node: string, asked: Asked): Pr
   const { memory_mib } = await ctx.step('balloon', node, 'instance.balloon', asked);
   if (memory_mib === asked.memory_mib) return;
   await ctx.log(
-    `its guest has ${memory_mib} MiB so far, not ${asked.memory_mib}: it is slow, or has no driver for the balloon; see skein instance list -o name,oper_ram`,
+    `the guest has ${memory_mib} MiB so far, not ${asked.memory_mib} MiB: it is slow to respond or has no balloon driver; see skein instance list -o name,oper_ram`,
     'warning',
   );
 }

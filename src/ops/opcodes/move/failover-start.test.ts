@@ -119,13 +119,13 @@ test('after three nodes it goes back', async () => {
 
 test('it goes nowhere else unless the failed start is known to be over', async () => {
   const world = setUp(['instance.start n2', 'instance.stop n2']);
-  assert.match(await run(world, { target_node: 'n2' }), /belongs to node n2 now, but was not started/);
+  assert.match(await run(world, { target_node: 'n2' }), /was moved to node n2, but did not start there/);
   assert.deepEqual(acts(world), ['stop n1', 'start n2 2', 'stop n2']);
 });
 
 test('it does not go back to a copy that is not in sync', async () => {
   const world = setUp(['instance.start n2'], 'mirror');
-  assert.match(await run(world, {}), /belongs to node n2 now, but was not started/);
+  assert.match(await run(world, {}), /was moved to node n2, but did not start there/);
   assert.deepEqual(acts(world), ['stop n1', 'start n2 2']);
 });
 
@@ -134,7 +134,7 @@ test('a repair chooses no other node where the repair policy forbids it', async 
   const tags = ['ganeti:watcher:autorepair:migrate'];
   await runOp(world, { OP_ID: 'OP_TAGS_SET', kind: 'instance', name: 'web', tags });
   loseFirstNode(world);
-  assert.match(await run(world, { skein_repair: true, target_node: 'n2' }), /was not started/);
+  assert.match(await run(world, { skein_repair: true, target_node: 'n2' }), /did not start there/);
   assert.deepEqual(runsOn(world), []);
 });
 
@@ -180,6 +180,6 @@ for (const lacking of [2, 3]) {
 test('while older agents may be members, a failed start is not tried elsewhere', async () => {
   const world = setUp(['instance.start n2']);
   world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 2 } });
-  assert.match(await run(world, { target_node: 'n2' }), /belongs to node n2 now, but was not started there/);
+  assert.match(await run(world, { target_node: 'n2' }), /was moved to node n2, but did not start there/);
   assert.deepEqual(acts(world), ['stop n1', 'start n2 2']);
 });

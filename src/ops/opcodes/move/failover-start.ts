@@ -93,11 +93,11 @@ export async function startSomewhere(ctx: RunContext, arrival: Arrival): Promise
     const moved = next && (await handOver(ctx, facts, target, epoch, next, failures.length).catch(asOpError));
     if (next === null || moved === null || moved instanceof OpError) {
       const why = [...failures, ...(moved instanceof OpError ? [moved.message] : [])].join('; ');
-      const text = `instance ${facts.name} belongs to node ${target.name} now, but was not started there: ${why}`;
+      const text = `instance ${facts.name} was moved to node ${target.name}, but did not start there: ${why}`;
       throw new OpError(started.kind, text, started.ecode);
     }
     await ctx.log(
-      `${started.message}; instance ${facts.name} goes to node ${next.name}, epoch ${moved}`,
+      `${started.message}; moving instance ${facts.name} to node ${next.name} (epoch ${moved})`,
       'warning',
     );
     target = next;
@@ -131,7 +131,7 @@ async function pickNext(
   let target = back;
   const may_move = may_go_on && (by !== 'repair' || repairMayMove(ctx, facts.uuid));
   if (may_move && (back === null || by !== 'named')) {
-    const left_out: PassedOver = was_stopped ? [...passed, [source, 'is where it came from']] : passed;
+    const left_out: PassedOver = was_stopped ? [...passed, [source, 'is the source node']] : passed;
     const picked = await pickTarget(ctx, needInstance(state, facts.uuid), null, false, left_out).catch(
       asOpError,
     );

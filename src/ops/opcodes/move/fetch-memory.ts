@@ -47,11 +47,11 @@ export async function fetchMemory(
   if (asked.failure !== null)
     throw new OpError(
       'OpExecError',
-      `part of the memory of instance ${name} may never have come from node ${from.name} (${why}), and node ${to.name} cannot say (${asked.failure}): reboot it if it stands still`,
+      `the post-copy memory transfer of instance ${name} from node ${from.name} may be incomplete (${why}), and node ${to.name} could not check it (${asked.failure}); reboot the instance if it hangs`,
       'environment_error',
     );
-  const lost = `instance ${name} went on on node ${to.name}, and part of its memory never came from node ${from.name} (${why})`;
-  await ctx.log(`${lost}: it is started again from its disks`, 'warning');
+  const lost = `instance ${name} resumed on node ${to.name}, but the post-copy memory transfer from node ${from.name} failed (${why})`;
+  await ctx.log(`${lost}; restarting it from its disks`, 'warning');
   await ctx.step('end-torn', to.node, 'instance.stop', { instance: uuid, name, hypervisor, timeout_ms: 0 });
   const text = `part of its memory was lost on the way from node ${from.name}; ended by job ${ctx.job}`;
   const [owner] = await ctx.commit('own-anew', [
@@ -62,5 +62,5 @@ export async function fetchMemory(
   ]);
   const { epoch } = owner as Owner;
   await startGuest(ctx, facts, to.node, epoch, { hvparams: {}, paused: false, undo: false });
-  throw new OpError('OpExecError', `${lost}: it was started again from its disks`, 'environment_error');
+  throw new OpError('OpExecError', `${lost}; it was restarted from its disks`, 'environment_error');
 }

@@ -54,7 +54,7 @@ export const instanceChangeGroup: Opcode<ChangeGroupParams> = {
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
     const plan = await ctx.learn('plan', () => planChangeOfGroup(ctx, given));
-    await ctx.log(`instance ${plan.instance} goes to node ${plan.node} of group ${plan.group}`);
+    await ctx.log(`moving instance ${plan.instance} to node ${plan.node} in group ${plan.group}`);
     // What was submitted is not taken back.
     ctx.pointOfNoReturn();
     const jobs = await submitChildren(ctx, 'move', [plan.op], `change of group, job ${ctx.job}`);
@@ -80,7 +80,7 @@ export async function planChangeOfGroup(ctx: RunContext, given: ChangeGroupParam
   if (mirrored && instance.admin_state !== 'up' && !instance.forthcoming)
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} is ${instance.admin_state} and has disk template mirror, whose copies are made while it runs: start it first: skein instance startup ${instance.name}`,
+      `instance ${instance.name} is ${instance.admin_state}, and mirrored disks only sync while it runs; start it first: skein instance startup ${instance.name}`,
       'wrong_state',
     );
   const groups = targetGroups(ctx, own, given.target_groups);
@@ -103,11 +103,11 @@ export function targetGroups(
   if (wanted === null || wanted.length === 0) {
     const others = state.list('groups').filter(({ uuid }) => uuid !== own.uuid);
     if (others.length > 0) return others;
-    throw wrongInput(`there is no node group but ${own.name}`);
+    throw wrongInput(`${own.name} is the only node group`);
   }
   const groups = wanted.map((ref) => needGroup(state, ref));
   if (groups.some(({ uuid }) => uuid === own.uuid))
-    throw wrongInput(`target_groups has ${own.name}, where the instance is: expected others`);
+    throw wrongInput(`the instance is already in group ${own.name}; choose another target group`);
   return groups;
 }
 
@@ -130,8 +130,8 @@ async function chooseNodes(
       node_count,
       group: groups.length === 1 ? groups[0]!.uuid : null,
       exclude: state.list('nodes').flatMap(({ uuid, group }): readonly (readonly [string, string])[] => {
-        if (!groups.some((wanted) => wanted.uuid === group)) return [[uuid, 'is not in a group asked for']];
-        return holders.has(uuid) ? [[uuid, 'has a copy already']] : [];
+        if (!groups.some((wanted) => wanted.uuid === group)) return [[uuid, 'is not in a requested group']];
+        return holders.has(uuid) ? [[uuid, 'is already holding a replica']] : [];
       }),
       admission: 'off',
       check_policy: true,
@@ -144,7 +144,7 @@ async function chooseNodes(
     return second === undefined ? [first] : [first, second];
   throw new OpError(
     'OpPrereqError',
-    `no node will do: ${explainRefusals(answer.refused)}`,
+    `no suitable node: ${explainRefusals(answer.refused)}`,
     'insufficient_resources',
   );
 }

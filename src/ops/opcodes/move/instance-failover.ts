@@ -127,7 +127,7 @@ export const instanceFailover: Opcode<FailoverParams> = {
     const owner = await changeOwner(ctx, plan, given);
     // The log says who owns it now; going back would be another failover.
     ctx.pointOfNoReturn();
-    await ctx.log(`instance ${facts.name} is now owned by node ${target.name}, epoch ${owner.epoch}`);
+    await ctx.log(`instance ${facts.name} now belongs to node ${target.name} (epoch ${owner.epoch})`);
     if (facts.admin_state !== 'up') return null;
     const by = given.skein_repair ? 'repair' : given.target === null ? 'placement' : 'named';
     const was_stopped = plan.source === 'ask';
@@ -142,7 +142,7 @@ async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOv
   if (!given.allow_restart && facts.admin_state === 'up') {
     throw new OpError(
       'OpPrereqError',
-      `instance ${facts.name} is up: expected it to be down, since restarts are not allowed (allow_restart)`,
+      `instance ${facts.name} is running and a failover would restart it, but allow_restart is false`,
       'wrong_state',
     );
   }
@@ -154,7 +154,7 @@ async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOv
   if (named !== facts.owner.node && !stays && !outlivesItsHost(facts, disks)) {
     throw new OpError(
       'OpPrereqError',
-      `instance ${facts.name} has disk template ${facts.disk_template}: expected sharedfile, mirror or diskless, whose data other nodes have`,
+      `instance ${facts.name} cannot fail over: other nodes cannot access disks of template ${facts.disk_template}; use skein instance move`,
       'wrong_state',
     );
   }
@@ -196,7 +196,7 @@ async function planOnWord(
   holder: string,
 ): Promise<Plan> {
   const target = needNode(ctx.state, holder);
-  const risk = `the copy of ${facts.name} on node ${target.name} may lack what was written last on ${facts.node_name}, which was not seen since the cluster was recovered`;
+  const risk = `the replica of ${facts.name} on node ${target.name} may lack the latest writes from ${facts.node_name}, which has been unreachable since the cluster was recovered`;
   const missing = [
     ...(ctx.ports.evidence(facts.owner.node, facts.uuid) === null
       ? [`skein cluster recover --off ${facts.node_name}`]
@@ -204,11 +204,7 @@ async function planOnWord(
     ...(given.ignore_consistency ? [] : ['--ignore-consistency']),
   ];
   if (missing.length > 0)
-    throw new OpError(
-      'OpPrereqError',
-      `${risk}: expected your word, by ${missing.join(' and ')}`,
-      'wrong_state',
-    );
+    throw new OpError('OpPrereqError', `${risk}; confirm with ${missing.join(' and ')}`, 'wrong_state');
   await pickCopy(ctx, needInstance(ctx.state, facts.uuid), new Set([holder]), target, false);
   return {
     facts,
@@ -303,10 +299,13 @@ export async function commitOnLoss(
       (release as (() => void) | null)?.();
     }
     const left_ms = end_ms - ctx.now_ms();
-    if (left_ms <= 0 || !(await ctx.until(isProven, left_ms, `proof that node ${facts.node_name} is down`))) {
+    if (
+      left_ms <= 0 ||
+      !(await ctx.until(isProven, left_ms, `confirmation that node ${facts.node_name} is down`))
+    ) {
       throw new OpError(
         'OpExecError',
-        `node ${facts.node_name} is not proven lost any more; instance ${facts.name} stays with it`,
+        `node ${facts.node_name} is no longer confirmed to be down; instance ${facts.name} stays on it`,
         'wrong_state',
       );
     }

@@ -92,7 +92,7 @@ test('a copy that does not go on is restarted on its node, and the job fails', a
 test('what does not run is refused, or fails over where that is allowed', async () => {
   const stop = (world: FakeWorld) => void world.nodes.get(n1)!.guests.clear();
   const refused = await outcome({}, {}, stop);
-  assert.match(refused.text, /does not run on node n1; use `instance failover`/);
+  assert.match(refused.text, /is not running on node n1; use skein instance failover/);
   const allowed = await outcome({ allow_failover: true }, {}, stop);
   assert.equal(allowed.status, 'success', allowed.text);
   assert.deepEqual(runsOn(allowed.world), [n3]);
@@ -125,15 +125,15 @@ test('what a dead job has left behind is cleaned up on demand, and does not keep
   assert.deepEqual(runsOn(moved.world), [n3]);
   assert.equal(web(moved.world).owner.epoch, 3);
   const nothing = await outcome({ cleanup: true });
-  assert.ok(nothing.log.some((line) => /no migration of instance web is recorded/.test(line)));
+  assert.ok(nothing.log.some((line) => /instance web has no unfinished migration/.test(line)));
 });
 
 test('bad parameters are refused before anything happens', async () => {
   const table: readonly (readonly [Partial<OpInput>, RegExp])[] = [
-    [{ live: true, mode: 'live' }, /live=true and mode=live: expected one of the two/],
+    [{ live: true, mode: 'live' }, /live=true and mode=live cannot be combined/],
     [{ mode: 'quick' }, /mode.*quick.*live/],
     [{ target_node: 'n9' }, /there is no node .*n9/],
-    [{ target_node: 'n1' }, /is on node n1 already/],
+    [{ target_node: 'n1' }, /is already on node n1/],
   ];
   for (const [extra, message] of table) {
     const { world, text } = await outcome(extra);
@@ -187,7 +187,7 @@ test('always_failover: it is stopped and started there, whoever asks', async () 
     }),
   );
   assert.equal(status, 'success');
-  assert.match(log.join('\n'), /is not to be migrated \(always_failover\): it fails over/);
+  assert.match(log.join('\n'), /has always_failover set; failing over instead/);
   assert.match(JSON.stringify(world.job(1).ops[0]!.result), /^{"restarted":".*always_failover/);
   assert.deepEqual(runsOn(world), [n3]);
   assert.ok(!world.calls.some(({ verb }) => verb === 'instance.send'));
@@ -230,8 +230,11 @@ test('post-copy: without the rest of its memory it is started anew under another
     Object.assign(made.nodes.get(n3)!, { torn: true });
   });
   assert.equal(status, 'error');
-  assert.match(text, /never came from node n1 .*the wire is cut.*started again from its disks/);
-  assert.ok(log.some((line) => /started again from its disks/.test(line)));
+  assert.match(
+    text,
+    /memory transfer from node n1 failed .*the wire is cut.*restart(ed|ing it) from its disks/,
+  );
+  assert.ok(log.some((line) => /restart(ed|ing it) from its disks/.test(line)));
   assert.deepEqual([runsOn(world), web(world).owner.epoch, web(world).memory_from], [[n3], 3, undefined]);
 });
 
@@ -250,7 +253,7 @@ test('post-copy: what was sent is there, whether its new host answers or not; if
     failing('instance.is-whole')(call, count);
   };
   const unknown = await outcome({}, { call: neither }, with_postcopy);
-  assert.match(unknown.text, /may never have come from node n1 .* reboot it if it stands still/);
+  assert.match(unknown.text, /from node n1 may be incomplete .* reboot the instance if it hangs/);
   assert.deepEqual([runsOn(unknown.world), web(unknown.world).memory_from], [[n3], undefined]);
 });
 
@@ -269,7 +272,7 @@ test('no post-copy where the guest is to stand still, nor where its target canno
   });
   assert.equal(refused.status, 'success');
   assert.deepEqual(capabilitiesOf(refused.world), ['xbzrle']);
-  assert.ok(refused.log.some((line) => /no post-copy for instance web: no userfaultfd/.test(line)));
+  assert.ok(refused.log.some((line) => /not using post-copy for instance web: no userfaultfd/.test(line)));
 });
 
 test('no post-copy with disks that go along: that is said before anything is sent', async () => {
@@ -284,7 +287,7 @@ test('no post-copy with disks that go along: that is said before anything is sen
   assert.deepEqual(capabilitiesOf(world), ['xbzrle']);
   assert.match(
     JSON.stringify(world.job(job!).ops[0]!.log),
-    /no post-copy for instance web: its disks go along/,
+    /not using post-copy for instance web: its disks are copied with it/,
   );
 });
 
@@ -297,7 +300,7 @@ test('a guest that is in no report yet waits for its second copy, also under the
   const first = lead(world, 1, { live: (node) => ({ ...live(node)!, guests: [] }) });
   let waits = false;
   first.onProgress(({ progress }) => {
-    waits ||= progress.text.startsWith('waits: the second copy');
+    waits ||= progress.text.startsWith('waits: the secondary replica');
   });
   const [job] = world.submit([migrate({ target_node: 'n2' })]);
   await settle(world, () => waits);

@@ -19,6 +19,7 @@ import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/param
 import { heldNics } from '../../../config/pool.ts';
 import type { GuestSpec, MigrationLimits } from '../../../drivers/hypervisor/types.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
+import { seconds } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
 import { named } from '../../hooks/hook-environment.ts';
@@ -131,8 +132,7 @@ export const instanceMigrate: Opcode<MigrateParams> = {
   },
   parse(input) {
     const { instance_name, instance_uuid, target_node, target_node_uuid, live, mode, ...rest } = parse(input);
-    if (live !== null && mode !== null)
-      throw wrongInput(`live=${live} and mode=${mode}: expected one of the two`);
+    if (live !== null && mode !== null) throw wrongInput(`live=${live} and mode=${mode} cannot be combined`);
     return {
       ...rest,
       instance: refOf('instance_name', instance_name, instance_uuid),
@@ -179,7 +179,7 @@ async function failOverInstead(
   { instance, target, ignore_ipolicy }: MigrateParams,
   { failover, restarts }: Instead,
 ): Promise<{ readonly restarted: string } | null> {
-  await ctx.log(`${failover}: it fails over`, restarts ? 'warning' : 'message');
+  await ctx.log(`${failover}; failing over instead`, restarts ? 'warning' : 'message');
   await instanceFailover.run(ctx, {
     ...{ instance, target, ignore_ipolicy, shutdown_timeout: 120 },
     ...{ skein_repair: false, allow_restart: true, ignore_consistency: false },
@@ -210,17 +210,17 @@ async function makePlan(ctx: RunContext, given: MigrateParams, runs: boolean): P
   const facts = instanceFacts(ctx.state, given.instance);
   const against =
     cannotMigrate(ctx, facts) ??
-    (runs ? null : `instance ${facts.name} does not run on node ${facts.node_name}`);
+    (runs ? null : `instance ${facts.name} is not running on node ${facts.node_name}`);
   if (against !== null) {
     if (given.allow_failover || alwaysFailsOver(ctx, facts))
       return { failover: against, restarts: facts.admin_state === 'up' };
-    throw new OpError('OpPrereqError', `${against}; use \`instance failover\``, 'wrong_state');
+    throw new OpError('OpPrereqError', `${against}; use skein instance failover`, 'wrong_state');
   }
   const never = neverCopied(ctx, facts.uuid);
   if (never !== null)
     throw new OpError(
       'OpPrereqError',
-      `instance ${facts.name} cannot be migrated: ${never}, so its second copy is never up to date; use the disk template sharedfile or diskless with this hypervisor`,
+      `instance ${facts.name} cannot be migrated: ${never}, so its secondary replica never syncs; use the disk template sharedfile or diskless with this hypervisor`,
       'wrong_state',
     );
   return planMigration(ctx, given, facts, []);
@@ -241,7 +241,7 @@ async function planMigration(
   if (with_disks && facts.disks.some(({ template }) => !isLocal(template))) {
     throw new OpError(
       'OpPrereqError',
-      `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, file, sharedfile or diskless`,
+      `instance ${facts.name} cannot be migrated: the disk template ${facts.disk_template} does not support migration`,
       'wrong_state',
     );
   }
@@ -280,7 +280,7 @@ async function untilCopied(ctx: RunContext, instance: string, trusted_ms: number
     return false;
   };
   if (!(await ctx.until(() => isOver(false), trusted_ms)))
-    await ctx.until(() => isOver(true), copied_timeout_ms, 'the second copy of its disks to be in sync');
+    await ctx.until(() => isOver(true), copied_timeout_ms, 'the secondary replicas to be in sync');
 }
 
 function alwaysFailsOver({ state }: RunContext, { uuid }: InstanceFacts): boolean {
@@ -291,11 +291,11 @@ function alwaysFailsOver({ state }: RunContext, { uuid }: InstanceFacts): boolea
 function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
   const { name, owner, admin_state, hypervisor } = facts;
   if (admin_state !== 'up') return `instance ${name} is ${admin_state}`;
-  if (alwaysFailsOver(ctx, facts)) return `instance ${name} is not to be migrated (always_failover)`;
+  if (alwaysFailsOver(ctx, facts)) return `instance ${name} has always_failover set`;
   if (!canMigrate(clusterOf(ctx.state), needInstance(ctx.state, facts.uuid)))
-    return `instance ${name} cannot be migrated under hypervisor ${hypervisor}`;
+    return `instance ${name} cannot be migrated: hypervisor ${hypervisor} does not support migration`;
   if (owner.boot !== facts.node_boot || ctx.ports.evidence(owner.node) !== null)
-    return `node ${facts.node_name} does not run instance ${name} any more`;
+    return `instance ${facts.node_name} is no longer running on node ${name}`;
   return null;
 }
 
@@ -325,8 +325,8 @@ function limitsOf(hvparams: Params, mode: MigrateParams['mode']): MigrationLimit
 function whyNoPostcopy({ limits, mirrored, with_disks }: Plan): string | null {
   if (!limits.capabilities.includes(postcopy_capability)) return null;
   // Its former process would have to stay, and that host cannot follow as long as it has the copy open.
-  if (mirrored) return 'its disks are mirrored, and the former host has to take the other role at once';
-  if (with_disks) return 'its disks go along';
+  if (mirrored) return 'its disks are mirrored, and the source node must become the secondary immediately';
+  if (with_disks) return 'its disks are copied with it';
   return null;
 }
 
@@ -358,14 +358,14 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   const refusal = against ?? received?.no_postcopy ?? null;
   if (refusal !== null)
     await ctx.log(
-      `no post-copy for instance ${facts.name}: ${refusal}. It goes on when all of its memory is there`,
+      `not using post-copy for instance ${facts.name}: ${refusal}; it resumes after all of its memory is transferred`,
       'warning',
     );
   const capabilities = plan.limits.capabilities.filter(
     (name) => refusal === null || name !== postcopy_capability,
   );
   const limits = { ...plan.limits, capabilities };
-  await ctx.log(`sending instance ${facts.name} from node ${facts.node_name} to node ${target.name}`);
+  await ctx.log(`migrating instance ${facts.name} from node ${facts.node_name} to node ${target.name}`);
   // Of this leader: one that takes over later does not know it.
   let sent_at_s: number | null = null;
   const sent = await ctx.step(
@@ -404,7 +404,7 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
     await ctx.commit('without', [{ type: 'migration-end', time: ctx.wall(), uuid, job: ctx.job }]);
   } else if (sent.postcopy) {
     await ctx.log(
-      `instance ${facts.name} has gone on on node ${target.name}, the rest of its memory follows`,
+      `instance ${facts.name} resumed on node ${target.name}; transferring its remaining memory (post-copy)`,
     );
     await fetchMemory(ctx, facts, {
       from: { ...owner, name: facts.node_name },
@@ -424,9 +424,9 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   const then =
     switch_ms === null
       ? ''
-      : `, and ${switch_ms} ms more until it went on there, ${arrived} of them for its disks`;
+      : `, plus ${seconds(switch_ms)} to resume (${seconds(arrived)} of it for the disks)`;
   await ctx.log(
-    `instance ${facts.name} runs on node ${target.name}, epoch ${epoch}: ${mib} MiB sent ${sent.postcopy ? 'ahead ' : ''}in ${sent.total_ms} ms, it stood still for ${sent.stood_ms} ms of them${then}`,
+    `Migrated ${mib} MiB ${sent.postcopy ? 'before post-copy ' : ''}in ${seconds(sent.total_ms)}; downtime ${seconds(sent.stood_ms)}${then}. Instance ${facts.name} now runs on node ${target.name} (epoch ${epoch})`,
   );
   if (plan.mirrored) await awaitSecond(ctx, facts);
 }
@@ -464,17 +464,19 @@ async function awaitSecond(ctx: RunContext, { uuid, name, node_name }: InstanceF
       );
     // 0: they did all the time, or do again by now.
     if (hasBoth()) return 0;
-    return (await ctx.until(hasBoth, second_timeout_ms, `the copy on node ${node_name} to be in sync`))
+    return (await ctx.until(hasBoth, second_timeout_ms, `the replica on node ${node_name} to be in sync`))
       ? Math.round((ctx.wall() - begun_s) * 1000)
       : null;
   });
   if (alone_ms === null)
     await ctx.log(
-      `the copy of instance ${name} on node ${node_name} does not count yet (skein instance list -o name,mirror)`,
+      `the replica of instance ${name} on node ${node_name} is not in sync yet (skein instance list -o name,mirror)`,
       'warning',
     );
   else if (alone_ms > 0)
-    await ctx.log(`both copies of instance ${name} count again, ${alone_ms} ms after it went on`);
+    await ctx.log(
+      `both replicas of instance ${name} were in sync again ${seconds(alone_ms)} after it resumed`,
+    );
 }
 
 function needsOf(

@@ -89,7 +89,7 @@ export const instanceMove: Opcode<MoveParams> = {
     const epoch = await copyDisks(ctx, plan, given.compress);
     // The log says who owns it now; going back would be another move.
     ctx.pointOfNoReturn();
-    await ctx.log(`instance ${facts.name} is now owned by node ${target.name}, epoch ${epoch}`);
+    await ctx.log(`instance ${facts.name} now belongs to node ${target.name} (epoch ${epoch})`);
     const failure = await startThere(ctx, plan, epoch);
     for (const { template, spec } of facts.disks) {
       const args = { template, disk: spec };
@@ -106,13 +106,13 @@ async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
   if (!isLocal(disk_template))
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance_name} has disk template ${disk_template}: expected file, whose disks are copied; use \`instance migrate\` or \`instance failover\``,
+      `instance ${instance_name} has disk template ${disk_template}, but move only copies local disks; use skein instance migrate or skein instance failover`,
       'wrong_state',
     );
   if (node_offline)
     throw new OpError(
       'OpPrereqError',
-      `node ${node_name} of instance ${instance_name} is marked offline: its disks cannot be read`,
+      `node ${node_name} of instance ${instance_name} is marked offline, so its disks cannot be read`,
       'wrong_state',
     );
   const instance = needInstance(ctx.state, facts.uuid);
@@ -140,7 +140,7 @@ async function endGuest(ctx: RunContext, facts: InstanceFacts, timeout_s: number
   if (await stopGuest(ctx, facts, timeout_s, restart_epoch)) return;
   throw new OpError(
     'OpExecError',
-    `node ${facts.node_name} was lost while instance ${facts.name} was stopped there`,
+    `node ${facts.node_name} went down while instance ${facts.name} was being stopped`,
     'environment_error',
   );
 }
@@ -195,7 +195,7 @@ async function startThere(ctx: RunContext, { facts, target }: Plan, epoch: numbe
     return null;
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
-    const text = `instance ${facts.name} belongs to node ${target.name} now, but was not started there: ${error.message}`;
+    const text = `instance ${facts.name} was moved to node ${target.name}, but did not start there: ${error.message}`;
     return new OpError(error.kind, text, error.ecode);
   }
 }

@@ -24,7 +24,7 @@ test('a system that is blacklisted is not installed anew, but one that was insta
   const world = led({ up: false });
   world.apply({ type: 'cluster-set', time: 1, changes: { blacklisted_os: ['old', 'noop'] } });
   const reinstall = { OP_ID: 'OP_INSTANCE_REINSTALL', instance_name: 'web' };
-  assert.match(String(await runOp(world, { ...reinstall, os_type: 'old' })), /the OS old is blacklisted/);
+  assert.match(String(await runOp(world, { ...reinstall, os_type: 'old' })), /OS old is blacklisted/);
   assert.deepEqual([web(world).os, world.calls], ['noop', []]);
   assert.equal(await runOp(world, reinstall), null);
 });
@@ -42,7 +42,7 @@ test('an instance has its new name whatever its host makes of that', async () =>
   assert.equal(await runOp(world, op), 'shop');
   assert.equal(web(world).name, 'shop');
   const lines = world.job(1).ops[0]!.log.map((line) => String(line[3]));
-  assert.equal(lines.filter((text) => /has its new name, but .* no way/.test(text)).length, 2);
+  assert.equal(lines.filter((text) => /was renamed, but .* no way/.test(text)).length, 2);
 });
 
 test('a move asks the other node for the links that its own group has', async () => {
@@ -116,7 +116,7 @@ test('an instance that is moved with its disks, or made anew, says when a node c
     }
     const result = await runOp(world, { ...op, instance_name: 'web' });
     assert.equal(world.job(1).status, 'success', String(result));
-    return /could be lost before, and not any more/.test(JSON.stringify(world.job(1).ops[0]!.log));
+    return /can no longer survive the failure of/.test(JSON.stringify(world.job(1).ops[0]!.log));
   }
   for (const op of [{ OP_ID: 'OP_INSTANCE_MOVE', target_node: 'n3' }, { OP_ID: 'OP_INSTANCE_REMAKE' }])
     assert.deepEqual([await warns(op, 500), await warns(op, 2_500)], [false, true], op.OP_ID);

@@ -68,7 +68,7 @@ export const instanceRemake: Opcode<{ readonly instance: string }> = {
     const { facts, target, os } = plan;
     const owner = await makeThere(ctx, plan, true);
     await ctx.log(
-      `instance ${facts.name} was made anew from ${plan.image ?? os} on node ${target.name}, epoch ${owner.epoch}; what node ${facts.node_name} has of its former disks is left there`,
+      `instance ${facts.name} was re-created from ${plan.image ?? os} on node ${target.name} (epoch ${owner.epoch}); its old disks remain on node ${facts.node_name}`,
       'warning',
     );
     if (facts.admin_state === 'up')

@@ -10,9 +10,7 @@ export async function cleanUp(ctx: RunContext, ref: string): Promise<null> {
   });
   const { uuid, owner } = facts;
   if (job === null) {
-    await ctx.log(
-      `no migration of instance ${facts.name} is recorded: it belongs to node ${facts.node_name}`,
-    );
+    await ctx.log(`instance ${facts.name} has no unfinished migration; it is on node ${facts.node_name}`);
     return null;
   }
   await ctx.commit('end', [{ type: 'migration-end', time: ctx.wall(), uuid, job }]);
@@ -20,7 +18,7 @@ export async function cleanUp(ctx: RunContext, ref: string): Promise<null> {
   const stays = { instance: uuid, epoch: owner.epoch, disks: [] };
   await ctx.step('stay', owner.node, 'instance.stay', stays);
   await ctx.log(
-    `the migration of instance ${facts.name} by job ${job} is over: it stays on node ${facts.node_name}`,
+    `cleaned up the migration of instance ${facts.name} by job ${job}; it stays on node ${facts.node_name}`,
   );
   return null;
 }

@@ -30,12 +30,12 @@ export async function changePrimary(
   const refusal = (why: string, command: string) =>
     new OpError(
       'OpPrereqError',
-      `instance ${name} ${why}; instead: skein instance ${command} -n ${target} ${name}`,
+      `instance ${name} ${why}; use skein instance ${command} -n ${target} ${name}`,
       'wrong_state',
     );
   if (isLocal(facts.disk_template))
-    throw refusal(`has file disks, which would stay behind on node ${node_name}`, 'move');
-  if (facts.admin_state === 'up') throw refusal('is up: expected it to be down', 'failover');
+    throw refusal(`has local disks, which would be left on node ${node_name}`, 'move');
+  if (facts.admin_state === 'up') throw refusal('is running', 'failover');
   const found = await ctx.step(
     'is-down',
     owner.node,
@@ -43,7 +43,7 @@ export async function changePrimary(
     { instance, hypervisor },
     { tolerate_lost: true },
   );
-  if (found?.runs) throw refusal(`runs on node ${node_name}: expected it to be down`, 'failover');
+  if (found?.runs) throw refusal(`is still running on node ${node_name}`, 'failover');
   const op = { OP_ID: instanceFailover.id, instance_uuid: instance, target_node: target, ignore_ipolicy };
   await instanceFailover.run(ctx, instanceFailover.parse(op));
 }

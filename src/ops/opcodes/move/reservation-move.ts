@@ -40,7 +40,7 @@ export async function moveReservation(ctx: RunContext, given: Move, role: Role):
     { type: 'instance-add', time, ...add },
   ]);
   ctx.pointOfNoReturn();
-  await ctx.log(`forthcoming instance ${add.instance.name} has ${to.name} as its ${role} node now`);
+  await ctx.log(`the ${role} node of forthcoming instance ${add.instance.name} is now ${to.name}`);
   return null;
 }
 
@@ -59,9 +59,11 @@ async function nodesFor(
     return { primary: (await pickTargetWithDisks(ctx, found, named)).node.uuid, second };
   }
   if (second === null)
-    throw wrongInput(`instance ${found.name} has disk template ${found.disk_template}: expected mirror`);
+    throw wrongInput(
+      `instance ${found.name} has no secondary node: its disk template is ${found.disk_template}`,
+    );
   if (named === primary || named === second)
-    throw wrongInput(`instance ${found.name} is on node ${target} already: expected another node`);
+    throw wrongInput(`instance ${found.name} is already on node ${target}`);
   return { primary, second: named ?? (await pickSecond(ctx, found, [primary, second])).uuid };
 }
 

@@ -143,14 +143,14 @@ test('NICs take addresses, link and MAC prefix from their network', async () => 
   );
   assert.match(
     failed(outcomes[1])[2]!,
-    /n1, n2, n3: is in group default, which is not connected to every network/,
+    /n1, n2, n3: in group default, which is not connected to every network/,
   );
   assert.match(failed(outcomes[2])[2]!, /network net1 is not connected to node group default; connect it/);
   assert.match(failed(outcomes[5])[2]!, /10.0.0.1 of network net1 is taken by instance web1/);
   assert.deepEqual(failed(outcomes[6]).slice(0, 2), ['OpPrereqError', 'resource_not_unique']);
-  assert.match(failed(outcomes[8])[2]!, /belongs to network net1, which the NIC is not in/);
-  assert.match(failed(outcomes[9])[2]!, /link given beside a network/);
-  assert.match(failed(outcomes[10])[2]!, /ip is pool: expected a network/);
+  assert.match(failed(outcomes[8])[2]!, /belongs to network net1, but the NIC is not in/);
+  assert.match(failed(outcomes[9])[2]!, /link cannot be combined with network/);
+  assert.match(failed(outcomes[10])[2]!, /ip=pool needs a network/);
   assert.deepEqual(ips(world), { web1: ['10.0.0.1', '2001:db8::1'], web2: ['10.0.0.6'] });
   assert.match(world.state.list('instances')[0]!.nics[0]!.mac, /^aa:00:07:/);
   const check = world.calls.find(({ verb }) => verb === 'node.check');
@@ -164,7 +164,7 @@ test('a VLAN that is none, and a routed NIC without an address, are refused', as
     { OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['fake', 'kvm'] },
     { ...instance('web1', { mode: 'routed' }), hypervisor: 'kvm' },
   );
-  assert.match(failed(outcome)[2]!, /mode routed has no ip/);
+  assert.match(failed(outcome)[2]!, /routed NIC needs an IP address/);
 });
 
 test('the cluster’s NICs do not become routed while one that inherits it has no address', async () => {
@@ -175,7 +175,7 @@ test('the cluster’s NICs do not become routed while one that inherits it has n
   const change = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web1' };
   await run(world, add, connect, ...nics.map((nic) => ({ ...change, nics: [['add', -1, nic]] })));
   const [outcome] = await run(world, routed);
-  assert.match(failed(outcome)[2]!, /NIC 3 of instance web1 would be routed/);
+  assert.match(failed(outcome)[2]!, /NIC 3 of instance web1 would become routed/);
 });
 
 test('instances made at a time, under two leaders, never share an address; what is removed is free again', async () => {

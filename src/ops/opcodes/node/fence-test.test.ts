@@ -33,10 +33,13 @@ test('a node that was reset by its watchdog is protected by it', async () => {
 
 test('refused: a node that owns something, that leads, that has no watchdog', async () => {
   const world = setUp();
-  assert.match(await run(world, 'n1'), /^error: .*node n1 leads/);
-  assert.match(await run(world, 'n3'), /^error: .*node n3 has no watchdog that can be used/);
+  assert.match(await run(world, 'n1'), /^error: .*node n1 is the leader/);
+  assert.match(await run(world, 'n3'), /^error: .*node n3 has no usable watchdog/);
   world.addInstance('web', { node: node_uuid(2) });
-  assert.match(await run(world, 'n2'), /^error: .*node n2 owns web, and is about to be reset/);
+  assert.match(
+    await run(world, 'n2'),
+    /^error: .*node n2 still has instance web, and the test resets the host/,
+  );
   assert.deepEqual(world.calls, []);
 });
 

@@ -2,7 +2,9 @@
  * Proves once that a node's watchdog resets it (docs/ha.md, "Watchdog"): it is petted no more, and the node's next boot
  * says how long the host has lived since. Never: a node that owns something, has a copy of somebody's disk, or leads.
  */
+
 import type { WatchdogTest } from '../../../config/model.ts';
+import { seconds } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { integer, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -32,17 +34,17 @@ export const fenceTest: Opcode<FenceTestParams> = {
   locks: (given, state) => [cluster_shared, nodeLock(findNode(state, given.node)?.uuid ?? given.node, true)],
   async run(ctx: RunContext, given) {
     const { uuid, name, boot } = await ctx.learn('node', () => findTarget(ctx, given.node));
-    await ctx.log(`node ${name}: its watchdog is petted no more; it should be reset`);
+    await ctx.log(`node ${name}: stopping the watchdog keepalives; the host should reset`);
     await ctx.step('fence-test', uuid, 'node.fence-test', { boot }, { tolerate_lost: true });
     const test = await ctx.learn('test', () => awaitTest(ctx, uuid, boot, given.patience_s * 1_000));
     if (test === null)
       throw new OpError(
         'OpExecError',
-        `node ${name} did not come back within ${given.patience_s} s, or was not reset by its watchdog: it stays protected by time only`,
+        `node ${name} did not come back within ${given.patience_s} s, or was not reset by its watchdog; it keeps using lease-based fencing without a watchdog`,
         'environment_error',
       );
     await ctx.log(
-      `node ${name} lived for ${test.lived_ms} ms after the last pet, W is ${test.timeout_ms} ms`,
+      `node ${name} was reset ${seconds(test.lived_ms)} after the last keepalive (watchdog timeout: ${seconds(test.timeout_ms)})`,
     );
     return test;
   },
@@ -54,20 +56,20 @@ function findTarget(ctx: RunContext, ref: string): { uuid: string; name: string;
     throw new OpError('OpPrereqError', `node ${name} ${message}`, 'wrong_state');
   };
   if (watchdog === undefined || watchdog.identity === '')
-    refuse('has no watchdog that can be used; its log says why (journalctl -u skeind, "keeper started")');
+    refuse('has no usable watchdog; for the reason, look for "keeper started" in journalctl -u skeind');
   const owned = ctx.state
     .list('instances')
     .filter(({ owner, migration }) => owner.node === uuid || migration?.node === uuid);
   if (owned.length > 0)
     refuse(
-      `owns ${owned[0]!.name}${owned.length > 1 ? ` and ${owned.length - 1} more` : ''}, and is about to be reset: skein node evacuate ${name} first`,
+      `still has instance ${owned[0]!.name}${owned.length > 1 ? ` and ${owned.length - 1} more` : ''}, and the test resets the host; first run skein node evacuate ${name}`,
     );
   if (ctx.state.list('disks').some(({ mirror }) => mirror?.nodes.includes(uuid) === true))
     refuse(
-      'has second copies of mirrored disks, and is about to be reset: skein instance replace-disks first',
+      `holds secondary replicas, and the test resets the host; first run skein node evacuate --secondary-only ${name}`,
     );
-  if (ctx.ports.leader() === uuid) refuse('leads: skein raft transfer first');
-  if (ctx.ports.live(uuid) === undefined) refuse('is not heard');
+  if (ctx.ports.leader() === uuid) refuse('is the leader; first run skein raft transfer');
+  if (ctx.ports.live(uuid) === undefined) refuse('is unreachable');
   return { uuid, name, boot };
 }
 

@@ -89,7 +89,7 @@ test('a node that does not come back is a reason to wait', async () => {
 test('it does not begin while a node is not well', async () => {
   const { world, engine, job } = begin({ nodes: ['n1'] }, {}, (w) => w.silent.add(node_uuid(3)));
   await settle(world, () => hold(world, job) !== undefined);
-  assert.equal(hold(world, job), 'nothing is heard of node n3');
+  assert.equal(hold(world, job), 'node n3 is unreachable');
   assert.ok(!world.state.get('nodes', node_uuid(1))!.drained);
   engine.stop();
 });
@@ -126,7 +126,7 @@ test('a second one is refused', async () => {
   await settle(world, () => ended(world, second!));
   assert.match(
     JSON.stringify(world.job(second!).ops[0]!.result),
-    new RegExp(`job ${job} is a maintenance already`),
+    new RegExp(`job ${job} is already running a maintenance`),
   );
   await settle(world, () => ended(world, job));
   engine.stop();
@@ -247,6 +247,6 @@ test('no node is drained if one of them could not be rebooted', async () => {
     live: (uuid) => ({ ...live(uuid)!, ...(uuid === node_uuid(3) && { no_reboot_program: '/etc/reboot' }) }),
   });
   assert.match(String(await runOp(world, run())), /^node n3 has no executable \/etc\/reboot; create it/);
-  assert.match(String(await runOp(world, run({ reboot_by: 'oob' }))), /^node n1 has no out-of-band program/);
+  assert.match(String(await runOp(world, run({ reboot_by: 'oob' }))), /^node n1 has no out-of-band script/);
   assert.equal(world.state.count('jobs'), 2);
 });

@@ -5,8 +5,10 @@
  * It is never undone as a whole: nodes that were rebooted stay rebooted. Canceled, it puts back what it moved, stopped
  * and drained in the group at hand.
  */
+
 import { isActive } from '../../../config/job-status.ts';
 import type { MaintenanceStep, Named } from '../../../placement/maintenance/maintenance-plan.ts';
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
 import { brake } from '../../maintenance/hold.ts';
@@ -69,15 +71,18 @@ export const maintenanceRun: Opcode<MaintenanceParams> = {
     await ctx.log(`${groups.length} groups: ${groups.map(namesOf).join(' | ')}`);
     for (const [at, nodes] of groups.entries()) {
       const which = `group ${at + 1} of ${groups.length} (${namesOf(nodes)})`;
-      await ctx.log(`${which} begins`);
+      await ctx.log(`starting ${which}`);
       ctx.progress({ text: which, done: at, total: groups.length, unit: '', eta_s: null });
       const steps = await planGroup(ctx, at + 1, nodes, given.offline);
       const outcome = steps === null ? 'canceled' : await runGroup(ctx, at + 1, steps, given.rules);
       if (outcome === 'canceled') {
-        await ctx.log(`canceled in ${which}: ${at} groups are done, and this one is put back`, 'warning');
+        await ctx.log(
+          `canceled in ${which} after ${counted(at, 'completed group')}; this group was rolled back`,
+          'warning',
+        );
         throw new OpCanceled();
       }
-      await ctx.log(`${which} is done`);
+      await ctx.log(`finished ${which}`);
     }
     return { groups: groups.length, nodes: groups.flatMap((nodes) => nodes.map((node) => node.name)) };
   },
@@ -133,7 +138,7 @@ function refuseSecond(ctx: RunContext): void {
   if (other === undefined) return;
   throw new OpError(
     'OpPrereqError',
-    `job ${other.id} is a maintenance already: skein job watch ${other.id}, or skein job cancel ${other.id}`,
+    `job ${other.id} is already running a maintenance; use skein job watch ${other.id} or skein job cancel ${other.id}`,
     'wrong_state',
   );
 }

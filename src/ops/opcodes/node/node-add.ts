@@ -8,11 +8,11 @@ export const nodeAdd: Opcode<never> = {
   parse() {
     throw new OpError(
       'OpPrereqError',
-      'OP_NODE_ADD is not used here: a node joins by a token. Type `skein node add` on any node, and what it prints on the new host',
+      'OP_NODE_ADD is not supported: nodes join with a token. Run skein node add on any node, then run the command that it prints on the new host',
       'wrong_input',
     );
   },
   summary: () => 'NODE_ADD',
   locks: () => [],
-  run: () => Promise.reject(new OpError('OpPrereqError', 'OP_NODE_ADD is not used here', 'wrong_input')),
+  run: () => Promise.reject(new OpError('OpPrereqError', 'OP_NODE_ADD is not supported', 'wrong_input')),
 };

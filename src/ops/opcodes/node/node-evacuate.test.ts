@@ -116,8 +116,8 @@ test('what cannot be migrated is stopped and started there, if that is allowed',
     ],
   );
   const log = logOf(world, job).join('\n');
-  assert.match(log, /moves instance fixed .*, by stopping it and starting it there\n/);
-  assert.match(log, /moves instance web .*, while it runs/);
+  assert.match(log, /moving instance fixed .* \(stop and restart\)\n/);
+  assert.match(log, /moving instance web .* \(live migration\)/);
   assert.ok(world.nodes.get(ownerOf(world, 'fixed')!)!.guests.has('fixed'));
 });
 
@@ -209,7 +209,7 @@ test('what it refuses, it refuses before anything happens', async () => {
         web(w);
         fixed(w);
       },
-      /these instances run and cannot be migrated: fixed;.*--allow-restart/,
+      /these running instances cannot be migrated: fixed;.*--allow-restart/,
     ],
     [
       'local disks',
@@ -244,7 +244,7 @@ test('what it refuses, it refuses before anything happens', async () => {
       },
       /^Unable to evacuate instances web \(n2: .*; n3: .*\)$/,
     ],
-    ['to itself', { remote_node: 'n1' }, idle, /node n1 is the one to be evacuated/],
+    ['to itself', { remote_node: 'n1' }, idle, /node n1 is the node being evacuated/],
     [
       'to a drained node',
       { remote_node: 'n2' },
@@ -271,7 +271,7 @@ test('another allocator is refused by name, the built-in one is not; what else G
   const [job] = other.submit([evacuate({ iallocator: 'mine' })]);
   await settle(other, () => ended(other, job!));
   engine.stop();
-  assert.match(message(other.job(job!).ops[0]!.result), /iallocator is "mine": expected hail/);
+  assert.match(message(other.job(job!).ops[0]!.result), /invalid iallocator "mine": expected hail/);
   const ganetis = { early_release: true, ignore_soft_errors: null, iallocator: 'hail', dry_run: false };
   assert.equal((await outcome(ganetis, idle)).status, 'success');
   assert.equal(
@@ -284,7 +284,7 @@ test('secondaries: there are none, and it says so', async () => {
   const { world, status, result, job } = await outcome({ mode: 'secondary-only' }, web);
   assert.deepEqual([status, result], ['success', { jobs: [], moved: 0 }]);
   assert.deepEqual(on(world, n1), ['web']);
-  assert.match(logOf(world, job).join('\n'), /node n1 has no second copies/);
+  assert.match(logOf(world, job).join('\n'), /node n1 has no secondary replicas/);
   const empty = await outcome({}, () => undefined);
   assert.deepEqual(empty.result, { jobs: [], moved: 0 });
 });
@@ -307,7 +307,7 @@ test('it ends at the first move that fails, and says how far it came', async () 
   assert.equal(world.job(job).status, 'error');
   assert.match(
     message(world.job(job).ops[0]!.result),
-    /^job \d+, moving instance b from n1 to n\d, failed: .*no room in the cellar.*; 1 of 3 instances were moved$/,
+    /^job \d+ failed to move instance b from n1 to n\d: .*no room in the cellar.*; moved 1 of 3 instances$/,
   );
   assert.deepEqual(on(world, n1), ['b', 'c']);
   assert.equal(moves(world).length, 2);
@@ -331,7 +331,7 @@ test('canceled, it ends before the next move, and what was moved stays', async (
     moves(world).map(({ status }) => status),
     ['success'],
   );
-  assert.match(logOf(world, job).join('\n'), /canceled: 1 of 3 instances were moved/);
+  assert.match(logOf(world, job).join('\n'), /canceled: moved 1 of 3 instances/);
 });
 
 test('what is gone when its turn comes is left out; what was started meanwhile is migrated or not moved', async () => {
@@ -359,7 +359,7 @@ test('what is gone when its turn comes is left out; what was started meanwhile i
   const kept = await started('lxc');
   assert.match(
     message(kept.result),
-    /started meanwhile: .*these instances run and cannot be migrated: b;.*; 1 of 2 instances were moved/,
+    /an instance was started during the evacuation: .*these running instances cannot be migrated: b;.*; moved 1 of 2 instances/,
   );
   assert.deepEqual(on(kept.world, n1), ['b']);
   const live = await started('fake');
@@ -428,7 +428,7 @@ test('drained: what left comes back, where it can; what could not is named, and 
   const failed = await run(4, undrain);
   assert.match(
     message(failed.ops[0]!.result),
-    /^1 of 2 instances did not come back to node n1: web \(job \d+: .*no bridge/,
+    /^could not move 1 of 2 instances back to node n1: web \(job \d+: .*no bridge/,
   );
   assert.equal(world.state.get('nodes', n1)!.drained, false);
   assert.deepEqual(on(world, n1), ['idle']);
@@ -438,8 +438,12 @@ test('drained: what left comes back, where it can; what could not is named, and 
 });
 
 for (const [what, op, told] of [
-  ['fills', { OP_ID: 'OP_NODE_UNDRAIN' }, /^node n1 is about to be shut down.* 0 of 2 instances came back/],
-  ['empties', { OP_ID: 'OP_NODE_EVACUATE', mode: 'all' }, /moving instance api .* failed: it was canceled/],
+  [
+    'fills',
+    { OP_ID: 'OP_NODE_UNDRAIN' },
+    /^interrupted because node n1 is shutting down.* moved back 0 of 2 instances/,
+  ],
+  ['empties', { OP_ID: 'OP_NODE_EVACUATE', mode: 'all' }, /failed to move instance api .*: it was canceled/],
 ] as const)
   test(`who ${what} a node gives way when its host is shut down`, async () => {
     const { world } = await outcome({ skein_drain: true }, (w) => {
@@ -530,7 +534,7 @@ test('what has mirrored disks is migrated to its second copy, if that is up to d
   );
   const behind = await outcome({ mode: 'primary-only' }, mirrored(false));
   assert.equal(behind.status, 'error');
-  assert.match(message(behind.result), /twin \(its copy on node n2 is not up to date\)/);
+  assert.match(message(behind.result), /twin \(its replica on node n2 is out of sync\)/);
 });
 
 test('who waits for the whole cluster meanwhile does not keep its moves from beginning', async () => {

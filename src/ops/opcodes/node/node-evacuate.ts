@@ -8,6 +8,7 @@
 
 import type { CopyMove, EvacuationMove } from '../../../placement/allocate/evacuation-plan.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
+import { counted } from '../../../text/quantities.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
@@ -103,23 +104,27 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
     for (const [at, move] of moves.entries()) {
       const { instance, to } = move;
       const what = `instance ${instance.name} from ${node.name} to ${to.name}`;
-      const so_far = `${jobs.length} of ${moves.length} instances were moved`;
+      const so_far = `moved ${jobs.length} of ${counted(moves.length, 'instance')}`;
       const found = await ctx.learn(`move-${at}`, () => whatIsToDo(ctx, node, move));
       if (found === 'gives-way') throw new OpError('OpExecError', gaveWay(node.name, so_far), 'wrong_state');
       if (found === 'canceled') {
-        await ctx.log(`canceled: ${so_far}, and stay where they are now`, 'warning');
+        await ctx.log(`canceled: ${so_far}; they stay on their new nodes`, 'warning');
         throw new OpCanceled();
       }
       if (found === 'gone') {
-        await ctx.log(`instance ${instance.name} is not on node ${node.name} any more`);
+        await ctx.log(`instance ${instance.name} is no longer on node ${node.name}`);
         continue;
       }
       if (found === 'restarts' && !given.allow_restart) {
         const { message } = restartRefusal([instance.name]);
-        throw new OpError('OpExecError', `started meanwhile: ${message}; ${so_far}`, 'wrong_state');
+        throw new OpError(
+          'OpExecError',
+          `an instance was started during the evacuation: ${message}; ${so_far}`,
+          'wrong_state',
+        );
       }
       ctx.progress({ text: what, done: at, total: moves.length, unit: '', eta_s: null });
-      await ctx.log(`${at + 1} of ${moves.length}: moves ${what}, ${told[found]}`);
+      await ctx.log(`${at + 1} of ${moves.length}: moving ${what} (${told[found]})`);
       if (move.warning !== null) await ctx.log(move.warning, 'warning');
       // Before it leaves: whoever undrains the node later must find it.
       if (given.drain)
@@ -134,7 +139,7 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
         isEnough,
       );
       if (problem !== null)
-        throw new OpError('OpExecError', `job ${job}, moving ${what}, failed: ${problem}; ${so_far}`);
+        throw new OpError('OpExecError', `job ${job} failed to move ${what}: ${problem}; ${so_far}`);
       jobs.push([true, job]);
     }
     for (const [at, copy] of copies.entries()) {
@@ -143,27 +148,30 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
     }
     const left = await ctx.learn('left', () => ownedBy(ctx, node.uuid));
     if (given.mode !== 'secondary-only' && left.length > 0)
-      await ctx.log(`came to node ${node.name} meanwhile: ${left.join(', ')}`, 'warning');
+      await ctx.log(
+        `these instances arrived on node ${node.name} during the evacuation: ${left.join(', ')}`,
+        'warning',
+      );
     return { jobs, moved: jobs.length };
   },
 };
 
 const told: { readonly [how in HowItMoves]: string } = {
-  migrates: 'while it runs',
-  restarts: 'by stopping it and starting it there',
-  'stays-down': 'which stays stopped',
+  migrates: 'live migration',
+  restarts: 'stop and restart',
+  'stays-down': 'it stays stopped',
 };
 
 function beginning(node: string, mode: EvacuationMode, moves: number, copies: number): string {
   if (moves + copies === 0) {
-    const none = { all: 'no instances and no second copies', 'primary-only': 'no instances' } as const;
-    return `node ${node} has ${mode === 'secondary-only' ? 'no second copies' : none[mode]}`;
+    const none = { all: 'no instances and no secondary replicas', 'primary-only': 'no instances' } as const;
+    return `node ${node} has ${mode === 'secondary-only' ? 'no secondary replicas' : none[mode]}`;
   }
   const leave = [
-    ...(mode === 'secondary-only' ? [] : [`${moves} instances`]),
-    ...(mode === 'primary-only' ? [] : [`${copies} second copies`]),
+    ...(mode === 'secondary-only' ? [] : [counted(moves, 'instance')]),
+    ...(mode === 'primary-only' ? [] : [counted(copies, 'secondary replica')]),
   ];
-  return `${leave.join(' and ')} are to leave node ${node}`;
+  return `moving ${leave.join(' and ')} off node ${node}`;
 }
 
 /**
@@ -177,7 +185,7 @@ async function replaceCopy(
   at: number,
   total: number,
 ): Promise<number | null> {
-  const so_far = `${at} of ${total} second copies were replaced`;
+  const so_far = `moved ${at} of ${counted(total, 'secondary replica')}`;
   const found = await ctx.learn(`copy-${at}`, () => {
     if (cancelWanted(ctx)) return 'canceled';
     if (goesDown(ctx.state, node)) return 'gives-way';
@@ -192,12 +200,12 @@ async function replaceCopy(
   }
   if (found === 'gives-way') throw new OpError('OpExecError', gaveWay(node.name, so_far), 'wrong_state');
   if (found === 'gone') {
-    await ctx.log(`instance ${instance.name} has no second copy on node ${node.name} any more`);
+    await ctx.log(`instance ${instance.name} no longer has a secondary replica on node ${node.name}`);
     return null;
   }
-  const what = `the second copy of instance ${instance.name} from node ${node.name} to node ${to.name}`;
+  const what = `the secondary replica of instance ${instance.name} from node ${node.name} to node ${to.name}`;
   ctx.progress({ text: what, done: at, total, unit: '', eta_s: null });
-  await ctx.log(`${at + 1} of ${total}: replaces ${what}`);
+  await ctx.log(`${at + 1} of ${total}: moving ${what}`);
   if (warning !== null) await ctx.log(warning, 'warning');
   const { job, problem } = await runChild(
     ctx,
@@ -213,7 +221,7 @@ async function replaceCopy(
     `evacuation ${ctx.job} of node ${node.name}`,
   );
   if (problem !== null)
-    throw new OpError('OpExecError', `job ${job}, replacing ${what}, failed: ${problem}; ${so_far}`);
+    throw new OpError('OpExecError', `job ${job} failed to move ${what}: ${problem}; ${so_far}`);
   const behind = await awaitSecondCopy(ctx, `copy-${at}`, instance.uuid, () => goesDown(ctx.state, node));
   // One more that has one copy only would be too many.
   if (behind?.late) throw new OpError('OpExecError', `instance ${instance.name}: ${behind.text}; ${so_far}`);

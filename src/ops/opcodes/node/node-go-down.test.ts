@@ -61,7 +61,7 @@ for (const [host_shutdown, left] of policies)
 test('when the time is up nothing more leaves, and what is left is stopped', async () => {
   const after = await goDown({ op: { time_limit: 0 } });
   assert.deepEqual([after.left, after.runs], [[], []]);
-  assert.match(after.log, /the time is up: 2 instances have not left/);
+  assert.match(after.log, /timed out; 2 instances not moved/);
 });
 
 test('one that is still leaving when the time is up stays, and is stopped like the others', async () => {
@@ -81,7 +81,7 @@ test('one that is still leaving when the time is up stays, and is stopped like t
   });
   assert.equal(after.status, 'success');
   assert.deepEqual([after.left, after.runs], [[], []]);
-  assert.match(after.log, /instance web has not left \(job \d+\): it was canceled/);
+  assert.match(after.log, /instance web was not moved \(job \d+\): it was canceled/);
   assert.ok(after.all_up && after.all_remembered);
 });
 
@@ -96,7 +96,7 @@ test('one that fails to leave is stopped, and holds up nobody', async () => {
   });
   assert.equal(after.status, 'success');
   assert.deepEqual(after.left, ['fixed']);
-  assert.match(after.log, /instance web has not left \(job \d+\): .*no bridge/);
+  assert.match(after.log, /instance web was not moved \(job \d+\): .*no bridge/);
 });
 
 test('with another host that goes down nothing is carried around', async () => {

@@ -6,7 +6,9 @@
  * It has a time limit, since the host goes down whatever becomes of this job: after that nothing more leaves, and what is
  * left is shut down. It never fails because of one instance.
  */
+
 import type { HostShutdown, Node } from '../../../config/model.ts';
+import { counted } from '../../../text/quantities.ts';
 import { hasEnded, submitChildren } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
@@ -71,10 +73,10 @@ export const nodeGoDown: Opcode<GoDownParams> = {
     // Whom somebody drained stays so.
     const changes = { ...may_drain, returns: drained ? 'drained' : 'undrained' } as const;
     await ctx.commit('drain', [{ type: 'node-set', time: ctx.wall(), uuid: node.uuid, changes }]);
-    await ctx.log(`node ${node.name} goes down; its instances: ${told[how]}`);
+    await ctx.log(`node ${node.name} is shutting down: ${told[how]}`);
     const moved = how === 'stop' ? 0 : await letLeave(ctx, node, how, until_s);
     if (await ctx.learn('canceled', () => cancelWanted(ctx))) {
-      await ctx.log('canceled: what has left comes back when the host is seen to stay up', 'warning');
+      await ctx.log('canceled; the moved instances return if the host stays up', 'warning');
       throw new OpCanceled();
     }
     const stopped = await shutDownRest(ctx, node, given.shutdown_timeout);
@@ -83,9 +85,9 @@ export const nodeGoDown: Opcode<GoDownParams> = {
 };
 
 const told: { readonly [how in HostShutdown]: string } = {
-  migrate: 'what can be migrated leaves, the rest is stopped',
-  failover: 'all that can leaves, by a restart where it cannot be migrated',
-  stop: 'all are stopped, and started when it is back',
+  migrate: 'migrating its instances, and stopping those that cannot be migrated',
+  failover: 'migrating its instances, and failing over those that cannot be migrated',
+  stop: 'stopping its instances until it is back',
 };
 
 type Name = Pick<Node, 'name' | 'uuid' | 'boot'>;
@@ -117,7 +119,7 @@ async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s:
       return way === 'stays-down' || (way === 'restarts' && !may_restart) ? 'stays' : way;
     });
     if (found === 'late') {
-      await ctx.log(`the time is up: ${moves.length - at} instances have not left`, 'warning');
+      await ctx.log(`timed out; ${counted(moves.length - at, 'instance')} not moved`, 'warning');
       break;
     }
     if (found === 'gone' || found === 'stays') continue;
@@ -134,7 +136,7 @@ async function letLeave(ctx: RunContext, node: Name, how: HostShutdown, until_s:
       left_ms,
     );
     if (problem !== null) {
-      await ctx.log(`instance ${instance.name} has not left (job ${job}): ${problem}`, 'warning');
+      await ctx.log(`instance ${instance.name} was not moved (job ${job}): ${problem}`, 'warning');
       continue;
     }
     await ctx.commitNow(`home-${at}`, () => rememberHome(ctx.state, instance.uuid, node.uuid, ctx.wall()));
@@ -185,8 +187,8 @@ async function shutDownRest(ctx: RunContext, node: Name, timeout_s: number): Pro
   await ctx.until(
     () => jobs.every((job) => hasEnded(ctx, job)),
     undefined,
-    `its guests to shut down, which have ${timeout_s} s`,
+    `the instances to shut down (timeout: ${timeout_s} s)`,
   );
-  await ctx.log(`stopped, until node ${node.name} is back: ${rest.map(({ name }) => name).join(', ')}`);
+  await ctx.log(`stopped until node ${node.name} is back: ${rest.map(({ name }) => name).join(', ')}`);
   return rest.length;
 }

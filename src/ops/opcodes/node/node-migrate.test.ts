@@ -74,7 +74,7 @@ test('target, mode and what else Ganeti sends are handed on, or taken', async ()
 test('a node on which nothing is up: no jobs, and it says so', async () => {
   const { children, status, result, log } = await outcome({ node_name: 'n3' });
   assert.deepEqual([status, result, children.length], ['success', { jobs: [] }, 0]);
-  assert.deepEqual(log, ['no instance of node n3 is up']);
+  assert.deepEqual(log, ['node n3 has no running instances']);
 });
 
 test('canceled once its jobs are there, it names them all the same', async () => {
@@ -95,10 +95,10 @@ test('what names nothing, or contradicts itself, is refused before anything is s
   const table: readonly (readonly [Partial<OpInput>, RegExp])[] = [
     [{ node_name: 'n9' }, /there is no node .*n9/],
     [{ target_node: 'n9' }, /there is no node .*n9/],
-    [{ target_node: 'n1' }, /node n1 is the one to be left/],
-    [{ live: true, mode: 'live' }, /live=true and mode=live: expected one of the two/],
+    [{ target_node: 'n1' }, /node n1 is the source node/],
+    [{ live: true, mode: 'live' }, /live=true and mode=live cannot be combined/],
     [{ mode: 'quick' }, /mode.*quick.*live/],
-    [{ iallocator: 'mine' }, /iallocator is .*mine.*: expected hail/],
+    [{ iallocator: 'mine' }, /invalid iallocator .*mine.*: expected hail/],
   ];
   for (const [extra, message] of table) {
     const { status, result, children } = await outcome(extra);

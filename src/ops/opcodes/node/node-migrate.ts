@@ -41,8 +41,7 @@ export const nodeMigrate: Opcode<NodeMigrateParams> = {
   parse(input) {
     const { node_name, node_uuid, target_node, target_node_uuid, ...options } = parse(input);
     const { live, mode } = options;
-    if (live !== null && mode !== null)
-      throw wrongInput(`live=${live} and mode=${mode}: expected one of the two`);
+    if (live !== null && mode !== null) throw wrongInput(`live=${live} and mode=${mode} cannot be combined`);
     return {
       node: refOf('node_name', node_name, node_uuid),
       target: target_node_uuid ?? target_node,
@@ -54,7 +53,7 @@ export const nodeMigrate: Opcode<NodeMigrateParams> = {
   async run(ctx: RunContext, given) {
     const { node, ops } = await ctx.learn('plan', () => makePlan(ctx, given));
     if (ops.length === 0) {
-      await ctx.log(`no instance of node ${node} is up`);
+      await ctx.log(`node ${node} has no running instances`);
       return { jobs: [] };
     }
     // What was submitted is not taken back.
@@ -71,7 +70,7 @@ function makePlan(
   const node = needNode(state, given.node);
   const target = given.target === null ? null : needNode(state, given.target);
   if (target?.uuid === node.uuid)
-    throw wrongInput(`node ${node.name} is the one to be left: expected another`);
+    throw wrongInput(`node ${node.name} is the source node; choose another target`);
   const up = state.find('instances', `owner ${node.uuid}`).filter(({ admin_state }) => admin_state === 'up');
   const to = target === null ? {} : { target_node: target.name, target_node_uuid: target.uuid };
   const ops = up.map(

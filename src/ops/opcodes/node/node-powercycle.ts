@@ -40,11 +40,11 @@ export const nodePowercycle: Opcode<PowercycleParams> = {
 function findTarget(ctx: RunContext, { node, force }: PowercycleParams) {
   const { uuid, name, boot } = needNode(ctx.state, node);
   if (ctx.ports.leader() === uuid && !force)
-    throw wrongInput(`node ${name} leads: skein raft transfer first, or --force`);
+    throw wrongInput(`node ${name} is the leader; first run skein raft transfer, or use --force`);
   if (ctx.ports.live(uuid) === undefined)
     throw new OpError(
       'OpPrereqError',
-      `node ${name} is not heard, and cannot reboot its host: skein node power cycle ${name}`,
+      `node ${name} is unreachable and cannot reboot itself; use skein node power cycle ${name}`,
       'wrong_state',
     );
   return { uuid, name, boot };

@@ -38,9 +38,7 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
     const known = output_fields.map((given) => {
       const found = fields.find((each) => each === given);
       if (found !== undefined) return found;
-      throw wrongInput(
-        `OP_NODE_QUERY_STORAGE: output_fields has ${shorten(given)}: expected some of ${fields.join(', ')}`,
-      );
+      throw wrongInput(`unknown output field ${shorten(given)}: expected any of ${fields.join(', ')}`);
     });
     return { ...rest, fields: known, type };
   },
@@ -67,7 +65,10 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
         });
         if (found !== null && typeof found !== 'string')
           return [{ node: node.name, type, name: directory, ...found, allocatable: true }];
-        await ctx.log(`no word of the storage of node ${node.name}: ${found ?? 'it was lost'}`, 'warning');
+        await ctx.log(
+          `no storage information from node ${node.name}: ${found ?? 'the node is down'}`,
+          'warning',
+        );
         return [];
       }),
     );
@@ -85,7 +86,7 @@ export function unitOf(cluster: Cluster, asked: string | null): { type: string; 
   if (pool === undefined) {
     const known =
       [...new Set(enabled.map((each) => each.storage_type))].join(' or ') ||
-      'none, as no disk template with disks is';
+      'a disk template with disks to be enabled';
     return refuse(`storage of type ${asked ?? units[0]} is not enabled: expected ${known}`);
   }
   const type = pool.storage_type;

@@ -6,6 +6,7 @@
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
 import { horizonMs } from '../../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../../config/ha/fencing.ts';
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { consensusOutcome, messageOf } from '../../engine/session.ts';
 import { nodeHooks } from '../../hooks/declare-hooks.ts';
@@ -57,7 +58,7 @@ async function hearOf(ctx: RunContext, ref: string): Promise<void> {
   await ctx.until(
     () => ctx.ports.live(uuid) !== undefined || ctx.ports.evidence(uuid) !== null,
     lease_ms,
-    `a heartbeat of node ${ref}`,
+    `a heartbeat from node ${ref}`,
   );
 }
 
@@ -69,7 +70,7 @@ function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number 
   const owned = ctx.state.find('instances', `owner ${node.uuid}`);
   if (owned.length > 0)
     refuse(
-      `owns ${owned.length} instances (${owned
+      `still has ${counted(owned.length, 'instance')} (${owned
         .slice(0, 5)
         .map((each) => each.name)
         .join(', ')}); move or remove them first`,
@@ -79,22 +80,22 @@ function makePlan(ctx: RunContext, ref: string): { uuid: string; member: number 
     .map((disk) => ctx.state.get('instances', disk.instance)?.name ?? disk.instance);
   if (kept.length > 0)
     refuse(
-      `has second copies of instances (${[...new Set(kept)].slice(0, 5).join(', ')}); replace them first: skein node evacuate --secondary-only ${node.name}`,
+      `holds secondary replicas (${[...new Set(kept)].slice(0, 5).join(', ')}); move them first: skein node evacuate --secondary-only ${node.name}`,
     );
   const [detached] = ctx.state.find('disks', `detached ${node.uuid}`);
   if (detached !== undefined) refuse(`has ${detachedInTheWay(detached)}`);
   const others = ctx.state.list('nodes').filter((each) => each.uuid !== node.uuid);
-  if (others.length === 0) refuse('is the only node; to end the cluster: skein cluster destroy');
+  if (others.length === 0) refuse('is the only node; to remove the whole cluster: skein cluster destroy');
   if (node.master_candidate && !others.some((each) => each.master_candidate)) {
     refuse(
-      'is the last master candidate; make another node one first: skein node modify --master-candidate yes NODE',
+      'is the last master candidate; promote another node first: skein node modify --master-candidate yes NODE',
     );
   }
   const { ha } = clusterOf(ctx.state);
   const age_ms = ctx.ports.live(node.uuid)?.age_ms ?? Number.POSITIVE_INFINITY;
   if (age_ms > ha.lease_ms && ctx.ports.evidence(node.uuid) === null) {
     refuse(
-      `does not answer and is not proven lost yet; try again in ${Math.ceil(horizonMs(ha, loggedLease(ha, node)) / 1000)} s`,
+      `is unreachable, but the failover timeout has not passed yet; try again in ${Math.ceil(horizonMs(ha, loggedLease(ha, node)) / 1000)} s`,
     );
   }
   return { uuid: node.uuid, member: node.member };
@@ -109,7 +110,7 @@ async function removeMember(ctx: RunContext, member: number): Promise<null> {
     } catch (error) {
       // Leadership lost or in doubt: not for this function to judge.
       if (consensusOutcome(error) === 'unknown' || attempt >= member_tries) throw error;
-      await ctx.log(`member ${member} is not removed yet: ${messageOf(error)}`, 'warning');
+      await ctx.log(`could not remove Raft member ${member} yet: ${messageOf(error)}`, 'warning');
       await ctx.pause(Math.min(8_000, 250 * 2 ** attempt));
     }
   }

@@ -82,12 +82,9 @@ export const nodeSetParams: Opcode<NodeParams> = {
     const roles = (['offline', 'drained', 'master_candidate'] as const).filter(
       (role) => given[role] === true,
     );
-    if (roles.length > 1)
-      throw wrongInput(
-        `OP_NODE_SET_PARAMS: ${roles.join(' and ')} exclude each other: expected at most one to be true`,
-      );
+    if (roles.length > 1) throw wrongInput(`${roles.join(' and ')} cannot be set together`);
     const wrong = given.secondary_ip === null ? null : checkIp(given.secondary_ip);
-    if (wrong !== null) throw wrongInput(`OP_NODE_SET_PARAMS: secondary_ip: ${wrong}`);
+    if (wrong !== null) throw wrongInput(`secondary_ip: ${wrong}`);
     if (
       flags.every((each) => given[each] === null) &&
       given.secondary_ip === null &&
@@ -96,9 +93,7 @@ export const nodeSetParams: Opcode<NodeParams> = {
       given.disk_state === null &&
       given.powered === null
     ) {
-      throw wrongInput(
-        `OP_NODE_SET_PARAMS: nothing to change: expected at least one of ${flags.join(', ')}, secondary_ip, ndparams, powered, hv_state, disk_state`,
-      );
+      throw wrongInput('nothing to change: give at least one setting');
     }
     return given;
   },
@@ -133,7 +128,7 @@ export const nodeSetParams: Opcode<NodeParams> = {
     });
     const promotion = plan.heir ? [set(plan.heir.uuid, { master_candidate: true })] : [];
     await ctx.commit('set', [...promotion, set(plan.uuid, plan.changes)]);
-    if (plan.heir) await ctx.log(`node ${plan.heir.name} is master candidate in its place`);
+    if (plan.heir) await ctx.log(`node ${plan.heir.name} was promoted to master candidate in its place`);
     return [
       ...flags.filter((each) => given[each] !== null).map((each) => [each, given[each]] as const),
       ...(given.secondary_ip === null ? [] : [['secondary_ip', given.secondary_ip] as const]),
@@ -164,9 +159,9 @@ function checkInstances(ctx: RunContext, node: Node, given: NodeParams): void {
   };
   if (given.vm_capable === false && owned.length > 0) {
     refuse(
-      'owns instances',
+      'still has instances',
       owned.map((each) => each.name),
-      'move or remove them before it is made not vm_capable',
+      'move or remove them before turning off vm_capable',
     );
   }
   const up = owned.filter((instance) => instance.admin_state === 'up').map((each) => each.name);
@@ -174,16 +169,16 @@ function checkInstances(ctx: RunContext, node: Node, given: NodeParams): void {
     const lost = givenUpWith(clusterOf(ctx.state), ctx.state, node.uuid, ctx.wall());
     if (lost.length > 0)
       refuse(
-        'has the only data of instances that are then made anew, on empty disks',
+        'holds the only data of instances that would be re-created with empty disks',
         lost.map(({ name }) => name),
-        'somebody said that it is off, and the autorepair policy is reinstall. If their data is to be given up, use --force',
+        'it was manually confirmed as powered off, and the autorepair policy is reinstall. To give up their data, use --force',
       );
   }
   if (given.offline === true && up.length > 0 && !given.force) {
     refuse(
-      'owns instances that should run',
+      'has instances that should be running',
       up,
-      `being marked offline neither stops nor moves them. Fail them over first (skein instance failover NAME), or use --force`,
+      'marking it offline does not stop or move them. Fail them over first (skein instance failover NAME), or use --force',
     );
   }
 }
@@ -196,9 +191,9 @@ function checkPower(ctx: RunContext, node: Node, given: NodeParams): void {
     throw new OpError('OpPrereqError', `node ${node.name} ${what}`, 'wrong_state');
   };
   if (given.powered !== null && oobProgram(filled) === '')
-    refuse('has no out-of-band program: nothing is recorded of its power');
+    refuse('has no out-of-band script (oob_program), so its power state is not tracked');
   if (given.offline === false && (given.powered ?? node.powered) === false)
-    refuse(`is recorded as powered off: skein node power on ${node.name}, or --node-powered yes`);
+    refuse(`is recorded as powered off; run skein node power on ${node.name}, or add --node-powered yes`);
 }
 
 function changesOf(node: Node, given: NodeParams): Changes {

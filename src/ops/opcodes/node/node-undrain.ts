@@ -2,8 +2,10 @@
  * Ends the draining of a node, and brings back what left it because of that, one instance after the other: what runs is
  * migrated. One that cannot come stays where it is, and is named; the next undraining tries it again.
  */
+
 import type { Instance } from '../../../config/model.ts';
 import type { Named } from '../../../placement/maintenance/maintenance-plan.ts';
+import { counted } from '../../../text/quantities.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
@@ -75,21 +77,21 @@ export const nodeUndrain: Opcode<UndrainParams> = {
     for (const [at, instance] of away.entries()) {
       const found = await ctx.learn(`back-${at}`, () => whatIsToDo(ctx, node, instance.uuid));
       if (found === 'gives-way') {
-        const so_far = `${moved} of ${away.length} instances came back`;
+        const so_far = `moved back ${moved} of ${counted(away.length, 'instance')}`;
         throw new OpError('OpExecError', gaveWay(node.name, so_far), 'wrong_state');
       }
       if (found === 'canceled') {
-        await ctx.log(`canceled: ${moved} of ${away.length} instances came back`, 'warning');
+        await ctx.log(`canceled: moved back ${moved} of ${counted(away.length, 'instance')}`, 'warning');
         throw new OpCanceled();
       }
       if (found === 'restarts' && !given.allow_restart) {
-        left.push(`${instance.name} (it runs and cannot be migrated: --allow-restart)`);
+        left.push(`${instance.name} (running and cannot be migrated; use --allow-restart)`);
         continue;
       }
       if (found !== 'there') {
         const what = `instance ${instance.name} back to ${node.name}`;
         ctx.progress({ text: what, done: at, total: away.length, unit: '', eta_s: null });
-        await ctx.log(`${at + 1} of ${away.length}: moves ${what}`);
+        await ctx.log(`${at + 1} of ${away.length}: moving ${what}`);
         // A host that was away is not up to date at once. Here that holds up nobody who needs the instance.
         if (await ctx.learn(`behind-${at}`, () => copyBehind(ctx.state, instance.uuid) !== null))
           await awaitSecondCopy(ctx, `back-${at}`, instance.uuid, isEnough);
@@ -112,7 +114,7 @@ export const nodeUndrain: Opcode<UndrainParams> = {
     if (left.length === 0) return { moved };
     throw new OpError(
       'OpExecError',
-      `${left.length} of ${away.length} instances did not come back to node ${node.name}: ${left.slice(0, most_named).join('; ')}${left.length > most_named ? '; …' : ''}; to try again: skein node undrain ${node.name}`,
+      `could not move ${left.length} of ${counted(away.length, 'instance')} back to node ${node.name}: ${left.slice(0, most_named).join('; ')}${left.length > most_named ? '; …' : ''}; to try again: skein node undrain ${node.name}`,
       'wrong_state',
     );
   },

@@ -39,7 +39,7 @@ test('off: only what is marked offline, unless told otherwise; the record follow
   assert.equal(refused.status, 'error');
   assert.match(
     JSON.stringify(refused.result),
-    /node n2 is not marked offline.*skein node modify n2 --offline yes/,
+    /node n2 .* is not marked offline.*skein node modify n2 --offline yes/,
   );
   assert.equal(world.calls.length, 0);
   mark(world, 2, { offline: true });
@@ -82,7 +82,7 @@ test('the host that leads is refused when named, and left out of all', async () 
   for (const command of ['power-off', 'power-cycle']) {
     const { status, result } = await run(world, oob(command, { node_names: ['n1'], ignore_status: true }));
     assert.equal(status, 'error');
-    assert.match(JSON.stringify(result), /node n1 leads.*skein raft transfer/);
+    assert.match(JSON.stringify(result), /node n1 is the leader.*skein raft transfer/);
   }
   const { result } = await run(world, oob('power-cycle'));
   assert.deepEqual(
@@ -122,7 +122,10 @@ test('an answer that differs from the record is told, and so is bad health', asy
   const world = setUp();
   mark(world, 3, { powered: false });
   const asked = await run(world, oob('power-status', { node_names: ['n3'] }));
-  assert.match(asked.warnings.join(), /node n3 is powered, and recorded as not powered.*--node-powered yes/);
+  assert.match(
+    asked.warnings.join(),
+    /node n3 is powered on, but is recorded as powered off.*--node-powered yes/,
+  );
   assert.deepEqual(poweredOf(world), [undefined, undefined, false], 'to ask changes nothing');
   const { warnings } = await run(world, oob('health', { node_names: ['n2'] }));
   assert.deepEqual(warnings, [
@@ -144,7 +147,7 @@ test('done again after the node was started anew, it is left alone', async () =>
       [2, null],
     ],
   ]);
-  assert.match(warnings.join(), /was started anew meanwhile/);
+  assert.match(warnings.join(), /has rebooted in the meantime/);
   assert.deepEqual(poweredOf(world), [undefined, undefined, undefined]);
 });
 
@@ -160,7 +163,7 @@ test('nodes are switched on one after the other, with a pause between', async ()
 test('the record is for nodes that have a program', async () => {
   const world = createFakeWorld();
   const set = { OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n2', powered: false };
-  assert.match(JSON.stringify((await run(world, set)).result), /n2 has no out-of-band program/);
+  assert.match(JSON.stringify((await run(world, set)).result), /n2 has no out-of-band (program|script)/);
   world.apply({ type: 'cluster-set', time: 1, changes: { ndparams: { oob_program: '/oob' } } });
   assert.equal((await run(world, set)).status, 'success');
   assert.deepEqual(poweredOf(world), [undefined, false, undefined]);

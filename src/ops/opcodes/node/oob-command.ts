@@ -104,14 +104,14 @@ function findTargets(ctx: RunContext, { nodes, command, ignore_status }: OobPara
   const named = found.find(({ uuid }) => uuid === leader);
   if (nodes.length > 0 && named !== undefined && ends.has(command))
     throw wrongInput(
-      `node ${named.name} leads, and cannot ${command} itself: skein raft transfer first, or run its out-of-band program by hand`,
+      `node ${named.name} is the leader and cannot ${command} itself; first run skein raft transfer, or run its out-of-band script manually`,
     );
   const meant = ends.has(command) ? found.filter(({ uuid }) => uuid !== leader) : found;
   const online = meant.find(({ offline }) => !offline);
   if (command === 'power-off' && !ignore_status && online !== undefined)
     throw new OpError(
       'OpPrereqError',
-      `node ${online.name} is not marked offline, and is not powered off: skein node modify ${online.name} --offline yes first, or --ignore-status`,
+      `node ${online.name} was not powered off because it is not marked offline; first run skein node modify ${online.name} --offline yes, or use --ignore-status`,
       'wrong_state',
     );
   return [...meant].sort(byName).map((node) => {
@@ -138,7 +138,7 @@ async function runFor(
     return [status.no_data, null];
   };
   if (leader === '' || (leader === uuid && ends.has(command)))
-    return failed('it leads now, and is left alone');
+    return failed('skipped, because it has become the leader');
   const args = { program, command, node: uuid, boot: ends.has(command) ? boot : null, timeout_ms };
   try {
     const { ran, payload } = await ctx.step(`${command}-${at}`, leader, 'node.oob', args, {
@@ -147,7 +147,7 @@ async function runFor(
           ? [{ type: 'node-set', time: ctx.wall(), uuid, changes: { powered: command === 'power-on' } }]
           : [],
     });
-    if (!ran && command === 'power-off') return failed('it was started anew meanwhile, and is left alone');
+    if (!ran && command === 'power-off') return failed('skipped, because it has rebooted in the meantime');
     await report(ctx, node_name, powered, payload);
     return [status.normal, payload];
   } catch (error) {
@@ -164,9 +164,9 @@ async function report(ctx: RunContext, name: string, powered: boolean, payload: 
       if (state === 'WARNING' || state === 'CRITICAL')
         await ctx.log(`${item} of node ${name} has the status ${state}`, 'warning');
   } else if (payload.powered !== powered) {
-    const words = (on: boolean) => (on ? 'powered' : 'not powered');
+    const words = (on: boolean) => (on ? 'powered on' : 'powered off');
     await ctx.log(
-      `node ${name} is ${words(payload.powered)}, and recorded as ${words(powered)}: skein node modify ${name} --node-powered ${payload.powered ? 'yes' : 'no'}`,
+      `node ${name} is ${words(payload.powered)}, but is recorded as ${words(powered)}; to correct the record: skein node modify ${name} --node-powered ${payload.powered ? 'yes' : 'no'}`,
       'warning',
     );
   }

@@ -27,7 +27,7 @@ export const restrictedCommand: Opcode<RestrictedParams> = {
   parse(input) {
     const { command, nodes, node_uuids, use_locking } = parse(input);
     const refs = node_uuids ?? nodes;
-    if (refs.length === 0) throw wrongInput('OP_RESTRICTED_COMMAND: nodes is []: expected at least one');
+    if (refs.length === 0) throw wrongInput('no nodes were given: expected at least one');
     return { command, nodes: refs, use_locking };
   },
   summary: ({ command }) => summary('OP_RESTRICTED_COMMAND', command),

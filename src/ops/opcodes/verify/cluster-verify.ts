@@ -113,6 +113,9 @@ async function nodeFindings(
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const { cluster_name } = clusterOf(ctx.state);
-    return [...found, ['WARNING', 'ENODEN1', 'cluster', cluster_name, `N+1 is not known: ${error.message}`]];
+    return [
+      ...found,
+      ['WARNING', 'ENODEN1', 'cluster', cluster_name, `could not check N+1 redundancy: ${error.message}`],
+    ];
   }
 }

@@ -1,4 +1,5 @@
 /** What `cluster verify` calls wrong with certificates of the remote API. Pure. */
+import { counted } from '../../../text/quantities.ts';
 import type { CertificateReport } from '../../node-verbs.ts';
 import type { Finding } from './finding.ts';
 import type { NodeReport } from './verify-checks.ts';
@@ -9,14 +10,14 @@ const error_days = 7;
 
 function judge(certificate: CertificateReport, wall_s: number): readonly [Finding[0], string] | null {
   if (certificate.state === 'none') return null;
-  const what = 'path' in certificate ? certificate.path : 'the certificate of its remote API';
+  const what = 'path' in certificate ? certificate.path : 'the remote API certificate';
   if (certificate.state === 'unusable')
-    return ['ERROR', `${what} is no certificate with its key: ${certificate.problem}`];
+    return ['ERROR', `${what} is not a valid certificate and key: ${certificate.problem}`];
   const days = Math.floor((certificate.ends - wall_s) / 86_400);
   if (days < 0) return ['ERROR', `${what} has expired`];
   if (days < warning_days)
-    return [days < error_days ? 'ERROR' : 'WARNING', `${what} expires in ${days} days`];
-  return certificate.state === 'former' ? ['WARNING', `${what} is not by the present authority`] : null;
+    return [days < error_days ? 'ERROR' : 'WARNING', `${what} expires in ${counted(days, 'day')}`];
+  return certificate.state === 'former' ? ['WARNING', `${what} is not signed by the current CA`] : null;
 }
 
 /** One finding at most for each node that answered. */

@@ -75,10 +75,10 @@ test('a full disk is named, and a guest that stands still for it, with what lets
   };
   const found = verifyNodes(state, [{ uuid: 'node-1', name: 'node1', report, problem: '' }], now);
   assert.equal(found.length, 2);
-  assert.match(String(found[0]), /^ERROR,.*,node1,has 3 MiB free in \/srv\/skein\/file/);
+  assert.match(String(found[0]), /^ERROR,.*,node1,has only 3 MiB free in \/srv\/skein\/file/);
   assert.match(
     String(found[1]),
-    /^ERROR,EINSTANCEDOWN,instance,web1,stands still .*skein instance startup web1$/,
+    /^ERROR,EINSTANCEDOWN,instance,web1,is paused .*skein instance startup web1$/,
   );
 });
 
@@ -95,7 +95,7 @@ test('a running instance that was started while it needed no guard is named, unt
   assert.deepEqual(finding?.slice(0, 4), ['WARNING', 'EINSTANCEPOLICY', 'instance', 'web1']);
   assert.match(
     finding?.[4] ?? '',
-    /is not guarded.*started while it needed no guard; .*skein instance reboot web1$/,
+    /is not HA-managed.*HA did not apply when it was started; .*skein instance reboot web1$/,
   );
 
   const { node, boot } = state.get('instances', 'instance-web1')!.owner;
@@ -137,10 +137,13 @@ test('ailing nodes are named; so is that nobody acts on them when there are many
       code === 'ENODEHEALTH' ? [`${type} ${name} ${text}`] : [],
     );
   accept(state, { type: 'node-ailing', time: now, uuid: 'node-2', text: 'smoke' });
-  assert.deepEqual(found(), ['ERROR node2 is ailing: smoke']);
+  assert.deepEqual(found(), ['ERROR node2 is degraded: smoke']);
   accept(state, { type: 'node-ailing', time: now, uuid: 'node-3', text: 'smoke' });
   assert.equal(found().length, 3);
-  assert.match(found()[0]!, /^WARNING cluster.example 2 nodes are ailing at once: too many to be believed/);
+  assert.match(
+    found()[0]!,
+    /^WARNING cluster.example 2 nodes report being degraded at the same time; this may be a false alarm/,
+  );
 });
 
 test('a file that is left over on shared storage is named once, one of a host for each host', () => {

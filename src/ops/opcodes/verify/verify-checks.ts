@@ -39,7 +39,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
       'ENODEHEALTH',
       'cluster',
       cluster.cluster_name,
-      `${ailing.length} nodes are ailing at once: too many to be believed, so nothing is moved off them`,
+      `${ailing.length} nodes report being degraded at the same time; this may be a false alarm, so no instances are moved off them`,
     ]);
   if (cluster.master_ip !== '' && cluster.master_ip_down === true)
     found.push([
@@ -65,7 +65,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
     if (node.health !== 'member')
       found.push(['ERROR', 'ENODERPC', 'node', node.name, `is ${node.health}: ${node.health_reason}`]);
     if (node.ailing !== undefined)
-      found.push(['ERROR', 'ENODEHEALTH', 'node', node.name, `is ailing: ${node.ailing.text}`]);
+      found.push(['ERROR', 'ENODEHEALTH', 'node', node.name, `is degraded: ${node.ailing.text}`]);
   }
   const tagged = [
     ['cluster', [{ name: cluster.cluster_name, tags: cluster.tags }]],
@@ -81,7 +81,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
   for (const instance of state.list('instances')) {
     const say = (code: string, what: string) => found.push(['ERROR', code, 'instance', instance.name, what]);
     const node = state.get('nodes', instance.owner.node);
-    if (!node) say('EINSTANCEBADNODE', `is owned by ${instance.owner.node}, which is no node`);
+    if (!node) say('EINSTANCEBADNODE', `belongs to the unknown node ${instance.owner.node}`);
     else if (node.offline && instance.admin_state === 'up')
       say('EINSTANCEBADNODE', `should run on node ${node.name}, which is marked offline`);
     else if (isLost(node) && instance.admin_state === 'up')
@@ -98,7 +98,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
     for (const { uuid } of instance.retired?.disks ?? []) disks.add(uuid);
     for (const { mac } of instance.nics) {
       const other = macs.get(mac);
-      if (other !== undefined) say('ECLUSTERCFG', `has MAC address ${mac}, which instance ${other} has too`);
+      if (other !== undefined) say('ECLUSTERCFG', `has the same MAC address ${mac} as instance ${other}`);
       macs.set(mac, instance.name);
     }
   }
@@ -109,7 +109,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
         'ECLUSTERDANGLINGDISKS',
         'cluster',
         cluster.cluster_name,
-        `disk ${disk.uuid} belongs to no instance`,
+        `disk ${disk.uuid} does not belong to any instance`,
       ]);
   }
   return found;
@@ -127,7 +127,7 @@ export function verifyNodes(
   for (const { uuid, name, report, problem } of reports) {
     const offline = state.get('nodes', uuid)?.offline ?? false;
     if (report === null && !offline)
-      found.push(['ERROR', 'ENODERPC', 'node', name, `could not be asked: ${problem}`]);
+      found.push(['ERROR', 'ENODERPC', 'node', name, `could not be checked: ${problem}`]);
   }
   const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
   const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
@@ -140,14 +140,14 @@ export function verifyNodes(
       if (shared_dir !== '/' && file.startsWith(shared_dir)) told.add(file);
       say(
         'ENODEFILESTORAGEPATHS',
-        `has the file ${file}, which belongs to no disk of the configuration`,
+        `has the orphaned file ${file}, which belongs to no known disk`,
         'WARNING',
       );
     }
     for (const { instance, disk, path } of report.missing_disks)
-      say('EINSTANCEMISSINGDISK', `does not have the disk ${instance} ${disk}: ${path}`);
+      say('EINSTANCEMISSINGDISK', `is missing disk ${instance} ${disk}: ${path}`);
     for (const { disk, path } of report.missing_detached ?? [])
-      say('EINSTANCEMISSINGDISK', `does not have the detached disk ${disk}: ${path}`);
+      say('EINSTANCEMISSINGDISK', `is missing the detached disk ${disk}: ${path}`);
     for (const [hypervisor, { available, reason }] of Object.entries(report.hypervisors)) {
       const enabled = clusterOf(state).enabled_hypervisors.includes(hypervisor);
       if (enabled && !available) say('ENODEHV', `cannot run hypervisor ${hypervisor}: ${reason}`);
@@ -156,13 +156,13 @@ export function verifyNodes(
     if (report.master_ip_problem !== undefined)
       say(
         'ENODENET',
-        `leads but does not hold the master IP ${clusterOf(state).master_ip}: ${report.master_ip_problem}`,
+        `is the leader but does not hold the master IP ${clusterOf(state).master_ip}: ${report.master_ip_problem}`,
       );
     for (const text of report.lacks?.links ?? []) say('ENODENET', text);
     // Guests run without it; they cannot be installed anew.
     for (const text of report.lacks?.os ?? []) say('ENODEOS', text, 'WARNING');
     for (const path of report.lacks?.oob_programs ?? [])
-      say('ENODEOOBPATH', `does not have the out-of-band program ${path}: expected an executable file`);
+      say('ENODEOOBPATH', `out-of-band script ${path} is missing or not executable`);
     if (report.outdated_keeper)
       say(
         'ENODEVERSION',
@@ -172,7 +172,7 @@ export function verifyNodes(
       );
     const skew_s = Math.abs(report.wall_time - now_s);
     if (skew_s > clock_skew_s)
-      say('ENODETIME', `has a clock that is ${Math.round(skew_s)} s off: expected at most ${clock_skew_s} s`);
+      say('ENODETIME', `clock is off by ${Math.round(skew_s)} s (maximum: ${clock_skew_s} s)`);
     found.push(...verifyAccelerator(state, { uuid, name }, report));
     found.push(...verifyGuests(state, uuid, name, owned.get(uuid) ?? [], report, now_s));
   }
@@ -205,7 +205,7 @@ function verifyLevel(state: StateView, reports: readonly NodeReport[]): readonly
   const newest = reports.map(({ report }) => (report === null ? 0 : (report.levels ?? first_level).newest));
   const known = Math.min(...newest);
   if (known <= feature_level) return [];
-  const what = `is at feature level ${feature_level}, and every node knows ${known}: skein cluster upgrade`;
+  const what = `is at feature level ${feature_level}, but all nodes support level ${known}; run skein cluster upgrade`;
   return [['WARNING', 'ECLUSTERCFG', 'cluster', cluster_name, what]];
 }
 
@@ -229,7 +229,7 @@ function verifyGuests(
         'ENODEORPHANINSTANCE',
         'node',
         node_name,
-        `runs ${guest.name}, which is no instance of the cluster`,
+        `is running the unknown instance ${guest.name}`,
       ]);
     // A copy that waits for its state, or a process whose memory is needed still.
     else if ([instance.migration, instance.memory_from].some((there) => there?.node === node)) continue;
@@ -239,7 +239,7 @@ function verifyGuests(
         'EINSTANCEWRONGNODE',
         'instance',
         instance.name,
-        `runs on node ${node_name}, which does not own it`,
+        `is running on node ${node_name}, which is not its primary node`,
       ]);
     else if (instance.owner.epoch !== guest.epoch)
       found.push([
@@ -247,7 +247,7 @@ function verifyGuests(
         'EINSTANCEWRONGNODE',
         'instance',
         instance.name,
-        `runs on node ${node_name} under epoch ${guest.epoch}: expected ${instance.owner.epoch}`,
+        `is running on node ${node_name} with epoch ${guest.epoch}: expected ${instance.owner.epoch}`,
       ]);
     else if (instance.admin_state !== 'up')
       found.push([
@@ -255,7 +255,7 @@ function verifyGuests(
         'EINSTANCEDOWN',
         'instance',
         instance.name,
-        `runs although it should be ${instance.admin_state}`,
+        `is running but should be ${instance.admin_state}`,
       ]);
     else if (guest.state === 'paused' && guest.full_disks === undefined)
       found.push([
@@ -263,7 +263,7 @@ function verifyGuests(
         'EINSTANCEDOWN',
         'instance',
         instance.name,
-        `stands still on node ${node_name}; to let it go on: skein instance startup ${instance.name}`,
+        `is paused on node ${node_name}; to resume it: skein instance startup ${instance.name}`,
       ]);
     else if (!instance.guarded && guardWouldChange(state, instance.uuid, now_s))
       found.push([
@@ -271,8 +271,8 @@ function verifyGuests(
         'EINSTANCEPOLICY',
         'instance',
         instance.name,
-        `is not guarded, so that it would wait for node ${node_name} if that were lost: it was started while it ` +
-          `needed no guard; start it anew with skein instance reboot ${instance.name}`,
+        `is not HA-managed and will not fail over if node ${node_name} goes down, because HA did not apply ` +
+          `when it was started; restart it with skein instance reboot ${instance.name}`,
       ]);
   }
   for (const instance of owned) {
@@ -282,7 +282,7 @@ function verifyGuests(
         'EINSTANCEDOWN',
         'instance',
         instance.name,
-        `should run on node ${node_name} and does not`,
+        `should be running on node ${node_name} but is not`,
       ]);
   }
   return found;
@@ -302,7 +302,7 @@ function verifyEqual(answered: readonly { name: string; report: NodeVerifyReport
         'ECLUSTERCFG',
         'node',
         name,
-        `has another state than node ${first.name} at index ${index}: ${hash.slice(0, 12)}, ${first.hash.slice(0, 12)}`,
+        `has a different cluster state than node ${first.name} at Raft log index ${index}: ${hash.slice(0, 12)}, ${first.hash.slice(0, 12)}`,
       ]);
   }
   const versions = new Set(answered.map(({ report }) => report.version));
@@ -334,6 +334,6 @@ export function verifyPolicies(state: StateView): readonly Finding[] {
 
 /** N+1: a node whose instances, if it failed, would not all find a place on the others. */
 export function strandedFinding({ node_name, reasons }: Stranded): Finding {
-  const what = `if it failed, ${reasons.length} of its instances would find no place: ${reasons[0]}`;
+  const what = `is not N+1 redundant: if it failed, ${reasons.length} of its instances could not be restarted: ${reasons[0]}`;
   return ['ERROR', 'ENODEN1', 'node', node_name, what];
 }

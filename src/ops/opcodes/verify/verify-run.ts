@@ -43,7 +43,7 @@ export async function askNodes(
   });
   return Promise.all(
     nodes.map(async ({ uuid, name, ask }): Promise<NodeReport> => {
-      if (!ask) return { uuid, name, report: null, problem: 'it has not been heard of lately' };
+      if (!ask) return { uuid, name, report: null, problem: 'no recent heartbeat' };
       return { uuid, name, ...(await askNode(ctx, name, uuid)) };
     }),
   );
@@ -63,7 +63,7 @@ async function askNode(
       {},
       { tolerate_lost: true },
     );
-    return { report, problem: report === null ? 'it is lost' : '' };
+    return { report, problem: report === null ? 'the node is down' : '' };
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     return { report: null, problem: error.message };

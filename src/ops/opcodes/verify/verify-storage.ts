@@ -30,7 +30,7 @@ export function verifyStorage(
     const free_mib = report.free_mib[path] ?? least_free_mib;
     if (problem !== undefined) say(`${label} ${problem.text}`, needed || problem.kind === 'hangs');
     else if (free_mib < least_free_mib)
-      say(`has ${free_mib} MiB free in ${path}: guests whose disks grow there stand still when it is full`);
+      say(`has only ${free_mib} MiB free in ${path}; guests are paused when it is full`);
     if (not_shared_with !== undefined) {
       const other = state.get('nodes', not_shared_with)?.name ?? not_shared_with;
       say(`${label} is not shared with node ${other}: mount the same file system there on both nodes`);
@@ -38,7 +38,7 @@ export function verifyStorage(
     if (unseen !== undefined) {
       const more =
         unseen.count > unseen.first.length ? ` and ${unseen.count - unseen.first.length} more` : '';
-      const text = `does not see the shared disks of ${unseen.first.join(', ')}${more}, which cannot fail over to it: check the mount of ${path}`;
+      const text = `cannot access the shared disks of ${unseen.first.join(', ')}${more}, which cannot fail over to it; check the mount of ${path}`;
       found.push(['ERROR', 'EINSTANCEMISSINGDISK', 'node', node.name, text]);
     }
   }
