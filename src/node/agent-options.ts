@@ -43,8 +43,6 @@ export interface AgentOptions {
   readonly emulation_allowed?: true;
   /** Directories of OS definitions that are looked into before the usual ones. */
   readonly os_paths: readonly string[];
-  /** Fake guests for tests and dry runs. */
-  readonly fake_dir: string;
   /** Of the replica: when its log is compacted, how a snapshot is cut up. Tests only; absent: the usual. */
   readonly raft_limits?: Partial<ReplicaLimits>;
 }
@@ -147,7 +145,7 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
     hooks_dir: env['SKEIN_HOOKS_DIR'] || '/etc/ganeti/hooks',
     os_paths: (env['SKEIN_OS_PATH'] ?? '').split(delimiter).filter((path) => path !== ''),
   };
-  return { ...options, fake_dir: join(options.run_dir, 'fake') };
+  return options;
 }
 
 const rapi_port = 5080;

@@ -23,19 +23,24 @@ test('auto-converge: a guest that writes faster than it is sent is slowed down',
   await writeFile(guest.disks[0]!.path, recordGuest(true), { flag: 'r+' });
   await source.driver.start({ ...guest, epoch: 2, memory_mib: 2 * busy_mib }, { paused: false });
   await waitFor('a record', 20_000, async () => (await consoleOf(source, guest)).includes('A 0'));
-  await target.driver.receive({ ...(await source.driver.describe(name)), epoch: 3 }, false, '127.0.0.1', 0);
-  const door = await target.driver.door(name);
+  await target.driver.migration.receive(
+    { ...(await source.driver.describe(name)), epoch: 3 },
+    false,
+    '127.0.0.1',
+    0,
+  );
+  const door = await target.driver.migration.endpoint(name);
   const limits = { bandwidth_mib_s: 24, downtime_ms: 1, live: true, capabilities: ['auto-converge'] };
   const isSlowed = async () =>
     'cpu-throttle-percentage' in (await withMonitor(guestFiles(source.dir, name), 10_000, query));
   const end = new AbortController();
   await Promise.all([
     assert.rejects(
-      source.driver.send(name, door, limits, () => undefined, end.signal),
+      source.driver.migration.send(name, door, limits, () => undefined, end.signal),
       /migration ended/,
     ),
     waitFor('the guest to be slowed down', 30_000, isSlowed).finally(() => end.abort()),
   ]);
-  assert.equal(await source.driver.stay(name), 'runs');
+  assert.equal(await source.driver.migration.abort(name), 'running');
   await ticks(source, guest);
 });

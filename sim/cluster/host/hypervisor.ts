@@ -11,7 +11,7 @@ import { createTurns } from '../../../src/drivers/process/turns.ts';
 import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
-import type { World } from '../world.ts';
+import { total_memory_mib, type World } from '../world.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import { beginSending, cancelSending, doorOf, isTorn, openDoor } from './migration.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -21,7 +21,6 @@ const command_timeout_ms = 5_000;
 const kill_timeout_ms = 10_000;
 const power_poll_ms = 250;
 const still_timeout_ms = 500;
-const no_slots = 'nothing is plugged into a simulated guest';
 
 export interface HypervisorDeps {
   readonly world: World;
@@ -122,12 +121,12 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     }
   }
 
-  async function stay(guest: SimGuest): Promise<'runs' | 'stands' | 'lost'> {
+  async function stay(guest: SimGuest): Promise<'running' | 'paused' | 'lost'> {
     await monitor(guest, command_timeout_ms, () => cancelSending(world, kernel, guest));
     await proc.sleep(knobs.range(5, 50));
     if (isTorn(world, guest)) return 'lost';
     world.marks.hit('guest stays');
-    return guest.monitor === 'running' ? 'runs' : 'stands';
+    return guest.monitor === 'running' ? 'running' : 'paused';
   }
 
   /** A guest that hears the power button ends by itself some time later. */
@@ -178,6 +177,11 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
   return {
     name: 'fake',
     capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
+    async resources() {
+      let used_mib = 0;
+      for (const { guest } of kernel.guests.values()) used_mib += guest.memory_mib;
+      return { total_memory_mib, free_memory_mib: total_memory_mib - used_mib, cpus: 16 };
+    },
     validate: () => undefined,
     start: (guest, { paused, here = false }) =>
       turns.take(guest.name, async () => {
@@ -202,8 +206,6 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
       });
       return still;
     },
-    // No disk is ever full here.
-    tryAgain: () => Promise.resolve(),
     reset: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
     pause: (name, timeout_ms) =>
       turns.take(name, async () => {
@@ -229,64 +231,69 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         world.marks.hit('guest resumed');
       }),
     describe: (name) => proc.answer(5, () => there(name).guest),
-    receive: (guest) => turns.take(guest.name, () => start(guest, true, true)).then(() => null),
-    door: (name) =>
-      proc.answer(2, () => ({ host: kernel.host, port: doorOf(there(name)), disks_port: null, key: '' })),
-    async send(name, { port }, { live, capabilities }, onProgress, signal) {
-      const guest = there(name);
-      const postcopy = capabilities.includes(postcopy_capability);
-      await turns.take(name, () =>
-        monitor(guest, command_timeout_ms, () =>
-          beginSending(world, knobs, kernel, guest, port, live, postcopy),
-        ),
-      );
-      let sent = -1;
-      let moved_at_ms = proc.now_ms();
-      for (;;) {
-        const { state, rounds } = guest.sending ?? { state: 'failed', rounds: 0 };
-        if (guest.gone) throw new DriverError('failed', `${name} ended while it was sent`);
-        const done = { total_ms: rounds * 150, stood_ms: 150, sent_bytes: rounds };
-        if (state === 'completed') return done;
-        if (state === 'following') return { ...done, postcopy: true };
-        if (state !== 'active') throw new DriverError('failed', `migration ${state}`);
-        if (rounds !== sent) moved_at_ms = proc.now_ms();
-        sent = rounds;
-        onProgress({ what: 'memory', sent_bytes: rounds, left_bytes: 1 });
-        const stalled = proc.now_ms() - moved_at_ms > 30_000;
-        if (signal.aborted || stalled) {
-          await turns.take(name, () => stay(guest));
-          throw new DriverError('failed', stalled ? 'nothing could be sent' : 'migration ended');
-        }
-        await proc.sleep(100);
-      }
-    },
-    async sendRest(name, _listen, _onProgress, signal) {
-      const guest = there(name);
-      let rounds = -1;
-      for (let still_ms = 0; guest.sending?.state !== 'completed'; still_ms += 100) {
-        if (guest.gone || signal.aborted || still_ms > 30_000)
-          throw new DriverError('failed', `the rest of the memory of ${name} could not be sent`);
-        if (guest.sending?.rounds !== rounds) still_ms = 0;
-        rounds = guest.sending?.rounds ?? -1;
-        await proc.sleep(100);
-      }
-    },
-    listenAgain: () => Promise.resolve(0),
-    isWhole: (name) => proc.answer(5, () => !there(name).lacks),
-    stay: (name) => turns.take(name, () => stay(there(name))),
-    async arrive(name, timeout_ms, mirrors) {
-      const guest = there(name);
-      for (let waited_ms = 0; guest.awaits; waited_ms += 20) {
-        if (guest.gone) throw new DriverError('failed', `${name} ended before all of it was there`);
-        if (waited_ms >= timeout_ms) throw new DriverError('timeout', `the state of ${name} is not complete`);
-        await proc.sleep(20);
-      }
-      if (mirrors.size > 0)
+    migration: {
+      receive: (guest) => turns.take(guest.name, () => start(guest, true, true)).then(() => null),
+      endpoint: (name) =>
+        proc.answer(2, () => ({ host: kernel.host, port: doorOf(there(name)), disks_port: null, key: '' })),
+      async send(name, { port }, { live, capabilities }, onProgress, signal) {
+        const guest = there(name);
+        const postcopy = capabilities.includes(postcopy_capability);
         await turns.take(name, () =>
-          monitor(guest, command_timeout_ms, () => world.mirrors.goOn(kernel, guest, mirrors)),
+          monitor(guest, command_timeout_ms, () =>
+            beginSending(world, knobs, kernel, guest, port, live, postcopy),
+          ),
         );
-      if (!guest.arrived) world.marks.hit('guest arrived');
-      guest.arrived = true;
+        let sent = -1;
+        let moved_at_ms = proc.now_ms();
+        for (;;) {
+          const { state, rounds } = guest.sending ?? { state: 'failed', rounds: 0 };
+          if (guest.gone) throw new DriverError('failed', `${name} ended while it was sent`);
+          const done = { total_ms: rounds * 150, stood_ms: 150, sent_bytes: rounds };
+          if (state === 'completed') return done;
+          if (state === 'following') return { ...done, postcopy: true };
+          if (state !== 'active') throw new DriverError('failed', `migration ${state}`);
+          if (rounds !== sent) moved_at_ms = proc.now_ms();
+          sent = rounds;
+          onProgress({ what: 'memory', sent_bytes: rounds, left_bytes: 1 });
+          const stalled = proc.now_ms() - moved_at_ms > 30_000;
+          if (signal.aborted || stalled) {
+            await turns.take(name, () => stay(guest));
+            throw new DriverError('failed', stalled ? 'nothing could be sent' : 'migration ended');
+          }
+          await proc.sleep(100);
+        }
+      },
+      abort: (name) => turns.take(name, () => stay(there(name))),
+      async arrive(name, timeout_ms, mirrors) {
+        const guest = there(name);
+        for (let waited_ms = 0; guest.awaits; waited_ms += 20) {
+          if (guest.gone) throw new DriverError('failed', `${name} ended before all of it was there`);
+          if (waited_ms >= timeout_ms)
+            throw new DriverError('timeout', `the state of ${name} is not complete`);
+          await proc.sleep(20);
+        }
+        if (mirrors.size > 0)
+          await turns.take(name, () =>
+            monitor(guest, command_timeout_ms, () => world.mirrors.goOn(kernel, guest, mirrors)),
+          );
+        if (!guest.arrived) world.marks.hit('guest arrived');
+        guest.arrived = true;
+      },
+    },
+    postcopy: {
+      async sendRest(name, _listen, _onProgress, signal) {
+        const guest = there(name);
+        let rounds = -1;
+        for (let still_ms = 0; guest.sending?.state !== 'completed'; still_ms += 100) {
+          if (guest.gone || signal.aborted || still_ms > 30_000)
+            throw new DriverError('failed', `the rest of the memory of ${name} could not be sent`);
+          if (guest.sending?.rounds !== rounds) still_ms = 0;
+          rounds = guest.sending?.rounds ?? -1;
+          await proc.sleep(100);
+        }
+      },
+      listenAgain: () => Promise.resolve(0),
+      isWhole: (name) => proc.answer(5, () => !there(name).lacks),
     },
     async list() {
       const found = await keeper.list();
@@ -310,22 +317,18 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         });
     },
     console: () => ({ kind: 'none', path: '', message: 'a simulated guest has no console' }),
-    mirrors: (name) => proc.answer(knobs.range(0.2, 5), () => world.mirrors.jobsOf(there(name))),
-    plugProblem: () => Promise.resolve(no_slots),
-    plug: (name) => Promise.reject(new DriverError('unsupported', `${name}: ${no_slots}`)),
-    unplug: (name) => Promise.reject(new DriverError('unsupported', `${name}: ${no_slots}`)),
-    disconnect: (name) => Promise.reject(new DriverError('unsupported', `${name}: ${no_slots}`)),
-    balloon: (name) =>
-      Promise.reject(new DriverError('unsupported', `${name} is simulated: it has no balloon`)),
     growDisk: (name) => turns.take(name, () => monitor(there(name), command_timeout_ms, () => undefined)),
-    renewMirror: (name, disk, epoch) =>
-      turns.take(name, () =>
-        monitor(there(name), command_timeout_ms, () => world.mirrors.renew(there(name), disk, epoch)),
-      ),
-    resumeMirror: (name, disk) =>
-      turns.take(name, () =>
-        monitor(there(name), command_timeout_ms, () => world.mirrors.resume(there(name), disk)),
-      ),
+    mirror: {
+      jobs: (name) => proc.answer(knobs.range(0.2, 5), () => world.mirrors.jobsOf(there(name))),
+      renew: (name, disk, epoch) =>
+        turns.take(name, () =>
+          monitor(there(name), command_timeout_ms, () => world.mirrors.renew(there(name), disk, epoch)),
+        ),
+      resume: (name, disk) =>
+        turns.take(name, () =>
+          monitor(there(name), command_timeout_ms, () => world.mirrors.resume(there(name), disk)),
+        ),
+    },
     cleanup: (name) =>
       turns.take(name, async () => {
         if ((await kept(name)) !== undefined) throw new DriverError('exists', `instance ${name} still runs`);

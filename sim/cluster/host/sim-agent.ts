@@ -255,7 +255,6 @@ export class SimAgent {
       remote_commands: false,
       health_program: '/health',
       os_paths: [],
-      fake_dir: '',
       ...(raft_limits === undefined ? {} : { raft_limits }),
     };
   }

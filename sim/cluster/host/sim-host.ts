@@ -13,7 +13,7 @@ import type { MeshCore } from '../../../src/node/mesh/mesh-core.ts';
 import { meshGeneration } from '../../../src/node/mesh/mesh-generation.ts';
 import { typedMesh } from '../../../src/node/mesh/mesh-types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
-import { total_memory_mib, type World } from '../world.ts';
+import type { World } from '../world.ts';
 import { Kernel } from './kernel.ts';
 import { SimMasterIp } from './master-ip.ts';
 import { newMirrorStore, SimGate } from './mirror.ts';
@@ -458,12 +458,6 @@ export class SimHost {
     return {
       peer_id: this.peer_id,
       measures: {
-        cpus: 16,
-        memory: () => {
-          let used = 0;
-          for (const guest of this.#kernel?.guests.values() ?? []) used += guest.guest.memory_mib;
-          return { total: total_memory_mib, free: total_memory_mib - used };
-        },
         disk: () =>
           proc.answer(0.5, () => ({ total: total_disk_mib, free: total_disk_mib - usedMib(this.files) })),
         usedBy: async () => 0,

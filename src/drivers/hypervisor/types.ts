@@ -1,4 +1,4 @@
-/** The driver interface for hypervisors. */
+/** The driver interface for hypervisors: a small required part, and features that a hypervisor may lack. */
 
 import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
@@ -9,32 +9,32 @@ export interface GuestDisk {
   readonly mode: 'rw' | 'ro';
   readonly uuid: string;
   /**
-   * Its writes go, besides, to an NBD export of that name (the disk's uuid) and size on a unix socket, and are acknowledged
-   * when both have them, or when that answers an error.
+   * Writes also go to an NBD export on a Unix socket, named by the disk's uuid. A write is acknowledged when both
+   * copies have it, or when the export returns an error.
    */
   readonly mirror?: GuestMirror;
-  /** Other hosts reach it: no write may wait in this host's page cache, to get there after those of a successor. */
+  /** Other hosts can reach the disk, so no write may wait in this host's page cache and land after a successor's. */
   readonly shared?: boolean;
-  /** The hypervisor's: where it is on the guest's bus. Absent: it has no place of its own. */
+  /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
 }
 
 export interface GuestMirror {
   readonly socket: string;
   readonly size_bytes: number;
-  /** Of the disk, when the guest was started. */
+  /** The disk's epoch when the guest was started. */
   readonly epoch: number;
-  /** The replica is the same as the own copy, byte by byte: nothing is to be copied but what is written from here on. */
+  /** The replica is identical to the local copy, so only new writes need to be copied. */
   readonly even?: boolean;
 }
 
-/** Everything needed to start a guest; parameters are filled (inheritance resolved). */
+/** Everything needed to start a guest, with inherited parameters filled in. */
 export interface GuestSpec {
   readonly uuid: string;
   readonly name: string;
   readonly epoch: number;
   readonly memory_mib: number;
-  /** It can be asked to give some of that back while it runs. */
+  /** The guest can be asked to return memory while it runs. */
   readonly balloon?: true;
   readonly vcpus: number;
   readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
@@ -42,16 +42,16 @@ export interface GuestSpec {
   readonly nics: readonly NicSpec[];
   readonly tags: readonly string[];
   readonly protected: boolean;
-  /** Whole cores, or whole NUMA nodes, that no other guest of its host runs on. Absent: it shares them. */
+  /** The guest gets whole cores or NUMA nodes to itself. Undefined if it shares them. */
   readonly exclusive?: 'cpu' | 'numa';
-  /** The cluster's, for `security_model=pool`. */
+  /** The cluster's UID pool, for `security_model=pool`. */
   readonly uid_pool?: readonly (readonly [first: number, last: number])[];
   readonly helper?: Helper;
 }
 
-/** What an instance boots for once in place of its own system. */
+/** An image that an instance boots once instead of its own system. */
 export interface Helper {
-  /** Of this one run. */
+  /** Identifies this run. */
   readonly id: string;
   /** A raw disk image, which is never written. */
   readonly image: string;
@@ -60,20 +60,34 @@ export interface Helper {
 export interface Accelerator {
   /** `tcg` is QEMU's emulation of the processor. */
   readonly accel: 'kvm' | 'tcg';
-  /** Why this one. */
+  /** Why it was chosen. */
   readonly reason: string;
 }
 
 export interface HostAccelerator extends Accelerator {
-  /** Emulated guests are no fault on this host, as in a lab. */
+  /** Emulated guests are not a fault on this host, as in a lab. */
   readonly emulation_allowed: boolean;
 }
 
-/** What a running guest has of its host, and must find again on a host that it migrates to. */
+/** What a running guest depends on, and must find again on a host that it migrates to. */
 export interface GuestPlatform {
   readonly accel: 'kvm' | 'tcg';
   readonly cpu_vendor: string;
   readonly cpu_flags: readonly string[];
+}
+
+/** The memory and CPUs available to guests. They differ from the host system's where that is itself a guest. */
+export interface HostResources {
+  readonly total_memory_mib: number;
+  /** Includes memory that can be reclaimed. */
+  readonly free_memory_mib: number;
+  readonly cpus: number;
+  /** Undefined if unknown. */
+  readonly topology?: {
+    readonly threads_per_core: number;
+    readonly numa_nodes: number;
+    readonly sockets: number;
+  };
 }
 
 export interface GuestInfo {
@@ -81,124 +95,84 @@ export interface GuestInfo {
   readonly uuid: string;
   readonly epoch: number;
   readonly state: 'running' | 'paused' | 'starting' | 'shutdown';
-  /** Without what it has given back. */
+  /** Excludes memory that the balloon has returned. */
   readonly memory_mib: number;
   readonly vcpus: number;
   readonly pid: number;
   readonly accel?: Accelerator['accel'];
   /** Where VNC or SPICE listens. */
   readonly screen_port?: number;
-  /** Disks, by index, that are full: it stands still with a write that found no room ({@link HypervisorDriver.tryAgain}). */
+  /** The indexes of disks that ran out of space. The guest is paused until {@link HypervisorDriver.retryWrites} succeeds. */
   readonly full_disks?: readonly number[];
-  /** Mirrored disks, by uuid, with {@link MirrorJob.own_failed}. */
+  /** The uuids of mirrored disks with {@link MirrorJob.own_failed}. */
   readonly failed_disks?: readonly string[];
-  /** As {@link KeptProcess.held}. */
+  /** The keeper has frozen the guest on request. */
   readonly held?: boolean;
 }
 
 export interface ConsoleInfo {
-  /** `unix`: a byte stream on a unix socket of this host. `starting`: not known yet; ask again. */
+  /** `unix`: a byte stream on a Unix socket of this host. `starting`: not known yet; ask again. */
   readonly kind: 'unix' | 'none' | 'starting';
   readonly path: string;
   readonly message: string;
 }
 
-/** Where a copy of a guest waits for its state. */
-export interface MigrationDoor {
+/** Where the incoming copy of a guest listens for its state. */
+export interface MigrationEndpoint {
   readonly host: string;
   readonly port: number;
-  /** Where it takes in what is on the disks; null: both hosts reach them. */
+  /** Where it receives the disks; null if both hosts can reach them. */
   readonly disks_port: number | null;
   /** It expects memory over several connections. */
   readonly multifd?: boolean;
-  /** Who does not know it is not let in, and cannot read along: never logged, never part of the configuration. */
+  /** Authenticates and encrypts the connection. It is never logged or stored in the configuration. */
   readonly key: string;
 }
 
 export interface MigrationLimits {
-  /** 0: no limit. */
+  /** 0 means no limit. */
   readonly bandwidth_mib_s: number;
-  /** How long the guest may stand still for the last of it. */
+  /** How long the guest may be paused at the end. */
   readonly downtime_ms: number;
-  /** false: it stands still from the beginning. */
+  /** If false, the guest is paused from the beginning. */
   readonly live: boolean;
-  /** The hypervisor's own names of what helps a guest that writes faster than its memory can be sent. */
+  /** The hypervisor's own names of optional techniques, from `migration_caps`. */
   readonly capabilities: readonly string[];
 }
 
-export interface SentSoFar {
+export interface MigrationProgress {
   readonly what: 'disks' | 'memory';
   readonly sent_bytes: number;
-  /** Still to be sent, or sent again. */
+  /** Still to be sent, or to be sent again. */
   readonly left_bytes: number;
 }
 
-export interface Sent {
+export interface MigrationResult {
   readonly total_ms: number;
-  /** For how long the guest stood still meanwhile. */
+  /** The downtime. */
   readonly stood_ms: number;
   readonly sent_bytes: number;
-  /** Part of its memory is still here alone, and there is no way back once the copy has gone on: {@link HypervisorDriver.sendRest}. */
+  /** Some memory is still only here, and there is no way back once the copy has resumed: see {@link Postcopy}. */
   readonly postcopy?: true;
 }
 
-/** What is to happen to the devices of a guest that runs. */
+/** A planned change to the devices of a running guest. */
 export interface PlugChange {
-  /** Whether any of that kind come or go. */
+  /** Whether any device of that kind is added or removed. */
   readonly disks: boolean;
   readonly nics: boolean;
-  /** How many more there will be in all. */
+  /** The net number of added devices. */
   readonly more: number;
 }
 
-export interface HypervisorDriver {
-  readonly name: string;
-  /** Its guests never open their disks, so no second copy is brought up to date. */
-  readonly ignores_disks?: true;
-  capabilities(): Promise<Capabilities>;
-  /** Throws `invalid` naming the parameter, the value and what was expected. */
-  validate(hvparams: GuestSpec['hvparams']): void;
-  /** Throws when this host lacks a file that these parameters name. Absent: none names a file. */
-  checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
+/** Moves running guests between hosts. */
+export interface Migration {
   /**
-   * Throws when this host cannot provide the machine type, accelerator or CPU that these parameters ask for.
-   * @param running of a guest that is to migrate here, from {@link platformOf} on its host
-   */
-  checkPlatform?(hvparams: GuestSpec['hvparams'], running?: GuestPlatform): Promise<void>;
-  platformOf?(name: string): Promise<GuestPlatform>;
-  /** What new guests get, as last found by {@link capabilities} or a start; undefined before that. */
-  accelerator?(): HostAccelerator | undefined;
-  /**
-   * Runs already with this uuid and epoch: fine. With an older epoch: refuses. `paused`: created but its CPUs do not run.
-   * `here`: refuses unless it is there already.
-   */
-  start(guest: GuestSpec, options: { readonly paused: boolean; readonly here?: boolean }): Promise<void>;
-  /**
-   * Asks the guest to power off; after `timeout_ms` (0: at once) kills it. Resolves when proven gone, NICs taken down.
-   * Answers how its mirrored disks stood when it did, if it could be made to stand still first; otherwise only those
-   * that are known to have failed.
-   */
-  stop(name: string, timeout_ms: number): Promise<readonly MirrorJob[]>;
-  /** Reset without the process ending. @param key in ASCII; asked again with that of the last reset, it does nothing */
-  reset(name: string, key: string): Promise<void>;
-  /**
-   * Stops the CPUs and drains I/O; resolves only when the hypervisor confirmed. To false when it may still let the guest go on
-   * by itself: QEMU does that to one which stands still for the end of a migration, when the migration fails.
-   */
-  pause(name: string, timeout_ms: number): Promise<boolean>;
-  /** @param onWarning is told, in place of the host's log, what a guest that came from another host runs without */
-  resume(name: string, onWarning?: (text: string) => void): Promise<void>;
-  /** Has a guest with `full_disks` write again what found no room. Nothing for any other, or after a {@link pause}. */
-  tryAgain(name: string): Promise<void>;
-  /** What a guest was started with, the defaults of this host filled in, so that a copy elsewhere can be its equal. */
-  describe(name: string): Promise<GuestSpec>;
-  /**
-   * Starts a copy of a guest of another host, which waits for its state and runs nothing. Waits already under this uuid
-   * and epoch: fine.
-   * @param with_disks what is on its disks comes along; they are there, and empty
-   * @param port the first of 64 that are tried (and 64 more for disks); 0: any
-   * @param postcopy it may have to go on before all of its memory is there. Resolves with why it cannot; null: it can, or
-   * need not
+   * Starts a paused copy of another host's guest, which waits for its state.
+   * @param with_disks the disk contents are sent too; the disks exist and are empty
+   * @param port the first of 64 ports to try (and 64 more for disks); 0 means any
+   * @param postcopy the copy may have to resume before all memory has arrived
+   * @returns why post-copy is impossible; null if it is possible or was not requested
    */
   receive(
     guest: GuestSpec,
@@ -207,86 +181,156 @@ export interface HypervisorDriver {
     port: number,
     postcopy?: boolean,
   ): Promise<string | null>;
-  /** Of a copy that waits. */
-  door(name: string): Promise<MigrationDoor>;
+  /** Where a waiting copy listens. */
+  endpoint(name: string): Promise<MigrationEndpoint>;
   /**
-   * Sends a guest's state. Resolves when all of it is there and this guest stands still, its writes on its disks; nothing
-   * but {@link resume} lets it go on then. On the way already to that door: goes on with that. Rejects otherwise, or once
-   * `signal` is aborted: the guest runs, or stands still, and {@link stay} tells which.
+   * Sends a guest's state, or continues an attempt to the same endpoint. When it resolves, the guest is paused with
+   * its writes flushed, and only {@link HypervisorDriver.resume} can resume it. When it rejects, which it also does
+   * once `signal` is aborted, the guest may be running or paused; {@link abort} tells which.
    */
   send(
     name: string,
-    door: MigrationDoor,
+    endpoint: MigrationEndpoint,
     limits: MigrationLimits,
-    onProgress: (progress: SentSoFar) => void,
+    onProgress: (progress: MigrationProgress) => void,
     signal: AbortSignal,
-  ): Promise<Sent>;
+  ): Promise<MigrationResult>;
   /**
-   * Sends what the copy of a guest has not got yet, first what it asks for. Resolves when it has all. Rejects when that
-   * is not to be hoped for any more, or `signal` is aborted.
-   * @param listen has the copy listen once more after a lost connection; resolves with the port
+   * Stops sending and reports the guest's state. It does not resume a paused guest. `lost` means that the guest can
+   * never resume, because the connection broke after post-copy had begun.
+   */
+  abort(name: string): Promise<'running' | 'paused' | 'lost'>;
+  /**
+   * Resolves when a copy has all of its state. It is still paused then.
+   * @param mirrors by disk uuid, where replicas are written to. Their disk gate must answer
+   */
+  arrive(name: string, timeout_ms: number, mirrors: ReadonlyMap<string, GuestMirror>): Promise<void>;
+}
+
+/** Finishes a migration after the guest has resumed on the target. */
+export interface Postcopy {
+  /**
+   * Sends the remaining memory, requested pages first. Rejects when it gives up or `signal` is aborted.
+   * @param listen makes the copy listen again after a lost connection, and resolves with the port
    */
   sendRest(
     name: string,
     listen: () => Promise<number>,
-    onProgress: (progress: SentSoFar) => void,
+    onProgress: (progress: MigrationProgress) => void,
     signal: AbortSignal,
   ): Promise<void>;
-  /** Of a copy that goes on while its memory comes, and has lost the connection to it: listens once more, on that port. */
+  /** Makes a copy that has lost its connection listen again, and resolves with the port. */
   listenAgain(name: string): Promise<number>;
-  /** Whether a guest has all of its memory here, once nobody sends it any more; false also if that is not certain after `timeout_ms`. */
+  /** Whether a guest has all of its memory after sending has ended; false if that is still uncertain after `timeout_ms`. */
   isWhole(name: string, timeout_ms: number): Promise<boolean>;
+}
+
+/** Adds and removes the disks and NICs of running guests. */
+export interface Hotplug {
+  /** Why the change cannot be made while the guest runs; null if it can. */
+  problem(name: string, change: PlugChange): Promise<string | null>;
   /**
-   * Sends no more of it; answers whether it runs. Does not let one that stands still go on. `lost`: it never can, since the
-   * connection broke after its copy had got what it needs to go on.
-   */
-  stay(name: string): Promise<'runs' | 'stands' | 'lost'>;
-  /**
-   * Resolves when a copy has all of its state; it still runs nothing.
-   * @param mirrors by uuid, where its disks' replicas are written to. Their gate must answer
-   */
-  arrive(name: string, timeout_ms: number, mirrors: ReadonlyMap<string, GuestMirror>): Promise<void>;
-  /** Why what is asked for cannot be while the guest runs; null: it can. */
-  plugProblem(name: string, change: PlugChange): Promise<string | null>;
-  /**
-   * Gives a guest those disks and NICs that it lacks, by their uuids; a NIC that it has is put on the bridge that it is to be on
-   * now. Rejects when that fails: it has none more then than before, or some of them.
+   * Adds the devices whose uuids the guest lacks, and reconnects the NICs that it already has. After a failure the
+   * guest may have some of the new devices.
    */
   plug(name: string, devices: Pick<GuestSpec, 'disks' | 'nics'>): Promise<void>;
   /**
-   * Takes disks and NICs away from a guest, which has to let go of them. Resolves when nothing of ours has them open.
-   * Rejects with `timeout` when it does not, or once `signal` is aborted: {@link plug} gives back those that it let go.
+   * Removes devices, which the guest has to release. Resolves when they are closed. Rejects on a timeout or once
+   * `signal` is aborted; {@link plug} then restores those that were released.
    */
   unplug(name: string, uuids: readonly string[], signal: AbortSignal): Promise<void>;
-  /** Pulls the cables of NICs that a guest keeps, which it sees, until {@link plug}. */
+  /** Takes the links of NICs down until the next {@link plug}. */
   disconnect(name: string, nics: readonly string[]): Promise<void>;
-  /** Asks a guest to do with so much memory, and waits a little. Resolves with what it has then: it may follow later, or never. */
-  balloon(name: string, memory_mib: number): Promise<number>;
-  /** A guest sees its disk, and the image becomes, so large. As large already, or larger: fine. Not for mirrored ones. */
-  growDisk(name: string, disk: string, size_bytes: number): Promise<void>;
-  /** Of a guest with mirrored disks, in order; of one that does not run: none. */
-  mirrors(name: string): Promise<readonly MirrorJob[]>;
+}
+
+export interface Balloon {
+  /** Asks a guest to use this much memory, waits briefly, and resolves with what it has. It may comply later, or never. */
+  resize(name: string, memory_mib: number): Promise<number>;
+}
+
+/** Copies a guest's writes to the secondary replicas of its disks. */
+export interface GuestMirroring {
+  /** One for each mirrored disk, in order; empty if the guest is not running. */
+  jobs(name: string): Promise<readonly MirrorJob[]>;
   /**
-   * Copies what differs to a replica that takes writes again. In sync or at it already: fine, only the rate changes.
-   * @param bytes_per_s 0: no limit
+   * Copies the differences to a replica that accepts writes again. If that has begun, only the rate changes.
+   * @param bytes_per_s 0 means no limit
    */
-  resumeMirror(name: string, disk: string, bytes_per_s: number): Promise<void>;
+  resume(name: string, disk: string, bytes_per_s: number): Promise<void>;
   /**
-   * Forgets what differs, since the replica is another one, or the disk is larger, which the guest learns: all of it is to be
-   * copied. The gate must answer errors meanwhile.
+   * Prepares a full resync, because the replica was replaced or the disk has grown. The guest learns the new size.
+   * The disk gate must return errors meanwhile.
    */
-  renewMirror(name: string, disk: string, epoch: number, size_bytes: number): Promise<void>;
-  /** Every guest of this driver on this host, from the processes that really exist. */
+  renew(name: string, disk: string, epoch: number, size_bytes: number): Promise<void>;
+}
+
+/** Callers reach these through features.ts, which gives the error for one that is missing. */
+export interface HypervisorFeatures {
+  readonly migration: Migration;
+  readonly postcopy: Postcopy;
+  readonly hotplug: Hotplug;
+  readonly balloon: Balloon;
+  readonly mirror: GuestMirroring;
+}
+
+/** Every call is idempotent. Guests are identified by the name of their instance. */
+export interface HypervisorDriver extends Partial<HypervisorFeatures> {
+  readonly name: string;
+  capabilities(): Promise<Capabilities>;
+  /** Called for every lease renewal, so it must be fast. */
+  resources(): Promise<HostResources>;
+  /** @throws DriverError `invalid`, naming the parameter, the value and what was expected */
+  validate(hvparams: GuestSpec['hvparams']): void;
+  /**
+   * Refuses if the guest is running with another uuid or epoch.
+   * @param options `paused`: create the guest without starting its CPUs. `here`: refuse unless it exists already
+   */
+  start(guest: GuestSpec, options: { readonly paused: boolean; readonly here?: boolean }): Promise<void>;
+  /**
+   * Asks the guest to power off, and kills it after `timeout_ms` (0: at once). Resolves when it is proven gone and its
+   * NICs are down.
+   * @returns the final state of its mirrored disks if it could be paused first; otherwise only those known to have failed
+   */
+  stop(name: string, timeout_ms: number): Promise<readonly MirrorJob[]>;
+  /** A hard reset that keeps the process. @param key ASCII; a repeated call with the last key does nothing */
+  reset(name: string, key: string): Promise<void>;
+  /**
+   * Stops the CPUs and drains I/O, and resolves only when the hypervisor has confirmed that.
+   * @returns false if the hypervisor may still resume the guest by itself, as QEMU does when a migration fails at its end
+   */
+  pause(name: string, timeout_ms: number): Promise<boolean>;
+  /** @param onWarning receives, instead of the agent's log, what could not be set up for a migrated guest */
+  resume(name: string, onWarning?: (text: string) => void): Promise<void>;
+  /** Every guest of this driver that really exists on this host. */
   list(): Promise<readonly GuestInfo[]>;
+  /** What a guest is running with, including this host's defaults, so that another host can start an identical one. */
+  describe(name: string): Promise<GuestSpec>;
   console(name: string): ConsoleInfo;
-  /** The end of what a guest has written to its serial console on this host, also after it has stopped. */
+  /** Removes the sockets, logs and taps of a guest that is gone. */
+  cleanup(name: string): Promise<void>;
+
+  // A driver leaves out each of the following if it has nothing to do for it.
+
+  /** Rejects if this host lacks a file that the parameters name. */
+  checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
+  /**
+   * Rejects if this host cannot provide the machine type, accelerator or CPU that the parameters ask for.
+   * @param running for a guest that is to migrate here, the result of {@link platformOf} on its host
+   */
+  checkPlatform?(hvparams: GuestSpec['hvparams'], running?: GuestPlatform): Promise<void>;
+  platformOf?(name: string): Promise<GuestPlatform>;
+  /** What new guests get, as last found by {@link capabilities} or a start; undefined before that. */
+  accelerator?(): HostAccelerator | undefined;
+  /** Rejects if the hypervisor would refuse the guest. It runs nothing, and resolves with what it could not check. */
+  dryStart?(guest: GuestSpec): Promise<readonly string[]>;
+  /** Makes a guest with `full_disks` retry its writes. Does nothing for other guests, or after a {@link pause}. */
+  retryWrites?(name: string): Promise<void>;
+  /** Tells a running guest that a disk has grown. Not for mirrored disks. */
+  growDisk?(name: string, disk: string, size_bytes: number): Promise<void>;
+  /** The end of a guest's serial console output on this host, also after it has stopped. */
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
   /** Whether a guest was started `paused` and has not run since. */
   isStartedPaused?(name: string): Promise<boolean>;
-  /** Rejects if the hypervisor would refuse to start the guest. Runs nothing and opens no disk. Resolves with what it could not check. */
-  dryStart?(guest: GuestSpec): Promise<readonly string[]>;
-  /** Removes sockets, logs and taps of a guest that is gone. */
-  cleanup(name: string): Promise<void>;
-  /** Ends the guest if it is this helper, which has `timeout_ms` to power off. Absent: it boots no helpers. */
+  /** Stops the guest if it is this helper, which has `timeout_ms` to power off. */
   endHelper?(name: string, id: string, timeout_ms: number): Promise<void>;
 }

@@ -54,20 +54,20 @@ await inNamespaces(import.meta.url, guest_programs, () => {
       link: at === 0 ? 'gone' : '',
       ip: '192.0.2.7',
     }));
-    await target.driver.receive({ ...copy, nics }, false, '127.0.0.1', 0);
+    await target.driver.migration.receive({ ...copy, nics }, false, '127.0.0.1', 0);
     const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities: [] };
-    await source.driver.send(
+    await source.driver.migration.send(
       guest.name,
-      await target.driver.door(guest.name),
+      await target.driver.migration.endpoint(guest.name),
       limits,
       () => undefined,
       t.signal,
     );
-    await target.driver.arrive(guest.name, 10_000, new Map());
+    await target.driver.migration.arrive(guest.name, 10_000, new Map());
     assert.equal(await said('ip route show table all 192.0.2.7'), '');
     const warnings: string[] = [];
     await target.driver.resume(guest.name, (text) => warnings.push(text));
-    assert.match(warnings.join(), /runs, but may not be reached by NIC 0: .*gone/);
+    assert.match(warnings.join(), /is running, but may be unreachable on NIC 0: .*gone/);
     assert.equal((await target.driver.list())[0]?.state, 'running');
     assert.match(await said('ip route show 192.0.2.7'), /dev sk/);
   });

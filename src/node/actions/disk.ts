@@ -92,7 +92,7 @@ export const growDisk: Actions['disk.grow'] = async (world, args) => {
   if (disk.mirror !== undefined) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);
-  if (guest !== undefined) await driver.growDisk(guest.name, spec.uuid, spec.size * bytes_per_mib);
+  if (guest !== undefined) await driver.growDisk?.(guest.name, spec.uuid, spec.size * bytes_per_mib);
   return null;
 };
 

@@ -5,6 +5,7 @@
  */
 
 import { usesDiskGate } from '../../config/disk-templates.ts';
+import { featureOf, mirrorJobs, unsupportedText } from '../../drivers/hypervisor/features.ts';
 import { deactivateDisks, heldDisks } from '../guests/disk-activation.ts';
 import { guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf } from '../host/drivers.ts';
@@ -17,7 +18,10 @@ export const mayPlug: Actions['instance.may-plug'] = async ({ drivers }, args) =
   const driver = hypervisorOf(drivers, args.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === args.instance);
   if (guest?.state !== 'running') return { problem: `its guest is ${guest?.state ?? 'not there'}` };
-  return { problem: await driver.plugProblem(args.name, args.change), able: ['mirrored', 'reconnect'] };
+  const problem = driver.hotplug
+    ? await driver.hotplug.problem(args.name, args.change)
+    : unsupportedText(driver, 'hotplug');
+  return { problem, able: ['mirrored', 'reconnect'] };
 };
 
 export const plugDevices: Actions['instance.plug'] = async (world, { instance: uuid, epoch, devices }) => {
@@ -27,7 +31,7 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const mirrored = usesDiskGate(instance.disk_template);
   // Those of which its guest writes both copies already are not touched: only they are in step with the log.
-  const has = new Set(mirrored ? (await driver.mirrors(instance.name)).map(({ disk }) => disk) : []);
+  const has = new Set(mirrored ? (await mirrorJobs(driver, instance.name)).map(({ disk }) => disk) : []);
   const disks = instance.disks.filter((disk) => wanted({ uuid: disk }) && !has.has(disk));
   const paths = await diskPaths(world, { ...instance, disks });
   const check = () => {
@@ -38,7 +42,10 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
     ? await prepareMirrors(world, uuid, check, false, (disk) => disks.includes(disk))
     : undefined;
   const spec = guestSpec(world.state, { ...instance, disks }, {}, paths, mirrors);
-  await driver.plug(instance.name, { disks: spec.disks, nics: spec.nics.filter(wanted) });
+  await featureOf(driver, 'hotplug').plug(instance.name, {
+    disks: spec.disks,
+    nics: spec.nics.filter(wanted),
+  });
   return null;
 };
 
@@ -46,10 +53,10 @@ export const unplugDevices: Actions['instance.unplug'] = async (world, args, { s
   const instance = ours(world, args.instance, args.epoch);
   if (instance === null) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
-  if (args.devices.length > 0) await driver.unplug(instance.name, args.devices, signal);
+  if (args.devices.length > 0) await featureOf(driver, 'hotplug').unplug(instance.name, args.devices, signal);
   const unplugged = heldDisks(world.state, instance).filter(({ spec }) => args.devices.includes(spec.uuid));
   await deactivateDisks(world, unplugged);
-  if (args.cables !== undefined) await driver.disconnect(instance.name, args.cables);
+  if (args.cables !== undefined) await featureOf(driver, 'hotplug').disconnect(instance.name, args.cables);
   return null;
 };
 
@@ -57,5 +64,5 @@ export const balloonInstance: Actions['instance.balloon'] = async (world, args) 
   const instance = ours(world, args.instance, args.epoch);
   if (instance === null) throw new Error('its guest was moved or started anew meanwhile: try again');
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
-  return { memory_mib: await driver.balloon(instance.name, args.memory_mib) };
+  return { memory_mib: await featureOf(driver, 'balloon').resize(instance.name, args.memory_mib) };
 };

@@ -3,11 +3,13 @@
  * only while the applied state has the migration: the key goes over the mesh, which is private, and nowhere else.
  * A copy that goes on while its memory still comes listens once more when that host asks, which has the key already.
  */
+
 import type { StateView } from '../../config/api.ts';
+import { featureOf } from '../../drivers/hypervisor/features.ts';
 import { type Drivers, hypervisorOf } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 
-export interface MigrationDoorDeps {
+export interface MigrationEndpointDeps {
   readonly state: StateView;
   readonly drivers: Drivers;
   readonly mesh: Pick<Mesh, 'handle'>;
@@ -15,7 +17,13 @@ export interface MigrationDoorDeps {
   readonly boot: number;
 }
 
-export function serveMigrationDoors({ state, drivers, mesh, node_uuid, boot }: MigrationDoorDeps): void {
+export function serveMigrationEndpoints({
+  state,
+  drivers,
+  mesh,
+  node_uuid,
+  boot,
+}: MigrationEndpointDeps): void {
   mesh.handle('migration.door', async (from, params) => {
     const instance = state.get('instances', params.instance);
     const migration = instance?.migration;
@@ -23,7 +31,7 @@ export function serveMigrationDoors({ state, drivers, mesh, node_uuid, boot }: M
       throw new Error('it is not being migrated here');
     if (state.get('nodes', instance.owner.node)?.member !== from)
       throw new Error(`member ${from} does not own ${instance.name}`);
-    return hypervisorOf(drivers, instance.hypervisor).door(instance.name);
+    return featureOf(hypervisorOf(drivers, instance.hypervisor), 'migration').endpoint(instance.name);
   });
   mesh.handle('migration.listen', async (from, params) => {
     const instance = state.get('instances', params.instance);
@@ -32,6 +40,6 @@ export function serveMigrationDoors({ state, drivers, mesh, node_uuid, boot }: M
       throw new Error('none of its memory is to come here');
     if (state.get('nodes', memory_from.node)?.member !== from)
       throw new Error(`member ${from} does not have the memory of ${instance.name}`);
-    return hypervisorOf(drivers, instance.hypervisor).listenAgain(instance.name);
+    return featureOf(hypervisorOf(drivers, instance.hypervisor), 'postcopy').listenAgain(instance.name);
   });
 }

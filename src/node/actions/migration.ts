@@ -6,7 +6,8 @@
 
 import { usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance, Migration } from '../../config/model.ts';
-import type { HypervisorDriver, MigrationDoor } from '../../drivers/hypervisor/types.ts';
+import { featureOf, mirrorJobs } from '../../drivers/hypervisor/features.ts';
+import type { HypervisorDriver, MigrationEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { NicSpec } from '../../drivers/network/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
@@ -25,8 +26,8 @@ const arrive_timeout_ms = 30_000;
 /** All was sent, or no more will be. */
 const whole_timeout_ms = 5_000;
 const stay_poll_ms = 100;
-const door_timeout_ms = 5_000;
-const door_poll_ms = 250;
+const endpoint_timeout_ms = 5_000;
+const endpoint_poll_ms = 250;
 /** A host without a lease for so long has lost the instance, or is about to. */
 const stay_timeout_ms = 90_000;
 
@@ -72,7 +73,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const { uid_pool = [] } = clusterOf(world.state);
   const copy = { ...guest, disks, nics, ...(guest.uid_pool && { uid_pool }) };
   const driver = hypervisorOf(world.drivers, hypervisor);
-  const refusal = await driver.receive(copy, with_disks, address, port, postcopy);
+  const refusal = await featureOf(driver, 'migration').receive(copy, with_disks, address, port, postcopy);
   return refusal === null ? null : { no_postcopy: refusal };
 };
 
@@ -108,20 +109,20 @@ export const unreceiveInstance: Actions['instance.unreceive'] = async (
 };
 
 /** The other host's agent may be starting anew: the copy has outlived the last one. */
-async function askDoor(
+async function askEndpoint(
   world: ActionWorld,
   node: string,
   instance: string,
   signal: AbortSignal,
-): Promise<MigrationDoor> {
-  for (let waited_ms = 0; ; waited_ms += door_poll_ms) {
+): Promise<MigrationEndpoint> {
+  for (let waited_ms = 0; ; waited_ms += endpoint_poll_ms) {
     try {
       return await world.ask(node, 'migration.door', { instance });
     } catch (error) {
       const away = error instanceof RpcError && error.code === 'unreachable';
-      if (!away || signal.aborted || waited_ms >= door_timeout_ms) throw error;
+      if (!away || signal.aborted || waited_ms >= endpoint_timeout_ms) throw error;
     }
-    await new Promise<void>((resolve) => void world.env.after(door_poll_ms, resolve));
+    await new Promise<void>((resolve) => void world.env.after(endpoint_poll_ms, resolve));
   }
 }
 
@@ -134,13 +135,13 @@ export const sendInstance: Actions['instance.send'] = async (
   checkOwner(world, instance, epoch);
   const { migration } = instance;
   if (!migration) throw new Error(`${instance.name} is not being migrated`);
-  const door = await askDoor(world, migration.node, uuid, ctx.signal);
+  const endpoint = await askEndpoint(world, migration.node, uuid, ctx.signal);
   checkOwner(world, instanceOf(world, uuid), epoch);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   await checkReplicas(world, instance);
-  const sent = await driver.send(
+  const sent = await featureOf(driver, 'migration').send(
     instance.name,
-    door,
+    endpoint,
     limits,
     ({ what, sent_bytes, left_bytes }) =>
       ctx.progress({
@@ -171,8 +172,8 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
   const lives = async () =>
     (await driver.list()).some((guest) => guest.uuid === uuid && guest.epoch === epoch);
   if (!(await lives())) return null;
-  const state = await driver.stay(instance.name);
-  if (state === 'runs') return null;
+  const state = await featureOf(driver, 'migration').abort(instance.name);
+  if (state === 'running') return null;
   if (state === 'lost') {
     // It should run and does not: it is started again from its disks, as any guest that has ended.
     world.env.log('error', 'a guest cannot go on: the connection to its copy broke in post-copy', {
@@ -200,7 +201,7 @@ export const sendRest: Actions['instance.send-rest'] = async (world, { instance:
   const { memory_from, owner, name, hypervisor } = instance;
   if (memory_from?.node !== world.node_uuid || memory_from.epoch !== epoch)
     throw new Error(`nothing of ${name} under epoch ${epoch} is needed here`);
-  await hypervisorOf(world.drivers, hypervisor).sendRest(
+  await featureOf(hypervisorOf(world.drivers, hypervisor), 'postcopy').sendRest(
     name,
     async () => Number(await world.ask(owner.node, 'migration.listen', { instance: uuid })),
     ({ sent_bytes, left_bytes }) =>
@@ -220,7 +221,7 @@ export const isWholeInstance: Actions['instance.is-whole'] = async (world, { ins
   const instance = instanceOf(world, uuid);
   checkOwner(world, instance, epoch);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
-  return { whole: await driver.isWhole(instance.name, whole_timeout_ms) };
+  return { whole: await featureOf(driver, 'postcopy').isWhole(instance.name, whole_timeout_ms) };
 };
 
 /** Empty: it has no mirrored disks, or writes them already. */
@@ -231,7 +232,7 @@ async function mirrorsForArrival(
   check: () => void,
 ): Promise<MirrorSockets> {
   if (!usesDiskGate(disk_template)) return new Map();
-  const jobs = await driver.mirrors(name);
+  const jobs = await mirrorJobs(driver, name);
   // An agent that died had begun.
   if (jobs.length > 0 && jobs.every(({ state }) => state !== 'none')) return new Map();
   // Only of one that has never written here are both copies known to be the same.
@@ -250,7 +251,7 @@ export const arriveInstance: Actions['instance.arrive'] = async (world, { instan
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const begun_ms = world.env.now_ms();
   const mirrors = await mirrorsForArrival(world, instance, driver, check);
-  await driver.arrive(instance.name, arrive_timeout_ms, mirrors);
+  await featureOf(driver, 'migration').arrive(instance.name, arrive_timeout_ms, mirrors);
   const disks_ms = Math.round(world.env.now_ms() - begun_ms);
   // The wait may have outlived the lease, or the epoch.
   check();

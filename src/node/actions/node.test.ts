@@ -29,16 +29,20 @@ async function host(name: string, files: readonly string[], wall_s = 0, version 
   const storage = new Map(
     ['file', 'sharedfile'].map((template) => [template, { info, pools, list: async () => files }]),
   );
-  const room = () => ({ free: 1_000 });
+  const hypervisor = {
+    capabilities: () => ({ available: true }),
+    list: () => [],
+    resources: () => ({ free_memory_mib: 1_000 }),
+  };
   const report = await verifyReport({
     ...{ state, version, node_uuid: `u-${name}`, hash: () => ({ index: 1, hash: '' }) },
     env: { wall_s: () => wall_s },
     drivers: {
       storage,
-      hypervisors: new Map(),
+      hypervisors: new Map([['fake', hypervisor]]),
       network: new Map([['bridged', { check: async () => undefined }]]),
     },
-    measures: { memory: room },
+    measures: {},
   } as unknown as ActionWorld);
   return { uuid: `u-${name}`, name, report, problem: '' };
 }

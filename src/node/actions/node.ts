@@ -8,6 +8,7 @@ import { known_levels } from '../../config/levels.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
+import { defaultHypervisor, hostAccelerator, hostResources } from '../guests/host-resources.ts';
 import { spaceOfPool } from '../guests/pools.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
@@ -48,7 +49,7 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
       problems.push(`${text} (storage that several nodes mount is for template sharedfile)`);
     });
   }
-  const free = world.measures.memory().free;
+  const free = (await hostResources(world.drivers.hypervisors, args.hypervisor)).free_memory_mib;
   if (free < args.memory_mib) problems.push(`needs ${args.memory_mib} MiB of memory, ${free} MiB are free`);
   return {
     problems,
@@ -115,7 +116,8 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
         ...(full_disks === undefined ? {} : { full_disks }),
       });
   }
-  const accelerator = world.drivers.hypervisors.get('kvm')?.accelerator?.();
+  const accelerator = hostAccelerator(world.drivers.hypervisors);
+  const resources = await hostResources(world.drivers.hypervisors, defaultHypervisor(world.state));
   return {
     guests,
     ...(accelerator && { accelerator }),
@@ -131,7 +133,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     wall_time: world.env.wall_s(),
     hypervisors,
     // `memory` is the host's; the other keys are directories.
-    free_mib: { memory: world.measures.memory().free, ...free_mib },
+    free_mib: { memory: resources.free_memory_mib, ...free_mib },
     storage,
   };
 }

@@ -11,7 +11,7 @@ import { serveCommands } from './command-server.ts';
 import { serveDiskReads } from './disk-copy.ts';
 import { serveDryStarts } from './dry-start.ts';
 import type { StepServer } from './index.ts';
-import { serveMigrationDoors } from './migration-endpoint.ts';
+import { serveMigrationEndpoints } from './migration-endpoint.ts';
 import { verifyReport } from './node.ts';
 import { hasMarker, marker_method } from './node-storage.ts';
 import type { ActionWorld } from './types.ts';
@@ -48,5 +48,5 @@ export function serveNodeMethods({
   serveDiskReads(node);
   serveBackupReads(node);
   serveFollow(node);
-  serveMigrationDoors(node);
+  serveMigrationEndpoints(node);
 }

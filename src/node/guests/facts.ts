@@ -1,6 +1,7 @@
 /**
  * What this host is and has: read when a lease is renewed, so it must be cheap.
  */
+
 import type { BackupDriver } from '../../drivers/backup/types.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { OsDefinition, OsDriver } from '../../drivers/os/types.ts';
@@ -9,13 +10,14 @@ import type { Env } from '../host/env.ts';
 import type { Measures, Space } from '../host/host.ts';
 import { lastKnown } from '../lease/last-known.ts';
 import type { EndedGuests } from './ended-guests.ts';
+import { hostAccelerator, hostResources } from './host-resources.ts';
 
 /** How long the lists may be old. */
 const os_max_age_ms = 30_000;
 const backups_max_age_ms = 2_000;
 
 export interface Facts {
-  collect(): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
+  collect(hypervisor: string): Promise<Omit<LiveNode, 'age_ms' | 'boot'>>;
 }
 
 /** Of the valid ones: `debian`, or `debian+small` for each of its variants. */
@@ -47,7 +49,7 @@ export function createFacts(
   let backups_at_ms = Number.NEGATIVE_INFINITY;
   let names_at_ms = Number.NEGATIVE_INFINITY;
   return {
-    async collect() {
+    async collect(hypervisor) {
       if (now_ms() - backups_at_ms > backups_max_age_ms) {
         backups_at_ms = now_ms();
         backups = await listBackups();
@@ -59,17 +61,15 @@ export function createFacts(
       const ended = lookForEnded();
       const guests = [];
       for (const driver of hypervisors.values()) guests.push(...(await driver.list()));
-      const memory = measures.memory();
+      const { topology, ...resources } = await hostResources(hypervisors, hypervisor);
       const disk = await lastDiskSpace();
       const wrong = ailing();
-      const accelerator = hypervisors.get('kvm')?.accelerator?.();
+      const accelerator = hostAccelerator(hypervisors);
       // After the guests were listed: what is missing there has told of its end by now.
       const gone = ended(new Set(guests.map(({ uuid }) => uuid)));
       return {
-        total_memory_mib: memory.total,
-        free_memory_mib: memory.free,
-        cpus: measures.cpus,
-        ...measures.topology,
+        ...resources,
+        ...topology,
         total_disk_mib: disk.total,
         free_disk_mib: disk.free,
         os: names,

@@ -9,7 +9,7 @@ const guest = { name: 'web1', uuid: 'instance-web1', epoch: 1, full_disks: [0] }
 function host(changes: Partial<FullDisksDeps> = {}) {
   const env = createTestEnv();
   const tried: string[] = [];
-  const driver = { tryAgain: async (name: string) => void tried.push(name) };
+  const driver = { retryWrites: async (name: string) => void tried.push(name) };
   const look = createFullDisks({
     ...{ env, state: stateWith(...three_nodes, instanceAdd('web1')), node_uuid: 'node-1', boot: 1 },
     drivers: { hypervisors: new Map([['fake', driver]]) } as unknown as FullDisksDeps['drivers'],
@@ -50,8 +50,10 @@ test('not without a lease, nor one of another epoch, boot or node: it might be s
 });
 
 test('what fails with one is said, and no more', async () => {
-  const tryAgain = () => Promise.reject(new Error('no monitor'));
-  const drivers = { hypervisors: new Map([['fake', { tryAgain }]]) } as unknown as FullDisksDeps['drivers'];
+  const retryWrites = () => Promise.reject(new Error('no monitor'));
+  const drivers = {
+    hypervisors: new Map([['fake', { retryWrites }]]),
+  } as unknown as FullDisksDeps['drivers'];
   const { env, look } = host({ drivers });
   await look([guest]);
   assert.match(env.complaints[1] ?? '', /no monitor/);

@@ -35,8 +35,8 @@ export function createFullDisks(deps: FullDisksDeps): (guests: readonly Seen[]) 
     const driver = deps.drivers.hypervisors.get(instance?.hypervisor ?? '');
     const { owner, migration } = instance ?? {};
     const ours = owner?.node === deps.node_uuid && owner.boot === deps.boot && owner.epoch === epoch;
-    if (!driver || !ours || migration !== undefined || deps.mayStart() !== null) return;
-    await within(env.after, driver.tryAgain(name), act_timeout_ms, 'having it try again').catch(
+    if (!driver?.retryWrites || !ours || migration !== undefined || deps.mayStart() !== null) return;
+    await within(env.after, driver.retryWrites(name), act_timeout_ms, 'having it try again').catch(
       (error: Error) => env.log('warn', 'a guest with a full disk', { guest: name, error: error.message }),
     );
   }

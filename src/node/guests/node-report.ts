@@ -16,6 +16,7 @@ import { createStallWatch } from '../mirror/stalls.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
+import { defaultHypervisor } from './host-resources.ts';
 import { spaceOfPool } from './pools.ts';
 import { createStorageWatch } from './storage-watch.ts';
 
@@ -87,7 +88,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       const { reboot_program } = options;
       const can_reboot = await measures.isProgram(reboot_program);
       const found = {
-        ...(await facts.collect()),
+        ...(await facts.collect(defaultHypervisor(state))),
         levels: env.levels ?? known_levels,
         ...(!can_reboot && { no_reboot_program: reboot_program }),
         ...(storage_problems.length > 0 && { storage_problems }),

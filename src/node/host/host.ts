@@ -32,15 +32,6 @@ export interface Space {
 }
 
 export interface Measures {
-  /** That guests may be given. */
-  readonly cpus: number;
-  /** What they are made of. Absent: not known. */
-  readonly topology?: {
-    readonly threads_per_core: number;
-    readonly numa_nodes: number;
-    readonly sockets: number;
-  };
-  memory(): Space;
   /** Absent: storage always works, as in simulations. */
   readonly storage?: StorageProbe;
   /** How long the facts of a lease renewal wait for storage. Absent: storage never hangs, as in simulations. */

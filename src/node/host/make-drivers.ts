@@ -8,9 +8,7 @@ import { createBackupDriver } from '../../drivers/backup/backup-driver.ts';
 import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
 import { createHealthDriver } from '../../drivers/health/health-driver.ts';
 import { createHookDriver } from '../../drivers/hooks/hook-driver.ts';
-import { createFakeDriver } from '../../drivers/hypervisor/fake/fake-driver.ts';
-import { createKvmDriver } from '../../drivers/hypervisor/kvm/kvm-driver.ts';
-import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import { createHypervisorDrivers } from '../../drivers/hypervisor/registry.ts';
 import { createMasterIpDriver } from '../../drivers/master-ip/master-ip-driver.ts';
 import { createMirrorDriver } from '../../drivers/mirror/mirror-driver.ts';
 import { createBridgedNetworkDriver } from '../../drivers/network/bridged.ts';
@@ -65,19 +63,15 @@ export function createDrivers(
       createUserNetworkDriver(),
     ].map((driver) => [driver.mode, driver]),
   );
-  const hypervisors = new Map<string, HypervisorDriver>(
-    [
-      createKvmDriver({
-        run_dir: join(options.run_dir, 'kvm'),
-        spice_dir: options.data_dir,
-        emulation_allowed: options.emulation_allowed === true,
-        keeper: guardedKeeper(keeper, (spec) => refusal(spec.tag)),
-        network,
-        onWarning: (text) => env.log('warn', 'guests', { text }),
-      }),
-      createFakeDriver({ dir: options.fake_dir, boot_id: keeper.boot_id }),
-    ].map((driver) => [driver.name, driver]),
-  );
+  const hypervisors = createHypervisorDrivers({
+    run_dir: options.run_dir,
+    data_dir: options.data_dir,
+    boot_id: keeper.boot_id,
+    keeper: guardedKeeper(keeper, (spec) => refusal(spec.tag)),
+    network,
+    emulation_allowed: options.emulation_allowed === true,
+    onWarning: (text) => env.log('warn', 'guests', { text }),
+  });
   const storage = createStorageDrivers({ cluster });
   return {
     hypervisors,

@@ -1,5 +1,5 @@
 /** The real host: directories under the agent's data directory, libp2p, and what the kernel says. */
-import { constants, readFileSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { storage_probe } from '../../drivers/health/storage-probe.ts';
@@ -7,7 +7,6 @@ import { hostAddresses } from '../../drivers/host/addresses.ts';
 import { checkHost } from '../../drivers/host/host-check.ts';
 import { readLog } from '../../drivers/host/log-file.ts';
 import { lookUpName } from '../../drivers/network/name-lookup.ts';
-import { countSockets, readCpuTopology } from '../../drivers/process/cpu-topology.ts';
 import { readJson, removeDurable, writeDurableJson } from '../../drivers/process/durable-file.ts';
 import { filesFor, filesIn } from '../../drivers/storage/storage-files.ts';
 import type { AgentOptions } from '../agent-options.ts';
@@ -81,25 +80,10 @@ export function createRealMeasures(
   warn: (message: string, fields: Record<string, unknown>) => void,
 ): Measures {
   const told = new Map<string, string>();
-  const { cores, online } = readCpuTopology();
   return {
-    cpus: cores.flatMap(({ cpus }) => cpus).length,
-    topology: {
-      // Where cores differ in it, as many as none exceeds.
-      threads_per_core: Math.max(...cores.map(({ cpus }) => cpus.length)),
-      numa_nodes: new Set(cores.map(({ numa }) => numa)).size,
-      sockets: countSockets(online),
-    },
     // Well within a lease: an agent that has just started renews it only once it has facts.
     storage_patience_ms: 3_000,
     storage: storage_probe,
-    memory() {
-      const text = readFileSync('/proc/meminfo', 'latin1');
-      const field = (name: string) =>
-        Math.floor(Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(text)?.[1] ?? 0) / 1024);
-      // Free plus reclaimable.
-      return { total: field('MemTotal'), free: field('MemAvailable') };
-    },
     async disk(directory) {
       try {
         const stats = await filesIn(directory).statfs(directory);

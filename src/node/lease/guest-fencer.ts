@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
+import { mirrorJobs } from '../../drivers/hypervisor/features.ts';
 import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
 import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
 import type { Drivers } from '../host/drivers.ts';
@@ -146,7 +147,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     if (isMigrating(guest)) return;
     const instance = state.get('instances', guest.uuid);
     const jobs = isMirrored(guest)
-      ? await limited(driver.mirrors(guest.name), list_timeout_ms, 'asking for its mirrors')
+      ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'asking for its mirrors')
       : null;
     // Withdrawn before the resume: a guest that runs must not count as proven paused.
     await limited(deps.setPaused(guest.name, false), driver_timeout_ms, 'telling the keeper');

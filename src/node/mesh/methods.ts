@@ -8,7 +8,7 @@ import type { Command } from '../../config/commands.ts';
 import type { Job } from '../../config/model.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
-import type { MigrationDoor } from '../../drivers/hypervisor/types.ts';
+import type { MigrationEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
@@ -66,7 +66,7 @@ export interface PeerMethods {
   'mirror.hash': { params: HashAsk; result: readonly string[] };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
   /** Returns the migration endpoint on the target node. */
-  'migration.door': { params: OfInstance; result: MigrationDoor };
+  'migration.door': { params: OfInstance; result: MigrationEndpoint };
   /** Returns the port on which an interrupted post-copy migration can resume. */
   'migration.listen': { params: OfInstance; result: number };
 

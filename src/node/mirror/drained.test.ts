@@ -1,8 +1,10 @@
 /** What a host says of the disks of a guest that it has sent, by what its hypervisor says of them. */
+
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
+import type { GuestMirroring } from '../../drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../drivers/mirror/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { proveDrained } from './drained.ts';
@@ -19,7 +21,9 @@ function proven(...jobs: MirrorJob[]): Promise<boolean> {
   const state = stateWith(...three_nodes, enable, { ...command, disks });
   const world = { state, env: { after: (_ms: number, fn: () => void) => setImmediate(fn) } };
   return proveDrained(world as unknown as ActionWorld, state.get('instances', 'instance-web1')!, {
-    mirrors: async () => [(jobs.length > 1 ? jobs.shift() : jobs[0])!],
+    mirror: {
+      jobs: async () => [(jobs.length > 1 ? jobs.shift() : jobs[0])!],
+    } as Partial<GuestMirroring> as GuestMirroring,
   });
 }
 

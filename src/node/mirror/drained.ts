@@ -3,7 +3,9 @@
  * That is looked at here, by what the hypervisor says once the guest stands still and all of it is sent; only then may the
  * two copies be taken for the same (docs/mirror.md, "Migration").
  */
+
 import type { Instance } from '../../config/model.ts';
+import { mirrorJobs } from '../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { ActionWorld } from '../actions/types.ts';
 import { mirroredDisks } from './disks.ts';
@@ -34,12 +36,12 @@ export async function checkReplicas(world: ActionWorld, instance: Instance): Pro
 export async function proveDrained(
   world: ActionWorld,
   instance: Instance,
-  driver: Pick<HypervisorDriver, 'mirrors'>,
+  driver: Pick<HypervisorDriver, 'mirror'>,
 ): Promise<boolean> {
   const written = mirroredDisks(world.state, instance).filter(({ disk }) => disk.mode === 'rw');
   if (written.length === 0) return false;
   for (let waited_ms = 0; ; waited_ms += poll_ms) {
-    const jobs = await driver.mirrors(instance.name);
+    const jobs = await mirrorJobs(driver, instance.name);
     const even = jobs.filter(({ state }) => state === 'in-sync').length;
     if (even === written.length) return jobs.some(({ own_failed }) => own_failed === true);
     if (waited_ms >= proof_timeout_ms || jobs.some(({ state }) => state === 'stopped' || state === 'none'))

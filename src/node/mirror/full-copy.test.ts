@@ -38,11 +38,13 @@ function fullSecond() {
   const kvm = {
     name: 'fake',
     list: async () => [{ name: 'web1', uuid: 'instance-web1', epoch: 1, state: 'running' }],
-    mirrors: async () => {
-      const state = gate.mode !== 'relay' ? 'stopped' : world.full ? 'copying' : 'in-sync';
-      return [{ disk, state, left_bytes: 4096, since: 1 }];
+    mirror: {
+      jobs: async () => {
+        const state = gate.mode !== 'relay' ? 'stopped' : world.full ? 'copying' : 'in-sync';
+        return [{ disk, state, left_bytes: 4096, since: 1 }];
+      },
+      resume: async () => undefined,
     },
-    resumeMirror: async () => undefined,
   };
   const loop = createMirrorLoop({
     ...{ env, state, node_uuid: 'node-1', boot: 1, mayStart: () => null },

@@ -80,7 +80,9 @@ test('a disk that the guest is yet to get is let be: whoever plugs it sees to th
           'fake',
           {
             list: async () => [guest],
-            mirrors: async () => has.map((uuid) => ({ disk: uuid, state: 'none', left_bytes: 0, since: 0 })),
+            mirror: {
+              jobs: async () => has.map((uuid) => ({ disk: uuid, state: 'none', left_bytes: 0, since: 0 })),
+            },
           },
         ],
       ]),
@@ -114,7 +116,6 @@ test('a hypervisor that copies nothing says so, since jobs would wait for it', a
   const state = stateWith(...three_nodes, { type: 'cluster-set', time: now, changes }, { ...command, disks });
   const driver = {
     name: 'fake',
-    ignores_disks: true,
     list: async () => [{ uuid: 'instance-web1', epoch: 1 }],
   };
   const loop = createMirrorLoop({

@@ -11,6 +11,7 @@ import { default_ha } from '../../config/defaults.ts';
 import { soundNodeIn } from '../../config/ha/good-replica.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, Instance } from '../../config/model.ts';
+import { featureOf, mirrorJobs } from '../../drivers/hypervisor/features.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { MirrorJob, MirrorPeer, MirrorStatus } from '../../drivers/mirror/types.ts';
 import { copiesNoDisks } from '../../ops/opcodes/disk/secondary-replica.ts';
@@ -194,7 +195,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     turns = whoseTurn(found.flatMap(({ disks }) => behind(disks, statuses)));
     await Promise.all(
       found.map(async ({ driver, disks }) => {
-        if (driver.ignores_disks) {
+        if (driver.mirror === undefined) {
           // Or jobs would wait for it.
           for (const { disk } of disks) memoryOf(disk.uuid).problem = copiesNoDisks(driver.name);
           return;
@@ -250,10 +251,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
 
   /** null: it does not answer. What stops a guest waits for its writes, and all of the hypervisor with it. */
   const jobsOf = (driver: HypervisorDriver, name: string): Promise<readonly MirrorJob[] | null> =>
-    limited(driver.mirrors(name), look_timeout_ms, `asking ${name} for its mirrors`).catch((error: Error) => {
-      if (!stopped) env.log('info', 'mirrored disks', { instance: name, error: error.message });
-      return null;
-    });
+    limited(mirrorJobs(driver, name), look_timeout_ms, `asking ${name} for its mirrors`).catch(
+      (error: Error) => {
+        if (!stopped) env.log('info', 'mirrored disks', { instance: name, error: error.message });
+        return null;
+      },
+    );
 
   function act(
     driver: HypervisorDriver,
@@ -356,7 +359,12 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
       case 'relay':
         return drivers.mirror.relay(uuid, mirror.epoch);
       case 'renew':
-        return driver.renewMirror(instance.name, uuid, mirror.epoch, disk.size * bytes_per_mib);
+        return featureOf(driver, 'mirror').renew(
+          instance.name,
+          uuid,
+          mirror.epoch,
+          disk.size * bytes_per_mib,
+        );
       case 'resume':
         return resume(driver, mirrored, memory);
       case 'alone': {
@@ -405,7 +413,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
 
   async function resume(driver: HypervisorDriver, mirrored: MirroredDisk, memory: Memory): Promise<void> {
     const rate_bytes_s = resyncRate(state, deps.node_uuid);
-    await driver.resumeMirror(mirrored.instance.name, mirrored.disk.uuid, rate_bytes_s);
+    await featureOf(driver, 'mirror').resume(mirrored.instance.name, mirrored.disk.uuid, rate_bytes_s);
     memory.rate_bytes_s = rate_bytes_s;
   }
 

@@ -8,8 +8,8 @@ import { release } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { bootSector } from '../../../src/drivers/hypervisor/kvm/boot-sector.ts';
-import { createKvmDriver } from '../../../src/drivers/hypervisor/kvm/kvm-driver.ts';
-import type { GuestSpec, HypervisorDriver } from '../../../src/drivers/hypervisor/types.ts';
+import { createKvmDriver, type KvmDriver } from '../../../src/drivers/hypervisor/kvm/kvm-driver.ts';
+import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import { createBridgedNetworkDriver } from '../../../src/drivers/network/bridged.ts';
 import { containedArgv } from '../../../src/drivers/process/contained-argv.ts';
 import { runCommand } from '../../../src/drivers/process/run-command.ts';
@@ -23,7 +23,7 @@ import { findWatchdog } from '../../../src/node/keeper/watchdog-device.ts';
 interface Host {
   readonly harness: KeeperHarness;
   readonly client: KeeperClient;
-  readonly driver: HypervisorDriver;
+  readonly driver: KvmDriver;
 }
 
 const [keeper = '', old_keeper] = process.argv.slice(2);

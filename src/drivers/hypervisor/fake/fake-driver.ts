@@ -2,9 +2,12 @@
  * A hypervisor without guests: each is a file that says it runs. For tests and for trying out a cluster where there is
  * no QEMU. Its guests survive the agent as real ones do, and, when told the host's boot id, end with the host's boot.
  */
+
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
+import { notRunning, otherGuestRunning, stillRunning, stoppedMeanwhile } from '../errors.ts';
+import { linuxResources } from '../linux-resources.ts';
 import type { GuestInfo, GuestSpec, HypervisorDriver } from '../types.ts';
 
 export interface FakeDriverOptions {
@@ -60,10 +63,14 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     await rename(`${path}.new`, path);
   }
 
-  async function change(name: string, update: (record: FakeRecord) => FakeRecord): Promise<void> {
+  async function need(name: string): Promise<FakeRecord> {
     const record = await read(name);
-    if (record === null) throw new DriverError('not-found', `instance ${name} does not run on this host`);
-    await write(update(record));
+    if (record === null) throw notRunning(name);
+    return record;
+  }
+
+  async function change(name: string, update: (record: FakeRecord) => FakeRecord): Promise<void> {
+    await write(update(await need(name)));
   }
 
   function validate(hvparams: GuestSpec['hvparams']): void {
@@ -81,22 +88,16 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
   async function start(guest: GuestSpec, paused: boolean, here = false): Promise<void> {
     validate(guest.hvparams);
     const running = await read(guest.name);
-    if (running === null && here) throw new DriverError('not-found', `${guest.name} ended meanwhile`);
+    if (running === null && here) throw stoppedMeanwhile(guest.name);
     if (running === null)
       return await write({ boot_id, state: paused ? 'paused' : 'running', resets: 0, guest });
     const { uuid, epoch } = running.guest;
-    if (uuid !== guest.uuid || epoch !== guest.epoch) {
-      throw new DriverError(
-        'exists',
-        `${guest.name} runs already as ${uuid} in epoch ${epoch}, not as ${guest.uuid} in epoch ${guest.epoch}`,
-        'stop that one first',
-      );
-    }
+    if (uuid !== guest.uuid || epoch !== guest.epoch) throw otherGuestRunning(guest, running.guest);
   }
 
   return {
     name: 'fake',
-    ignores_disks: true,
+    resources: linuxResources,
     capabilities: () => Promise.resolve({ available: true, reason: '', details: { dir } }),
     validate,
     start: (guest, { paused, here }) => start(guest, paused, here),
@@ -108,37 +109,23 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
       change(name, (record) =>
         record.reset_key === key ? record : { ...record, resets: record.resets + 1, reset_key: key },
       ),
-    async describe(name) {
-      const record = await read(name);
-      if (record === null) throw new DriverError('not-found', `instance ${name} does not run on this host`);
-      return record.guest;
-    },
-    async receive(guest) {
-      await start(guest, true);
-      return null;
-    },
-    // There is no state to be sent, so nobody listens.
-    door: () => Promise.resolve({ host: '', port: 0, disks_port: null, key: '' }),
-    async send(name) {
-      await change(name, (record) => ({ ...record, state: 'sent' }));
-      return { total_ms: 0, stood_ms: 0, sent_bytes: 0 };
-    },
-    // There is nothing to follow.
-    sendRest: async () => undefined,
-    listenAgain: () => Promise.resolve(0),
-    isWhole: () => Promise.resolve(true),
-    async stay(name) {
-      const record = await read(name);
-      if (record === null) throw new DriverError('not-found', `instance ${name} does not run on this host`);
-      return record.state === 'running' ? 'runs' : 'stands';
-    },
-    async arrive(name) {
-      if ((await read(name)) === null)
-        throw new DriverError('not-found', `instance ${name} does not run on this host`);
+    describe: async (name) => (await need(name)).guest,
+    migration: {
+      async receive(guest) {
+        await start(guest, true);
+        return null;
+      },
+      // There is no state to send, so nothing listens.
+      endpoint: () => Promise.resolve({ host: '', port: 0, disks_port: null, key: '' }),
+      async send(name) {
+        await change(name, (record) => ({ ...record, state: 'sent' }));
+        return { total_ms: 0, stood_ms: 0, sent_bytes: 0 };
+      },
+      abort: async (name) => ((await need(name)).state === 'running' ? 'running' : 'paused'),
+      arrive: async (name) => void (await need(name)),
     },
     pause: (name) => change(name, (record) => ({ ...record, state: 'paused' })).then(() => true),
     resume: (name) => change(name, (record) => ({ ...record, state: 'running' })),
-    tryAgain: () => Promise.resolve(),
     async list() {
       const files = await readdir(dir).catch((error: NodeJS.ErrnoException) => {
         if (error.code === 'ENOENT') return [];
@@ -159,45 +146,40 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
       path: '',
       message: `instance ${name} is a fake one: it has no console`,
     }),
-    plugProblem: () => Promise.resolve(null),
-    async plug(name, { disks, nics }) {
-      const record = await read(name);
-      if (record === null) return;
-      const { guest } = record;
-      const lacks =
-        (had: readonly { readonly uuid: string }[]) =>
-        ({ uuid }: { readonly uuid: string }): boolean =>
-          had.every((device) => device.uuid !== uuid);
-      const more = {
-        disks: [...guest.disks, ...disks.filter(lacks(guest.disks))],
-        nics: [...guest.nics, ...nics.filter(lacks(guest.nics))],
-      };
-      await write({ ...record, guest: { ...guest, ...more } });
+    hotplug: {
+      problem: () => Promise.resolve(null),
+      async plug(name, { disks, nics }) {
+        const record = await read(name);
+        if (record === null) return;
+        const { guest } = record;
+        const lacks =
+          (had: readonly { readonly uuid: string }[]) =>
+          ({ uuid }: { readonly uuid: string }): boolean =>
+            had.every((device) => device.uuid !== uuid);
+        const more = {
+          disks: [...guest.disks, ...disks.filter(lacks(guest.disks))],
+          nics: [...guest.nics, ...nics.filter(lacks(guest.nics))],
+        };
+        await write({ ...record, guest: { ...guest, ...more } });
+      },
+      async unplug(name, uuids) {
+        const record = await read(name);
+        if (record === null) return;
+        const { guest } = record;
+        const stays = ({ uuid }: { readonly uuid: string }): boolean => !uuids.includes(uuid);
+        const left = { disks: guest.disks.filter(stays), nics: guest.nics.filter(stays) };
+        await write({ ...record, guest: { ...guest, ...left } });
+      },
+      disconnect: async () => undefined,
     },
-    async unplug(name, uuids) {
-      const record = await read(name);
-      if (record === null) return;
-      const { guest } = record;
-      const stays = ({ uuid }: { readonly uuid: string }): boolean => !uuids.includes(uuid);
-      const left = { disks: guest.disks.filter(stays), nics: guest.nics.filter(stays) };
-      await write({ ...record, guest: { ...guest, ...left } });
-    },
-    disconnect: async () => undefined,
-    async balloon(name, memory_mib) {
-      await change(name, (record) => ({ ...record, guest: { ...record.guest, memory_mib } }));
-      return memory_mib;
-    },
-    growDisk: async () => undefined,
-    mirrors: async () => [],
-    renewMirror: async (name) => {
-      throw new DriverError('unsupported', `${name} is a fake guest: it has no mirrored disks`);
-    },
-    resumeMirror: async (name) => {
-      throw new DriverError('unsupported', `${name} is a fake guest: it has no mirrored disks`);
+    balloon: {
+      async resize(name, memory_mib) {
+        await change(name, (record) => ({ ...record, guest: { ...record.guest, memory_mib } }));
+        return memory_mib;
+      },
     },
     async cleanup(name) {
-      if ((await read(name)) !== null)
-        throw new DriverError('exists', `instance ${name} still runs: nothing was removed`, 'stop it first');
+      if ((await read(name)) !== null) throw stillRunning(name);
       await rm(pathOf(name), { force: true });
     },
   };

@@ -1,12 +1,12 @@
 /** Memory that a guest gives back, or gets again, while it runs. QEMU remembers what was asked for, and sends that along. */
+
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
-import { pause } from './guest-monitor.ts';
-import type { Talk } from './migration.ts';
+import type { Talk } from './guest-monitor.ts';
+import { command_timeout_ms, pause } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';
 
 const bytes_per_mib = 1024 * 1024;
-const command_timeout_ms = 5_000;
 const follow_timeout_ms = 5_000;
 const poll_ms = 100;
 
@@ -18,7 +18,7 @@ export async function memoryOf(client: QmpClient, guest: GuestSpec, timeout_ms: 
   return actual > 0 ? Math.min(guest.memory_mib, Math.ceil(actual / bytes_per_mib)) : guest.memory_mib;
 }
 
-/** As {@link import('../types.ts').HypervisorDriver.balloon}. */
+/** As {@link import('../types.ts').Balloon.resize}. */
 export async function balloon(talk: Talk, guest: GuestSpec, memory_mib: number): Promise<number> {
   const { name, memory_mib: most_mib } = guest;
   const anew = `start it anew: skein instance reboot --type full ${name}`;

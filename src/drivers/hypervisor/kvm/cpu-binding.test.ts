@@ -10,8 +10,8 @@ import { findProgram } from '../../process/program-path.ts';
 import { createLocalProcessKeeper } from '../../process/testing/local-process-keeper.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { GuestSpec, HypervisorDriver } from '../types.ts';
-import { createKvmDriver } from './kvm-driver.ts';
+import type { GuestSpec } from '../types.ts';
+import { createKvmDriver, type KvmDriver } from './kvm-driver.ts';
 
 const { cores } = readCpuTopology();
 const skip =
@@ -22,10 +22,10 @@ const cpus = cores.flatMap((core) => core.cpus).sort((a, b) => a - b);
 const all = showCpuList(cpus);
 
 interface Rig {
-  readonly driver: HypervisorDriver;
+  readonly driver: KvmDriver;
   readonly warnings: string[];
   /** The agent dies; the guests do not. */
-  restart(): HypervisorDriver;
+  restart(): KvmDriver;
 }
 
 async function setUp(t: TestContext): Promise<Rig> {
@@ -52,7 +52,7 @@ const guest = (name: string, given: Partial<GuestSpec> = {}): GuestSpec =>
   });
 
 /** Where the threads of a guest may run: each answer once, those of its virtual CPUs by their names. */
-async function bound(driver: HypervisorDriver, name: string): Promise<Record<string, string>> {
+async function bound(driver: KvmDriver, name: string): Promise<Record<string, string>> {
   const pid = (await driver.list()).find((one) => one.name === name)?.pid;
   const found: Record<string, string> = {};
   for (const thread of await readdir(`/proc/${pid}/task`)) {

@@ -3,11 +3,13 @@
  * guest may be running on this host under another cluster manager, so this QEMU gets empty disks, no tap and no screen,
  * and nothing from `kvm_extra` that could open the guest's files, sockets or devices.
  */
+
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ExtraOption, extraOptions, property, wordsOf } from '../../../config/hypervisors/kvm-extra.ts';
 import { usbDevices } from '../../../config/hypervisors/kvm-values.ts';
+import { shellWord } from '../../../text/escape.ts';
 import { outputTail, runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
@@ -65,8 +67,6 @@ function harmless(option: ExtraOption, image: string): readonly ExtraOption[] | 
   }
 }
 
-const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
-
 /**
  * Resolves with what could not be checked, as sentences.
  * @throws DriverError with QEMU's own message if it refuses
@@ -87,7 +87,7 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
     const extra = blocker ? [] : stand_ins.flatMap((each) => each ?? []);
     const hvparams = {
       ...given.hvparams,
-      kvm_extra: extra.flatMap(wordsOf).map(quoted).join(' '),
+      kvm_extra: extra.flatMap(wordsOf).map(shellWord).join(' '),
       mem_path: '',
       usb_devices: (str(given.hvparams, 'usb_devices').match(/[^ ,]+/g) ?? [])
         .filter((item) => !usbDevices(item)[0]?.startsWith('usb-host'))

@@ -2,11 +2,11 @@
  * Guests whose disks are full. QEMU answers a guest with no error then: it has it stand still, keeps the write, and carries it
  * out when it is told to go on. Other errors of a disk are the guest's to deal with.
  */
+
 import type { GuestSpec } from '../types.ts';
 import { deviceId, diskNames } from './guest-devices.ts';
+import { command_timeout_ms } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';
-
-const command_timeout_ms = 5_000;
 
 /** QEMU's run state of a guest that stands still because of its disks. */
 export const io_error = 'io-error';

@@ -1,10 +1,10 @@
 /** A guest's disk gets larger while it runs. QEMU would make one smaller as readily: that is never asked. */
+
 import { DriverError } from '../../types.ts';
 import type { GuestDisk } from '../types.ts';
 import { diskName } from './guest-devices.ts';
+import { command_timeout_ms } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';
-
-const command_timeout_ms = 5_000;
 
 interface BlockNode {
   readonly 'node-name': string;

@@ -146,3 +146,11 @@ export async function boundConsoleLog(files: GuestFiles): Promise<void> {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
   }
 }
+
+/** @throws DriverError `not-found` */
+export async function needGuestRecord(files: GuestFiles): Promise<GuestRecord> {
+  const record = await readGuestRecord(files);
+  if (record === null)
+    throw new DriverError('not-found', `the guest's runtime record is missing from ${files.directory}`);
+  return record;
+}

@@ -91,3 +91,8 @@ export async function firstContact(
 export async function announce(client: QmpClient, timeout_ms: number): Promise<void> {
   await client.execute('announce-self', { initial: 50, max: 550, rounds: 5, step: 100 }, timeout_ms);
 }
+
+export const command_timeout_ms = 5_000;
+
+/** Uses a guest's monitor once, in its turn. Each use is short, so that a pause never waits for a migration. */
+export type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;

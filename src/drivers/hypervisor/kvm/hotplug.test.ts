@@ -11,11 +11,10 @@ import { createLocalProcessKeeper } from '../../process/testing/local-process-ke
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
 import type { DriverError } from '../../types.ts';
-import type { HypervisorDriver } from '../types.ts';
 import { bootSector } from './boot-sector.ts';
 import { guestFiles, readGuestRecord, writeGuestRecord } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
-import { createKvmDriver } from './kvm-driver.ts';
+import { createKvmDriver, type KvmDriver } from './kvm-driver.ts';
 
 const skip =
   (await findProgram('qemu-system-x86_64')) === null
@@ -38,7 +37,7 @@ async function setUp(t: TestContext) {
   const side = (run_dir: string) => {
     const keeper = createLocalProcessKeeper();
     t.after(() => keeper.close());
-    const make = (): HypervisorDriver =>
+    const make = (): KvmDriver =>
       createKvmDriver({
         ...{ run_dir, keeper, network: new Map([['user', user]]), accel: 'tcg' },
         ...{ unplug_timeout_ms: 300, live_emulated: true },
@@ -74,11 +73,11 @@ test('what comes is there for good: for the next agent, and for a copy on anothe
   await waitFor('boot', 20_000, booted);
   const disks = [...guest.disks, await image(1)];
   const nics = [...guest.nics, nicSpec({ index: 1, uuid: 'nic-1', mac: 'aa:00:00:12:34:57' })];
-  assert.equal(await driver.plugProblem(name, { disks: true, nics: true, more: 2 }), null);
-  await driver.plug(name, { disks, nics });
+  assert.equal(await driver.hotplug.problem(name, { disks: true, nics: true, more: 2 }), null);
+  await driver.hotplug.plug(name, { disks, nics });
   const all = ['dev-disk12', 'dev-disk13', 'dev-net30', 'dev-net31'];
   assert.deepEqual(await devices(), all);
-  await make().plug(name, { disks, nics }); // Twice is once.
+  await make().hotplug.plug(name, { disks, nics }); // Twice is once.
   assert.deepEqual(await devices(), all);
   assert.deepEqual([...up].sort(), [guest.nics[0]!.uuid, 'nic-1']);
 
@@ -89,19 +88,19 @@ test('what comes is there for good: for the next agent, and for a copy on anothe
     ...record,
     guest: { ...record.guest, disks: [...record.guest.disks, third] },
   });
-  await make().plug(name, { disks: [...disks, third], nics });
+  await make().hotplug.plug(name, { disks: [...disks, third], nics });
   assert.deepEqual(await devices(), ['dev-disk12', 'dev-disk13', 'dev-disk14', 'dev-net30', 'dev-net31']);
 
   const missing = { path: '/nowhere/d.img', mode: 'rw', uuid: 'no' } as const;
-  await assert.rejects(driver.plug(name, { disks: [missing], nics: [] }), /No such file/);
+  await assert.rejects(driver.hotplug.plug(name, { disks: [missing], nics: [] }), /No such file/);
   const copy = { ...(await driver.describe(name)), epoch: 2 };
   assert.equal(copy.disks.length, 3, 'what could not come is not among them');
 
   const target = there.make();
-  await target.receive(copy, false, '127.0.0.1', 0);
+  await target.migration.receive(copy, false, '127.0.0.1', 0);
   const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: true, capabilities: [] };
-  await driver.send(name, await target.door(name), limits, () => undefined, never);
-  await target.arrive(name, 10_000, new Map());
+  await driver.migration.send(name, await target.migration.endpoint(name), limits, () => undefined, never);
+  await target.migration.arrive(name, 10_000, new Map());
   await target.resume(name);
   assert.deepEqual(await devices(there.files(name)), await devices());
   const log = there.files(name).console_log;
@@ -119,8 +118,8 @@ test('a guest that does not let go has everything, also after it did so in its n
   const disk = await image(1);
   await driver.start({ ...guest, disks: [...guest.disks, disk] }, { paused: false });
   await assert.rejects(
-    driver.unplug(name, [disk.uuid, guest.nics[0]!.uuid], never),
-    (error: DriverError) => error.code === 'timeout' && /did not let go/.test(error.message),
+    driver.hotplug.unplug(name, [disk.uuid, guest.nics[0]!.uuid], never),
+    (error: DriverError) => error.code === 'timeout' && /did not release/.test(error.message),
   );
   assert.equal((await driver.describe(name)).disks.length, 2);
   await driver.reset(name, 'first');
@@ -140,5 +139,5 @@ test('a guest that does not let go has everything, also after it did so in its n
   });
   // Of one that does not run nothing has to be taken.
   await driver.stop(name, 0);
-  await driver.unplug(name, [disk.uuid], never);
+  await driver.hotplug.unplug(name, [disk.uuid], never);
 });

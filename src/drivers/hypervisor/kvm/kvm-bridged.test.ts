@@ -51,14 +51,14 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'busybox', 'cpio', 'p
     await waitFor('it to count', 40_000, async () => /COUNT/.test(await readFile(console_log, 'latin1')));
 
     for (const memory_mib of [120, 128]) {
-      await driver.balloon('web1', memory_mib);
+      await driver.balloon.resize('web1', memory_mib);
       await waitFor(
         `${memory_mib} MiB`,
         20_000,
         async () => (await driver.list())[0]?.memory_mib === memory_mib,
       );
     }
-    await assert.rejects(driver.balloon('web1', 129), /at most the 128/);
+    await assert.rejects(driver.balloon.resize('web1', 129), /at most the 128/);
 
     // A crash: the process is gone without our doing, the tap is still there, and cleanup finds it by the record.
     process.kill((await keeper.list())[0]?.pid as number, 'SIGKILL');

@@ -15,11 +15,11 @@ import {
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
 import type { DriverError } from '../../types.ts';
-import type { GuestSpec, HypervisorDriver } from '../types.ts';
+import type { GuestSpec } from '../types.ts';
 import { bootSector } from './boot-sector.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
-import { createKvmDriver } from './kvm-driver.ts';
+import { createKvmDriver, type KvmDriver } from './kvm-driver.ts';
 import { connectQmp } from './qmp.ts';
 
 const skip =
@@ -31,7 +31,7 @@ const name = 'web1.example.org';
 interface Rig {
   readonly dir: string;
   readonly keeper: LocalProcessKeeper;
-  readonly driver: HypervisorDriver;
+  readonly driver: KvmDriver;
   readonly guest: GuestSpec;
   readonly nic_log: string[];
 }
@@ -337,7 +337,7 @@ test('a helper and the guest itself are never taken for each other', {
   const helper = { id: 'h', image: guest.disks[0]!.path };
   await driver.start({ ...guest, disks: [], helper }, { paused: true });
   await assert.rejects(driver.start(guest, { paused: true }), /from another image/);
-  await assert.rejects(driver.describe(guest.name), /not migrated/);
+  await assert.rejects(driver.describe(guest.name), /cannot be migrated/);
   await driver.endHelper?.(guest.name, 'h', 0);
   await driver.start(guest, { paused: true });
   await driver.endHelper?.(guest.name, 'h', 0);

@@ -6,18 +6,16 @@
  * that does not answer holds up neither the guest's writes (they do not wait for the mirror) nor, for long, QEMU: its
  * connection is cut (`yank`) before anything that would wait for it.
  */
+
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
-import type { MigrationDoor, MigrationLimits } from '../types.ts';
+import type { MigrationEndpoint, MigrationLimits } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
-import { pause } from './guest-monitor.ts';
+import { command_timeout_ms, pause, type Talk } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';
 
-type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
-
-const command_timeout_ms = 5_000;
 const connect_timeout_ms = 5_000;
 /** Ganeti's hypervisors take one port; several guests may be on their way to one host. */
 export const ports_tried = 64;
@@ -132,12 +130,12 @@ function reachable(host: string, port: number): Promise<void> {
 export async function beginMirrors(
   talk: Talk,
   disks: readonly string[],
-  door: MigrationDoor,
+  endpoint: MigrationEndpoint,
   limits: MigrationLimits,
   credentials: string,
 ): Promise<void> {
-  if (door.disks_port === null) return;
-  const { host, disks_port: port } = door;
+  if (endpoint.disks_port === null) return;
+  const { host, disks_port: port } = endpoint;
   await reachable(host, port);
   await talk(async (client) => {
     const begun = new Set((await jobsOf(client)).map(({ id }) => id));
@@ -158,7 +156,7 @@ export async function beginMirrors(
 }
 
 /** How far they are, and whether nothing is left but what the guest writes. @throws DriverError when one has ended */
-export async function lookAtMirrors(client: QmpClient, disks: number): Promise<Copied & { ready: boolean }> {
+export async function pollMirrors(client: QmpClient, disks: number): Promise<Copied & { ready: boolean }> {
   const jobs = await jobsOf(client);
   const ended = jobs.find(({ status }) => status === 'concluded' || status === 'aborting');
   if (ended !== undefined || jobs.length < disks)

@@ -1,8 +1,11 @@
 /** What QEMU says of a migration, on either side of it, and where the guest is sent to. */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
+import type { MigrationProgress } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
+import { command_timeout_ms } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';
 
 export interface MigrationInfo {
@@ -20,8 +23,6 @@ export interface MigrationInfo {
     readonly 'postcopy-bytes'?: number;
   };
 }
-
-export const command_timeout_ms = 5_000;
 
 export const query = async (client: QmpClient): Promise<MigrationInfo> =>
   ((await client.execute('query-migrate', undefined, command_timeout_ms)) ?? {}) as MigrationInfo;
@@ -71,3 +72,53 @@ export const sentToFile = (files: GuestFiles): string => join(files.migration_ke
 /** Rejects with ENOENT where nothing is sent. */
 export const readSentTo = async (files: GuestFiles): Promise<SentTo> =>
   JSON.parse(await readFile(sentToFile(files), 'utf8')) as SentTo;
+
+export const isTimeout = (error: unknown): boolean =>
+  error instanceof DriverError && error.code === 'timeout';
+
+/** The error for a migration that has ended without success. */
+export const migrationFailure = (what: string, info: MigrationInfo): DriverError =>
+  new DriverError(
+    'failed',
+    `${what} ${info.status ?? 'did not start'}: ${info['error-desc'] ?? 'QEMU gives no reason'}`,
+  );
+
+/** The migration capabilities that this QEMU has, and whether each is enabled. */
+export async function capabilitiesOf(client: QmpClient): Promise<ReadonlyMap<string, boolean>> {
+  const all = await client.execute('query-migrate-capabilities', undefined, command_timeout_ms);
+  return new Map(
+    (all as { capability: string; state: boolean }[]).map(({ capability, state }) => [capability, state]),
+  );
+}
+
+export async function setCapabilities(
+  client: QmpClient,
+  wanted: Readonly<Record<string, boolean>>,
+): Promise<void> {
+  const capabilities = Object.entries(wanted).map(([capability, state]) => ({ capability, state }));
+  await client.execute('migrate-set-capabilities', { capabilities }, command_timeout_ms);
+}
+
+/** Passes on changes in the number of bytes sent, and tells for how long there has been none. */
+export class ProgressWatch {
+  readonly #what: MigrationProgress['what'];
+  readonly #onProgress: (progress: MigrationProgress) => void;
+  #sent_bytes = -1;
+  #changed_at_ms = Date.now();
+
+  constructor(what: MigrationProgress['what'], onProgress: (progress: MigrationProgress) => void) {
+    this.#what = what;
+    this.#onProgress = onProgress;
+  }
+
+  update(sent_bytes: number, left_bytes: number): void {
+    if (sent_bytes === this.#sent_bytes) return;
+    this.#sent_bytes = sent_bytes;
+    this.#changed_at_ms = Date.now();
+    this.#onProgress({ what: this.#what, sent_bytes, left_bytes });
+  }
+
+  get stalled_ms(): number {
+    return Date.now() - this.#changed_at_ms;
+  }
+}

@@ -26,18 +26,18 @@ const loopback = '127.0.0.1';
 test('a guest goes on elsewhere where it stood still here', { skip }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
   assert.match(String(copy.hvparams['machine_version']), /^pc-i440fx-\d/);
-  await target.driver.receive(copy, false, loopback, 0);
-  await target.driver.receive(copy, false, loopback, 0); // Twice is once.
-  const door = await target.driver.door(guest.name);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  await target.driver.migration.receive(copy, false, loopback, 0); // Twice is once.
+  const door = await target.driver.migration.endpoint(guest.name);
   assert.equal(await stateOn(target), 'paused');
 
-  await assert.rejects(target.driver.start(copy, { paused: false }), /is here to be sent its state/);
-  const sent = await source.driver.send(guest.name, door, limits, nothing, never);
+  await assert.rejects(target.driver.start(copy, { paused: false }), /is waiting for an incoming migration/);
+  const sent = await source.driver.migration.send(guest.name, door, limits, nothing, never);
   assert.ok(sent.sent_bytes > 0);
   assert.equal(await stateOn(source), 'paused');
   // An agent that died in this moment asks again.
-  await source.driver.send(guest.name, door, limits, nothing, never);
-  await target.driver.arrive(guest.name, 10_000, new Map());
+  await source.driver.migration.send(guest.name, door, limits, nothing, never);
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
   assert.equal(await stateOn(target), 'paused', 'nothing runs before somebody says so');
 
   await target.driver.resume(guest.name);
@@ -53,43 +53,58 @@ test('a guest goes on elsewhere where it stood still here', { skip }, async (t) 
 
 test('a guest that was sent and stays after all goes on here', { skip }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
-  await target.driver.receive(copy, false, loopback, 0);
-  await source.driver.send(guest.name, await target.driver.door(guest.name), limits, nothing, never);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  await source.driver.migration.send(
+    guest.name,
+    await target.driver.migration.endpoint(guest.name),
+    limits,
+    nothing,
+    never,
+  );
   await target.driver.stop(guest.name, 0);
-  assert.equal(await source.driver.stay(guest.name), 'stands');
+  assert.equal(await source.driver.migration.abort(guest.name), 'paused');
   await source.driver.resume(guest.name);
   await ticks(source, guest);
 
   // Once more, and the first attempt's "completed" is not taken for this one's.
   await target.driver.cleanup(guest.name);
-  await target.driver.receive({ ...copy, epoch: 3 }, false, loopback, 0);
-  await source.driver.send(guest.name, await target.driver.door(guest.name), limits, nothing, never);
+  await target.driver.migration.receive({ ...copy, epoch: 3 }, false, loopback, 0);
+  await source.driver.migration.send(
+    guest.name,
+    await target.driver.migration.endpoint(guest.name),
+    limits,
+    nothing,
+    never,
+  );
   assert.equal(await stateOn(source), 'paused');
-  await target.driver.arrive(guest.name, 10_000, new Map());
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
   await ticks(target, guest);
 });
 
 test('nobody is let in without the key, and the guest runs on', { skip }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
-  await target.driver.receive(copy, false, loopback, 0);
-  const door = await target.driver.door(guest.name);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
   const wrong = { ...door, key: 'ab'.repeat(32) };
-  await assert.rejects(source.driver.send(guest.name, wrong, limits, nothing, never), /migration failed/);
-  assert.equal(await source.driver.stay(guest.name), 'runs');
+  await assert.rejects(
+    source.driver.migration.send(guest.name, wrong, limits, nothing, never),
+    /migration failed/,
+  );
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
   await ticks(source, guest);
 });
 
 test('what is told to end ends, and the guest runs on', { skip }, async (t) => {
   const { source, target, guest, copy } = await setUp(t);
-  await target.driver.receive(copy, false, loopback, 0);
-  const door = await target.driver.door(guest.name);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
   const end = new AbortController();
   // So slow that it does not come to its end by itself.
   const slow = { ...limits, bandwidth_mib_s: 1, downtime_ms: 1 };
-  const sending = source.driver.send(guest.name, door, slow, () => end.abort(), end.signal);
+  const sending = source.driver.migration.send(guest.name, door, slow, () => end.abort(), end.signal);
   await assert.rejects(sending, /migration ended/);
-  assert.equal(await source.driver.stay(guest.name), 'runs');
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
   await ticks(source, guest);
 });
 
@@ -103,16 +118,16 @@ test('a host that falls silent in the handshake holds up the guest for seconds, 
   const { port } = silent.address() as AddressInfo;
   const door = { host: loopback, port, disks_port: null, key: 'ab'.repeat(32) };
   await assert.rejects(
-    source.driver.send(guest.name, door, limits, nothing, never),
+    source.driver.migration.send(guest.name, door, limits, nothing, never),
     (error: DriverError) => error.code === 'timeout',
   );
   await ticks(source, guest);
-  assert.equal(await source.driver.stay(guest.name), 'runs');
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
 });
 
 test('nothing to be sent where nobody waits', { skip }, async (t) => {
   const { source, guest } = await setUp(t);
-  await assert.rejects(source.driver.door(guest.name), /waits for no state/);
+  await assert.rejects(source.driver.migration.endpoint(guest.name), /waits for no state/);
 });
 
 const disk_bytes = 24 << 20;
@@ -155,17 +170,17 @@ async function setUpLocal(t: TestContext): Promise<Rig & { paths: readonly (read
 
 test('what is on the disks of its host goes along', { skip }, async (t) => {
   const { source, target, guest, copy, paths } = await setUpLocal(t);
-  await target.driver.receive(copy, true, loopback, 0);
-  await target.driver.receive(copy, true, loopback, 0); // Twice is once.
+  await target.driver.migration.receive(copy, true, loopback, 0);
+  await target.driver.migration.receive(copy, true, loopback, 0); // Twice is once.
   const seen = new Set<string>();
   const note = ({ what }: { readonly what: string }) => void seen.add(what);
-  const door = await target.driver.door(guest.name);
+  const door = await target.driver.migration.endpoint(guest.name);
   assert.ok(Number(door.disks_port) > 0);
-  await source.driver.send(guest.name, door, { ...limits, bandwidth_mib_s: 64 }, note, never);
-  await source.driver.send(guest.name, door, limits, note, never);
+  await source.driver.migration.send(guest.name, door, { ...limits, bandwidth_mib_s: 64 }, note, never);
+  await source.driver.migration.send(guest.name, door, limits, note, never);
   assert.deepEqual([...seen], ['disks', 'memory']);
   assert.equal(await stateOn(source), 'paused');
-  await target.driver.arrive(guest.name, 10_000, new Map());
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
   await ticks(target, guest);
   await source.driver.stop(guest.name, 0);
@@ -177,28 +192,31 @@ test('when the other host goes away while disks are sent, the guest runs on and 
   skip,
 }, async (t) => {
   const { source, target, guest, copy, paths } = await setUpLocal(t);
-  await target.driver.receive(copy, true, loopback, 0);
-  const door = await target.driver.door(guest.name);
+  await target.driver.migration.receive(copy, true, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
   const slow = { ...limits, bandwidth_mib_s: 1 };
   const gone = () => void target.driver.stop(guest.name, 0);
-  await assert.rejects(source.driver.send(guest.name, door, slow, gone, never), /disk could not be sent/);
-  assert.equal(await source.driver.stay(guest.name), 'runs');
+  await assert.rejects(
+    source.driver.migration.send(guest.name, door, slow, gone, never),
+    /disk could not be sent/,
+  );
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
   await ticks(source, guest);
 
   const end = new AbortController();
-  await target.driver.receive({ ...copy, epoch: 5 }, true, loopback, 0);
-  const again = await target.driver.door(guest.name);
-  const ending = source.driver.send(guest.name, again, slow, () => end.abort(), end.signal);
+  await target.driver.migration.receive({ ...copy, epoch: 5 }, true, loopback, 0);
+  const again = await target.driver.migration.endpoint(guest.name);
+  const ending = source.driver.migration.send(guest.name, again, slow, () => end.abort(), end.signal);
   await assert.rejects(ending, /migration ended/);
   await ticks(source, guest);
   await target.driver.stop(guest.name, 0);
 
-  await target.driver.receive({ ...copy, epoch: 6 }, true, loopback, 0);
-  const third = await target.driver.door(guest.name);
-  await source.driver.send(guest.name, third, limits, nothing, never);
+  await target.driver.migration.receive({ ...copy, epoch: 6 }, true, loopback, 0);
+  const third = await target.driver.migration.endpoint(guest.name);
+  await source.driver.migration.send(guest.name, third, limits, nothing, never);
   // Sent, and stays after all: its own disks are what counts.
   await target.driver.stop(guest.name, 0);
-  assert.equal(await source.driver.stay(guest.name), 'stands');
+  assert.equal(await source.driver.migration.abort(guest.name), 'paused');
   await source.driver.resume(guest.name);
   await ticks(source, guest);
   assert.equal((await readFile(paths[0]![0])).length, disk_bytes);
@@ -211,8 +229,8 @@ test('an emulated guest stands still from the beginning, and runs on when it is 
   const { dir: run_dir, keeper } = source;
   const network = new Map([['user', createUserNetworkDriver()]]);
   const careful = createKvmDriver({ run_dir, keeper, network, accel: 'tcg' });
-  await target.driver.receive(copy, false, loopback, 0);
-  const door = await target.driver.door(guest.name);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
   const end = new AbortController();
   const slow = { ...limits, bandwidth_mib_s: 1 };
   // Once: a second look would overtake the first, with what was known before.
@@ -220,9 +238,9 @@ test('an emulated guest stands still from the beginning, and runs on when it is 
   const look = () => {
     state ??= stateOn(source).finally(() => end.abort());
   };
-  await assert.rejects(careful.send(guest.name, door, slow, look, end.signal), /migration ended/);
+  await assert.rejects(careful.migration.send(guest.name, door, slow, look, end.signal), /migration ended/);
   assert.equal(await state, 'paused');
-  assert.equal(await careful.stay(guest.name), 'stands');
+  assert.equal(await careful.migration.abort(guest.name), 'paused');
   await careful.resume(guest.name);
   await ticks(source, guest);
 });

@@ -15,44 +15,45 @@ import { send_capabilities } from '../../../config/hypervisors/kvm-values.ts';
 import { requireProgram } from '../../process/program-path.ts';
 import { runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
-import type { MigrationDoor, MigrationLimits, Sent, SentSoFar } from '../types.ts';
+import type { MigrationEndpoint, MigrationLimits, MigrationProgress, MigrationResult } from '../types.ts';
 import { handIn, takeBack } from './confinement.ts';
 import { dh_params } from './dh-params.ts';
 import type { GuestFiles } from './guest-directory.ts';
-import { pause, queryStatus } from './guest-monitor.ts';
+import { command_timeout_ms, pause, queryStatus, type Talk } from './guest-monitor.ts';
 import {
   beginMirrors,
   disksPort,
   dropMirrors,
   finishMirrors,
-  lookAtMirrors,
+  pollMirrors,
   ports_tried,
   takeDisksIn,
 } from './migration-disks.ts';
 import {
-  command_timeout_ms,
+  capabilitiesOf,
   hasEnded,
   isKnown,
+  isTimeout,
   type MigrationInfo,
+  migrationFailure,
+  ProgressWatch,
   query,
   readSentTo,
   reported,
   sentToFile,
+  setCapabilities,
   unknownStatus,
   uriHost,
 } from './migration-info.ts';
 import { isHandedOver, isPostcopy, isTimeForPostcopy, postcopyRefusal, preparePostcopy } from './postcopy.ts';
 import type { QmpClient } from './qmp.ts';
 
-/** Talks to the guest's monitor once, in turn; each talk is short, so that a pause never waits for a migration. */
-export type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
-
 const credentials = 'migration-tls';
 const user = 'skein';
 const key_pattern = /^[0-9a-f]{64}$/;
-/** Between two looks at a migration; shorter near its end, where the guest stands still. */
-const most_look_ms = 250;
-const least_look_ms = 5;
+/** Between two polls of a migration; shorter near its end, where the guest is paused. */
+const most_poll_ms = 250;
+const least_poll_ms = 5;
 /** Without a byte of memory sent for so long it is given up: the other host is gone. The guest may stand still for it. */
 const stalled_ms = 10_000;
 /** The same for disks, of which QEMU sends up to 16 MiB at a time. The guest runs meanwhile. */
@@ -90,8 +91,6 @@ async function cutConnections(files: GuestFiles): Promise<void> {
     await runCommand([ss, '--tcp', '--numeric', '--kill', ...filter], { timeout_ms: command_timeout_ms });
   }
 }
-
-const isTimeout = (error: unknown): boolean => error instanceof DriverError && error.code === 'timeout';
 
 async function readKey(files: GuestFiles): Promise<string | null> {
   const text = await readFile(keyFile(files), 'utf8').catch((error: NodeJS.ErrnoException) => {
@@ -139,25 +138,12 @@ async function useKey(
   await client.execute('migrate-set-parameters', { 'tls-creds': credentials }, command_timeout_ms);
 }
 
-/** Those that this QEMU has, and whether they are on. */
-async function capabilitiesOf(client: QmpClient): Promise<ReadonlyMap<string, boolean>> {
-  const all = await client.execute('query-migrate-capabilities', undefined, command_timeout_ms);
-  return new Map(
-    (all as { capability: string; state: boolean }[]).map(({ capability, state }) => [capability, state]),
-  );
-}
-
-async function setCapabilities(client: QmpClient, wanted: Readonly<Record<string, boolean>>): Promise<void> {
-  const capabilities = Object.entries(wanted).map(([capability, state]) => ({ capability, state }));
-  await client.execute('migrate-set-capabilities', { capabilities }, command_timeout_ms);
-}
-
 /**
- * Opens the door of a copy that was just started; once more: nothing.
+ * Opens the endpoint of a copy that was just started; once more: nothing.
  * @param disks names of those that come along
  * @param postcopy its memory may come after it. Resolves with why that is impossible; null: it is not, or not asked for
  */
-export async function openDoor(
+export async function openEndpoint(
   client: QmpClient,
   files: GuestFiles,
   disks: readonly string[],
@@ -180,7 +166,7 @@ export async function openDoor(
 }
 
 /** @throws DriverError when nothing waits there */
-export async function doorOf(client: QmpClient, files: GuestFiles): Promise<MigrationDoor> {
+export async function endpointOf(client: QmpClient, files: GuestFiles): Promise<MigrationEndpoint> {
   const [address] = (await query(client))['socket-address'] ?? [];
   const key = await readKey(files);
   const port = Number(address?.port);
@@ -190,16 +176,16 @@ export async function doorOf(client: QmpClient, files: GuestFiles): Promise<Migr
   return { host: address.host, port, disks_port: await disksPort(files), key, multifd };
 }
 
-async function begin(client: QmpClient, door: MigrationDoor, limits: MigrationLimits): Promise<void> {
+async function begin(client: QmpClient, endpoint: MigrationEndpoint, limits: MigrationLimits): Promise<void> {
   const known = await capabilitiesOf(client);
   // Not every QEMU has all of them: that is an error only for one that is asked for.
   const wanted = send_capabilities
     .map((name) => [name, limits.capabilities.includes(name)] as const)
     .filter(([name, asked]) => asked || known.has(name));
   // Between the guest's standing still and its end there the last of the disks is sent.
-  const pause_before = { 'pause-before-switchover': door.disks_port !== null };
+  const pause_before = { 'pause-before-switchover': endpoint.disks_port !== null };
   // Both ends must agree, whatever is configured by now.
-  const multifd = door.multifd === true;
+  const multifd = endpoint.multifd === true;
   await setCapabilities(client, { ...Object.fromEntries(wanted), ...pause_before, multifd });
   const bytes_s = (limits.bandwidth_mib_s || unlimited_mib_s) * 1024 * 1024;
   await client.execute(
@@ -213,30 +199,35 @@ async function begin(client: QmpClient, door: MigrationDoor, limits: MigrationLi
     command_timeout_ms,
   );
   if (!limits.live) await client.execute('stop', undefined, command_timeout_ms);
-  await client.execute('migrate', { uri: `tcp:${uriHost(door.host)}:${door.port}` }, command_timeout_ms);
+  await client.execute(
+    'migrate',
+    { uri: `tcp:${uriHost(endpoint.host)}:${endpoint.port}` },
+    command_timeout_ms,
+  );
 }
 
-interface Look {
+interface Snapshot {
   readonly info: MigrationInfo;
   readonly status: string;
 }
 
-const look = async (client: QmpClient): Promise<Look> => ({
+const snapshot = async (client: QmpClient): Promise<Snapshot> => ({
   info: await query(client),
   status: await queryStatus(client, command_timeout_ms),
 });
 
-const isSent = ({ info, status }: Look): boolean => info.status === 'completed' && status === 'postmigrate';
+const isSent = ({ info, status }: Snapshot): boolean =>
+  info.status === 'completed' && status === 'postmigrate';
 
 /**
  * Half of what is left to send, at the speed of now. But empty pages count as left and take no time, and the guest stands still
  * until the end is seen: so never more than a tenth of the time so far.
  */
-function untilNextLook(info: MigrationInfo): number {
+function untilNextPoll(info: MigrationInfo): number {
   const { remaining = 0, mbps = 0 } = info.ram ?? {};
-  const left_ms = mbps > 0 ? (remaining * 8) / (mbps * 1000) : most_look_ms;
+  const left_ms = mbps > 0 ? (remaining * 8) / (mbps * 1000) : most_poll_ms;
   const soon_ms = Math.min(left_ms / 2, (info['total-time'] ?? 0) / 10);
-  return Math.min(most_look_ms, Math.max(least_look_ms, soon_ms));
+  return Math.min(most_poll_ms, Math.max(least_poll_ms, soon_ms));
 }
 
 /** Until nothing is left but what the guest writes meanwhile. */
@@ -244,37 +235,32 @@ async function sendDisks(
   talk: Talk,
   files: GuestFiles,
   disks: readonly string[],
-  door: MigrationDoor,
+  endpoint: MigrationEndpoint,
   limits: MigrationLimits,
-  onProgress: (progress: SentSoFar) => void,
+  onProgress: (progress: MigrationProgress) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  if (door.disks_port === null) return;
-  await beginMirrors(talk, disks, door, limits, credentials);
-  let sent_bytes = -1;
-  let moved_at_ms = Date.now();
+  if (endpoint.disks_port === null) return;
+  await beginMirrors(talk, disks, endpoint, limits, credentials);
+  const progress = new ProgressWatch('disks', onProgress);
   for (;;) {
-    const now = await talk((client) => lookAtMirrors(client, disks.length));
+    const now = await talk((client) => pollMirrors(client, disks.length));
     if (now.ready) return;
-    if (now.done_bytes !== sent_bytes) {
-      sent_bytes = now.done_bytes;
-      moved_at_ms = Date.now();
-      onProgress({ what: 'disks', sent_bytes, left_bytes: now.total_bytes - sent_bytes });
-    }
-    const stalled = Date.now() - moved_at_ms > stalled_disks_ms;
+    progress.update(now.done_bytes, now.total_bytes - now.done_bytes);
+    const stalled = progress.stalled_ms > stalled_disks_ms;
     if (signal.aborted || stalled) {
-      await stay(talk, files);
+      await abort(talk, files);
       throw new DriverError(
         'failed',
         stalled ? `nothing of the disks could be sent for ${stalled_disks_ms / 1000} s` : 'migration ended',
       );
     }
-    await pause(most_look_ms);
+    await pause(most_poll_ms);
   }
 }
 
-/** As {@link import('../types.ts').HypervisorDriver.send}. */
-export async function send(...given: Parameters<typeof sendAll>): Promise<Sent> {
+/** As {@link import('../types.ts').Migration.send}. */
+export async function send(...given: Parameters<typeof sendAll>): Promise<MigrationResult> {
   try {
     return await sendAll(...given);
   } catch (error) {
@@ -288,30 +274,29 @@ async function sendAll(
   talk: Talk,
   files: GuestFiles,
   disks: readonly string[],
-  door: MigrationDoor,
+  endpoint: MigrationEndpoint,
   limits: MigrationLimits,
-  onProgress: (progress: SentSoFar) => void,
+  onProgress: (progress: MigrationProgress) => void,
   signal: AbortSignal,
-): Promise<Sent> {
+): Promise<MigrationResult> {
   // An agent that died may have begun this one, or an earlier one that is of no use any more.
-  const same = (await readKey(files)) === door.key;
-  if (!same) await stay(talk, files);
-  const first = await talk(look);
+  const same = (await readKey(files)) === endpoint.key;
+  if (!same) await abort(talk, files);
+  const first = await talk(snapshot);
   if (!same || !(isUnderWay(first.info) || isSent(first))) {
     const return_path = [postcopy_capability, 'return-path'].some((name) =>
       limits.capabilities.includes(name),
     );
-    await talk((client) => useKey(client, files, door.key, 'client', return_path));
-    const ports = door.disks_port === null ? [door.port] : [door.port, door.disks_port];
-    await writeFile(sentToFile(files), JSON.stringify({ host: door.host, ports }));
-    await sendDisks(talk, files, disks, door, limits, onProgress, signal);
-    await talk((client) => begin(client, door, limits));
+    await talk((client) => useKey(client, files, endpoint.key, 'client', return_path));
+    const ports = endpoint.disks_port === null ? [endpoint.port] : [endpoint.port, endpoint.disks_port];
+    await writeFile(sentToFile(files), JSON.stringify({ host: endpoint.host, ports }));
+    await sendDisks(talk, files, disks, endpoint, limits, onProgress, signal);
+    await talk((client) => begin(client, endpoint, limits));
   }
-  let sent_bytes = -1;
-  let moved_at_ms = Date.now();
+  const progress = new ProgressWatch('memory', onProgress);
   let ends_ahead_ms: number | null = null;
   for (;;) {
-    const now = await talk(look);
+    const now = await talk(snapshot);
     if (isHandedOver(now.info, now.status)) {
       const total_ms = reported('total-time', now.info['total-time']);
       // Since it was asked to stand still, at most; an agent that died had asked.
@@ -325,18 +310,11 @@ async function sendAll(
     }
     // Giving up once post-copy may have begun could cost the guest, so then an unknown status counts as under way.
     if (!isKnown(now.info) && ends_ahead_ms === null && !isPostcopy(now.info)) throw unknownStatus(now.info);
-    // "completed" a moment before the guest's own state says so is seen again with the next look.
+    // "completed" a moment before the guest's own state says so is seen again with the next poll.
     if (!isUnderWay(now.info) && now.info.status !== 'completed')
-      throw new DriverError(
-        'failed',
-        `migration ${now.info.status ?? 'did not begin'}: ${now.info['error-desc'] ?? 'QEMU gives no reason'}`,
-      );
+      throw migrationFailure('migration', now.info);
     const { transferred = 0, remaining = 0 } = now.info.ram ?? {};
-    if (transferred !== sent_bytes) {
-      sent_bytes = transferred;
-      moved_at_ms = Date.now();
-      onProgress({ what: 'memory', sent_bytes: transferred, left_bytes: remaining });
-    }
+    progress.update(transferred, remaining);
     if (now.info.status === 'pre-switchover') {
       await talk(async (client) => {
         await finishMirrors(client);
@@ -345,7 +323,7 @@ async function sendAll(
       continue;
     }
     if (signal.aborted) {
-      await stay(talk, files);
+      await abort(talk, files);
       throw new DriverError('failed', 'migration ended');
     }
     const may_follow = limits.capabilities.includes(postcopy_capability);
@@ -353,14 +331,14 @@ async function sendAll(
       await talk((client) => client.execute('migrate-start-postcopy', undefined, command_timeout_ms));
       ends_ahead_ms = Date.now();
     }
-    if (Date.now() - moved_at_ms > stalled_ms) {
-      await stay(talk, files);
+    if (progress.stalled_ms > stalled_ms) {
+      await abort(talk, files);
       throw new DriverError(
         'timeout',
-        `migration: nothing could be sent to ${door.host} port ${door.port} for ${stalled_ms / 1000} s`,
+        `migration: nothing could be sent to ${endpoint.host} port ${endpoint.port} for ${stalled_ms / 1000} s`,
       );
     }
-    await pause(untilNextLook(now.info));
+    await pause(untilNextPoll(now.info));
   }
 }
 
@@ -381,8 +359,8 @@ async function cancel(client: QmpClient): Promise<boolean> {
   }
 }
 
-/** As {@link import('../types.ts').HypervisorDriver.stay}. */
-export async function stay(talk: Talk, files: GuestFiles): Promise<'runs' | 'stands' | 'lost'> {
+/** As {@link import('../types.ts').Migration.abort}. */
+export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 'paused' | 'lost'> {
   let begun_ms = Date.now();
   let asked = false;
   /** Bytes sent so far by a post-copy that QEMU refused to cancel; null: it has not refused. */
@@ -392,7 +370,7 @@ export async function stay(talk: Talk, files: GuestFiles): Promise<'runs' | 'sta
   for (;;) {
     try {
       const { info, status, refused } = await talk(async (client) => {
-        const now = await look(client);
+        const now = await snapshot(client);
         return { ...now, refused: isUnderWay(now.info) && !asked && !(await cancel(client)) };
       });
       const sent_bytes = info.ram?.transferred ?? 0;
@@ -405,7 +383,7 @@ export async function stay(talk: Talk, files: GuestFiles): Promise<'runs' | 'sta
       if (!isUnderWay(info)) {
         await talk(dropMirrors);
         await forgetKey(files);
-        return status === 'running' ? 'runs' : 'stands';
+        return status === 'running' ? 'running' : 'paused';
       }
       asked = true;
     } catch (error) {

@@ -14,8 +14,7 @@ import { createLocalProcessKeeper } from '../../process/testing/local-process-ke
 import { faultyQemu } from '../../testing/faulty-qemu.ts';
 import { guestSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
-import type { HypervisorDriver } from '../types.ts';
-import { createKvmDriver } from './kvm-driver.ts';
+import { createKvmDriver, type KvmDriver } from './kvm-driver.ts';
 
 const programs = ['qemu-system-x86_64', 'qemu-storage-daemon'];
 const found = await Promise.all(programs.map((program) => findProgram(program)));
@@ -44,7 +43,7 @@ function writingSector(): Buffer {
 async function stopped(
   t: TestContext,
   errors: readonly object[],
-  written: (driver: HypervisorDriver, name: string, image: string) => Promise<boolean>,
+  written: (driver: KvmDriver, name: string, image: string) => Promise<boolean>,
 ): Promise<readonly MirrorJob[]> {
   const dir = await mkdtemp(join(tmpdir(), 'own-errors-'));
   const keeper = createLocalProcessKeeper();
@@ -84,7 +83,7 @@ async function stopped(
   return await driver.stop(guest.name, 100);
 }
 
-const inImage = async (_driver: HypervisorDriver, _name: string, image: string): Promise<boolean> =>
+const inImage = async (_driver: KvmDriver, _name: string, image: string): Promise<boolean> =>
   (await readFile(image)).subarray(sector_bytes, 2 * sector_bytes).equals(writingSector());
 
 test('without an error both copies are the same', { skip }, async (t) => {
@@ -100,8 +99,8 @@ test('after a flush that failed when the guest was stopped they are not', { skip
 
 test('after a write that the guest was told has failed they are not', { skip }, async (t) => {
   const errors = [{ event: 'write_aio', iotype: 'write', errno: 5 }];
-  const failed = async (driver: HypervisorDriver, name: string) =>
-    (await driver.mirrors(name)).some(({ own_failed }) => own_failed === true);
+  const failed = async (driver: KvmDriver, name: string) =>
+    (await driver.mirror.jobs(name)).some(({ own_failed }) => own_failed === true);
   assert.deepEqual(await stopped(t, errors, failed), [has_failed]);
 });
 
@@ -110,14 +109,14 @@ for (const [iotype, errno] of [
   ['write', 30],
 ] as const) {
   test(`a ${iotype} that is answered error ${errno} is told with the list of guests`, { skip }, async (t) => {
-    const listed = async (driver: HypervisorDriver) => (await driver.list())[0]?.failed_disks?.[0] === uuid;
+    const listed = async (driver: KvmDriver) => (await driver.list())[0]?.failed_disks?.[0] === uuid;
     assert.deepEqual(await stopped(t, [{ event: `${iotype}_aio`, iotype, errno }], listed), [has_failed]);
   });
 }
 
 test('nor after one that found no room, and waits', { skip }, async (t) => {
   const errors = [{ event: 'write_aio', iotype: 'write', errno: 28, once: false }];
-  const waits = async (driver: HypervisorDriver) => (await driver.list())[0]?.state === 'paused';
+  const waits = async (driver: KvmDriver) => (await driver.list())[0]?.state === 'paused';
   assert.deepEqual(await stopped(t, errors, waits), []);
 });
 
@@ -151,19 +150,19 @@ test('what found no room is written when the guest is told to try again, but not
   skip,
 }, async (t) => {
   const error = { event: 'write_aio', iotype: 'write', errno: 28, once: true };
-  const isFull = (driver: HypervisorDriver) =>
+  const isFull = (driver: KvmDriver) =>
     waitFor('a full disk', 20_000, async () => (await driver.list())[0]?.full_disks?.[0] === 0);
   let tried = false;
-  const writes = async (driver: HypervisorDriver, name: string, image: string): Promise<boolean> => {
+  const writes = async (driver: KvmDriver, name: string, image: string): Promise<boolean> => {
     if (tried) return inImage(driver, name, image);
     await isFull(driver);
     await driver.pause(name, 5_000);
-    await driver.tryAgain(name);
+    await driver.retryWrites(name);
     assert.equal((await driver.list())[0]?.state, 'paused');
     // Told to run, it fails once more, and stands still by itself.
     await driver.resume(name);
     await isFull(driver);
-    await driver.tryAgain(name);
+    await driver.retryWrites(name);
     tried = true;
     return false;
   };

@@ -154,7 +154,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     await run('ip', 'link', 'add', 'br-test', 'type', 'bridge');
     const nic = nicSpec({ mode: 'bridged', link: 'br-test' });
     await start({ virtio_net_queues: 3 }, { nics: [nic] });
-    await driver.plug(name, { disks: [], nics: [{ ...nic, uuid: 'later' }] });
+    await driver.hotplug.plug(name, { disks: [], nics: [{ ...nic, uuid: 'later' }] });
     assert.equal((await info('network')).match(/type=tap/g)?.length, 6);
     assert.equal(await ask('qom-get', { path: 'dev-net30', property: 'mq' }), 'true');
     await start({ virtio_net_queues: 3, nic_type: 'e1000' }, { nics: [nic] });
@@ -229,19 +229,25 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
         { disks, balloon: true },
       );
       assert.match(
-        String(await source.driver.plugProblem(name, { disks: true, nics: false, more: 1 })),
+        String(await source.driver.hotplug.problem(name, { disks: true, nics: false, more: 1 })),
         /no more files/,
       );
       const guest = await source.driver.describe(name);
       const copy = { ...guest, epoch: 2, disks: [{ ...guest.disks[0]!, path: target.image }] };
-      await target.driver.receive(copy, true, '127.0.0.1', 0);
+      await target.driver.migration.receive(copy, true, '127.0.0.1', 0);
       const limits = { bandwidth_mib_s: 0, downtime_ms: 300, live: false, capabilities };
-      await source.driver.send(name, await target.driver.door(name), limits, () => undefined, t.signal);
+      await source.driver.migration.send(
+        name,
+        await target.driver.migration.endpoint(name),
+        limits,
+        () => undefined,
+        t.signal,
+      );
       assert.equal(
         /return-path: on.*multifd: on/.test(await source.info('migrate_capabilities')),
         use_chroot,
       );
-      await target.driver.arrive(name, 10_000, new Map());
+      await target.driver.migration.arrive(name, 10_000, new Map());
       await target.driver.resume(name);
       const { pid } = (await target.driver.list())[0]!;
       assert.match(await readFile(`/proc/${pid}/status`, 'utf8'), /Uid:(\t65534){4}/);
@@ -256,6 +262,6 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     await start({ machine_version: 'isapc' });
     assert.equal((await driver.describe(name)).balloon, undefined);
     await assert.rejects(ask('query-balloon'), /DeviceNotActive/);
-    await assert.rejects(driver.balloon(name, 2), /started without a balloon/);
+    await assert.rejects(driver.balloon.resize(name, 2), /started without a balloon/);
   });
 });

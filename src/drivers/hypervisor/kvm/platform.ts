@@ -2,6 +2,7 @@
  * Whether this host can run a guest's machine type, accelerator and CPU. QEMU itself is asked: a running guest's QEMU
  * says what the guest has, and a QEMU without disks that never runs says what the same guest would get here.
  */
+
 import { randomUUID } from 'node:crypto';
 import { mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,14 +11,13 @@ import { outputTail, runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestPlatform, GuestSpec } from '../types.ts';
 import { str } from './guest-devices.ts';
-import { pause } from './guest-monitor.ts';
+import { command_timeout_ms, pause } from './guest-monitor.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 
 type Accel = GuestPlatform['accel'];
 type Params = GuestSpec['hvparams'];
 type Cpu = Pick<GuestPlatform, 'cpu_vendor' | 'cpu_flags'>;
 
-const command_timeout_ms = 5_000;
 const trial_timeout_ms = 20_000;
 const retry_ms = 20;
 const max_remembered = 64;

@@ -77,10 +77,14 @@ function breakConnection({ source, guest }: Rig): Promise<void> {
 }
 
 async function handOver({ source, target, guest, copy }: Rig) {
-  assert.equal(await target.driver.receive(copy, false, '127.0.0.1', 0, true), null);
-  assert.equal(await target.driver.receive(copy, false, '127.0.0.1', 0, true), null, 'twice is once');
-  const door = await target.driver.door(guest.name);
-  return source.driver.send(guest.name, door, limits, nothing, never);
+  assert.equal(await target.driver.migration.receive(copy, false, '127.0.0.1', 0, true), null);
+  assert.equal(
+    await target.driver.migration.receive(copy, false, '127.0.0.1', 0, true),
+    null,
+    'twice is once',
+  );
+  const door = await target.driver.migration.endpoint(guest.name);
+  return source.driver.migration.send(guest.name, door, limits, nothing, never);
 }
 
 test('a guest goes on before its memory is there, and finds all of it as it was, though the connection breaks', {
@@ -93,20 +97,20 @@ test('a guest goes on before its memory is there, and finds all of it as it was,
   assert.equal(sent.postcopy, true);
   assert.equal(await stateOn(source), 'paused');
   await assert.rejects(source.driver.resume(guest.name), /not finalized/, 'never again here');
-  await target.driver.arrive(guest.name, 10_000, new Map());
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
   assert.equal(await stateOn(target), 'paused', 'nothing runs before somebody says so');
   await target.driver.resume(guest.name);
-  assert.equal(await target.driver.isWhole(guest.name, 0), false);
+  assert.equal(await target.driver.postcopy.isWhole(guest.name, 0), false);
 
   await breakConnection(rig);
   let listened = 0;
   const listen = () => {
     listened += 1;
-    return target.driver.listenAgain(guest.name);
+    return target.driver.postcopy.listenAgain(guest.name);
   };
-  await source.driver.sendRest(guest.name, listen, nothing, never);
+  await source.driver.postcopy.sendRest(guest.name, listen, nothing, never);
   assert.ok(listened > 0, 'it had to be connected anew');
-  assert.equal(await target.driver.isWhole(guest.name, 5_000), true);
+  assert.equal(await target.driver.postcopy.isWhole(guest.name, 5_000), true);
   await source.driver.stop(guest.name, 0);
   await ticks(target, guest);
   assert.match(
@@ -122,7 +126,7 @@ test('a broken connection is made anew while the main loop of the copy waits for
   const rig = await setUp(t, 'churn', false, [], ballast_mib);
   const { source, target, guest } = rig;
   await handOver(rig);
-  await target.driver.arrive(guest.name, 10_000, new Map());
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
   for (const side of [source, target]) {
     const tls = { path: '/objects/migration-tls', property: 'priority' };
@@ -138,8 +142,13 @@ test('a broken connection is made anew while the main loop of the copy waits for
     talkTo(target, guest, (client) => client.execute('pmemsave', all, 500)),
     /not answered/,
   );
-  await source.driver.sendRest(guest.name, () => target.driver.listenAgain(guest.name), nothing, never);
-  assert.equal(await target.driver.isWhole(guest.name, 5_000), true);
+  await source.driver.postcopy.sendRest(
+    guest.name,
+    () => target.driver.postcopy.listenAgain(guest.name),
+    nothing,
+    never,
+  );
+  assert.equal(await target.driver.postcopy.isWhole(guest.name, 5_000), true);
   await ticks(target, guest);
   assert.match(await consoleOf(target, guest), /^\.+$/);
 });
@@ -166,7 +175,7 @@ test('a guest that writes faster than it can be sent goes on elsewhere after its
   assert.equal((await handOver(rig)).postcopy, true);
   const { ram } = await talkTo(source, guest, query);
   assert.ok((ram?.['dirty-sync-count'] ?? 0) >= 2);
-  await target.driver.arrive(guest.name, 10_000, new Map());
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
   await ticks(target, guest);
 });
@@ -177,7 +186,7 @@ test('one that is not given to its copy after all goes on where it was; not once
   const rig = await setUp(t, 'churn', false);
   const { source, target, guest, copy } = rig;
   await handOver(rig);
-  assert.equal(await source.driver.stay(guest.name), 'stands');
+  assert.equal(await source.driver.migration.abort(guest.name), 'paused');
   await source.driver.resume(guest.name);
   await ticks(source, guest);
   assert.doesNotMatch(await consoleOf(source, guest), /X/);
@@ -189,7 +198,7 @@ test('one that is not given to its copy after all goes on where it was; not once
   const known = () =>
     talkTo(source, guest, async (client) => (await query(client)).status === 'postcopy-paused');
   await waitFor('the loss to be known', 10_000, known);
-  assert.equal(await source.driver.stay(guest.name), 'lost');
+  assert.equal(await source.driver.migration.abort(guest.name), 'lost');
 });
 
 test('where QEMU may not use userfaultfd, its host says so, and the guest comes with all of its memory', {
@@ -206,11 +215,14 @@ test('where QEMU may not use userfaultfd, its host says so, and the guest comes 
   });
   const without = { ...copy, hvparams: { ...copy.hvparams, kvm_path } };
   const said = /needs the kernel's userfaultfd/;
-  assert.match(String(await target.driver.receive(without, false, '127.0.0.1', 0, true)), said);
-  const door = await target.driver.door(guest.name);
+  assert.match(String(await target.driver.migration.receive(without, false, '127.0.0.1', 0, true)), said);
+  const door = await target.driver.migration.endpoint(guest.name);
   const ahead = { ...limits, bandwidth_mib_s: 0, capabilities: [] };
-  assert.equal((await source.driver.send(guest.name, door, ahead, nothing, never)).postcopy, undefined);
-  await target.driver.arrive(guest.name, 10_000, new Map());
+  assert.equal(
+    (await source.driver.migration.send(guest.name, door, ahead, nothing, never)).postcopy,
+    undefined,
+  );
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
   await target.driver.resume(guest.name);
   await ticks(target, guest);
   assert.match(await consoleOf(target, guest), /^\.+$/);

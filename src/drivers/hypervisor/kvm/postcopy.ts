@@ -5,29 +5,32 @@
  * Guarantees: a guest counts as handed over only when QEMU has begun to send it as post-copy does. From there on it does not
  * start the guest here again, whatever fails. A lost connection is made anew for as long as there is hope; the guest waits.
  */
+
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
 import { DriverError } from '../../types.ts';
-import type { SentSoFar } from '../types.ts';
+import type { MigrationProgress } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
-import { pause } from './guest-monitor.ts';
+import { command_timeout_ms, pause, type Talk } from './guest-monitor.ts';
 import { freePort, ports_tried } from './migration-disks.ts';
 import {
-  command_timeout_ms,
+  capabilitiesOf,
   hasEnded,
   isKnown,
+  isTimeout,
   type MigrationInfo,
+  migrationFailure,
+  ProgressWatch,
   query,
   readSentTo,
+  setCapabilities,
   unknownStatus,
   uriHost,
 } from './migration-info.ts';
 import type { QmpClient } from './qmp.ts';
 
-type Talk = <T>(act: (client: QmpClient) => Promise<T>) => Promise<T>;
-
-const look_ms = 100;
+const poll_ms = 100;
 const retry_ms = 1_000;
 /** A connection over which nothing comes for so long is taken for lost. */
 const stalled_ms = 10_000;
@@ -66,9 +69,8 @@ export async function preparePostcopy(
   first_port: number,
 ): Promise<string | null> {
   await writeFile(listenFile(files), JSON.stringify({ host, first_port }));
-  const capabilities = [{ capability: postcopy_capability, state: true }];
   try {
-    await client.execute('migrate-set-capabilities', { capabilities }, command_timeout_ms);
+    await setCapabilities(client, { [postcopy_capability]: true });
     return null;
   } catch (error) {
     if (!(error instanceof DriverError) || error.code === 'timeout') throw error;
@@ -78,49 +80,34 @@ export async function preparePostcopy(
 
 /** What {@link preparePostcopy} found, of a copy that listens already. */
 export async function postcopyRefusal(client: QmpClient): Promise<string | null> {
-  const all = await client.execute('query-migrate-capabilities', undefined, command_timeout_ms);
-  const found = (all as { capability: string; state: boolean }[]).find(
-    ({ capability }) => capability === postcopy_capability,
-  );
-  return found?.state === true ? null : 'its QEMU has refused it';
+  return (await capabilitiesOf(client)).get(postcopy_capability) === true ? null : 'its QEMU has refused it';
 }
 
 /** null: it does not answer now. */
 const ask = (talk: Talk): Promise<MigrationInfo | null> =>
   talk(query).catch((error: unknown) => {
-    if (error instanceof DriverError && error.code === 'timeout') return null;
+    if (isTimeout(error)) return null;
     throw error;
   });
 
-/** As {@link import('../types.ts').HypervisorDriver.sendRest}. */
+/** As {@link import('../types.ts').Postcopy.sendRest}. */
 export async function sendRest(
   talk: Talk,
   files: GuestFiles,
   listen: () => Promise<number>,
-  onProgress: (progress: SentSoFar) => void,
+  onProgress: (progress: MigrationProgress) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  let sent_bytes = -1;
-  let moved_at_ms = Date.now();
+  const progress = new ProgressWatch('memory', onProgress);
   let why = 'nothing could be sent';
   for (;;) {
     const info = await ask(talk);
     if (info?.status === 'completed') return;
     if (info !== null && !isKnown(info)) why = unknownStatus(info).message;
-    if (info !== null && hasEnded(info))
-      throw new DriverError(
-        'failed',
-        `post-copy ${info.status ?? 'has not begun'}: ${info['error-desc'] ?? 'QEMU gives no reason'}`,
-      );
-    const { transferred = sent_bytes, remaining = 0 } = info?.ram ?? {};
-    if (transferred !== sent_bytes) {
-      sent_bytes = transferred;
-      moved_at_ms = Date.now();
-      onProgress({ what: 'memory', sent_bytes, left_bytes: remaining });
-    }
-    const still_ms = Date.now() - moved_at_ms;
+    if (info !== null && hasEnded(info)) throw migrationFailure('post-copy', info);
+    if (info?.ram !== undefined) progress.update(info.ram.transferred, info.ram.remaining);
     if (signal.aborted) throw new DriverError('failed', 'post-copy ended');
-    if (still_ms > give_up_ms)
+    if (progress.stalled_ms > give_up_ms)
       throw new DriverError('failed', `post-copy: ${why}, for ${give_up_ms / 1000} s`);
     if (info?.status === 'postcopy-paused') {
       try {
@@ -130,10 +117,10 @@ export async function sendRest(
         why = (error as Error).message;
       }
       await pause(retry_ms);
-    } else if (info?.status === 'postcopy-active' && still_ms > stalled_ms) {
+    } else if (info?.status === 'postcopy-active' && progress.stalled_ms > stalled_ms) {
       await talk((client) => pausePostcopy(client));
       await pause(retry_ms);
-    } else await pause(look_ms);
+    } else await pause(poll_ms);
   }
 }
 
@@ -144,7 +131,7 @@ async function pausePostcopy(client: QmpClient): Promise<void> {
   });
 }
 
-/** As {@link import('../types.ts').HypervisorDriver.listenAgain}. */
+/** As {@link import('../types.ts').Postcopy.listenAgain}. */
 export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number> {
   const { host, first_port } = JSON.parse(await readFile(listenFile(files), 'utf8')) as {
     readonly host: string;
@@ -166,7 +153,7 @@ export async function listenAgain(talk: Talk, files: GuestFiles): Promise<number
   });
 }
 
-/** As {@link import('../types.ts').HypervisorDriver.isWhole}. */
+/** As {@link import('../types.ts').Postcopy.isWhole}. */
 export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> {
   for (const until_ms = Date.now() + timeout_ms; ; ) {
     const info = await ask(talk);
@@ -175,6 +162,6 @@ export async function isWhole(talk: Talk, timeout_ms: number): Promise<boolean> 
     if (info !== null && !isKnown(info) && Date.now() >= until_ms) throw unknownStatus(info);
     // Nobody connects any more.
     if (info?.status === 'postcopy-paused' || Date.now() >= until_ms) return false;
-    await pause(look_ms);
+    await pause(poll_ms);
   }
 }

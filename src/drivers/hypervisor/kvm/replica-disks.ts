@@ -12,10 +12,9 @@ import { DriverError } from '../../types.ts';
 import type { GuestDisk, GuestSpec } from '../types.ts';
 import { io_error } from './full-disks.ts';
 import { diskName, diskNode } from './guest-devices.ts';
-import { pause, queryStatus } from './guest-monitor.ts';
+import { command_timeout_ms, pause, queryStatus } from './guest-monitor.ts';
 import type { QmpClient } from './qmp.ts';
 
-const command_timeout_ms = 5_000;
 const end_timeout_ms = 5_000;
 const stop_timeout_ms = 2_000;
 const still_timeout_ms = 500;

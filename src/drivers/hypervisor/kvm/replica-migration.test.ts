@@ -41,7 +41,7 @@ async function replica(
 
 function inSync({ driver }: Side, name: string): Promise<unknown> {
   return waitFor('both mirrors to be in sync', 20_000, async () => {
-    const states = (await driver.mirrors(name)).map(({ state }) => state);
+    const states = (await driver.mirror.jobs(name)).map(({ state }) => state);
     return states.join() === 'in-sync,in-sync';
   });
 }
@@ -64,12 +64,12 @@ test('a mirrored guest is in sync before and after a migration, and does not boo
   const running = await source.driver.describe(guest.name);
   const copy = { ...running, disks: running.disks.map(({ mirror: _there, ...disk }) => disk), epoch: 2 };
   await target.driver.checkPlatform!(copy.hvparams, await source.driver.platformOf!(guest.name));
-  await target.driver.receive(copy, false, '127.0.0.1', 0);
-  const door = await target.driver.door(guest.name);
-  await source.driver.send(guest.name, door, limits, () => undefined, new AbortController().signal);
+  await target.driver.migration.receive(copy, false, '127.0.0.1', 0);
+  const door = await target.driver.migration.endpoint(guest.name);
+  await source.driver.migration.send(guest.name, door, limits, () => undefined, new AbortController().signal);
   const mirrors = new Map<string, GuestMirror>();
   for (const disk of disks) mirrors.set(disk.uuid, await replica(target, disk, true));
-  await target.driver.arrive(guest.name, 10_000, mirrors);
+  await target.driver.migration.arrive(guest.name, 10_000, mirrors);
   await target.driver.resume(guest.name);
   await inSync(target, guest.name);
   await ticks(target, guest);

@@ -4,7 +4,7 @@
  * already open still takes out-of-band commands. It uses the guest's second monitor, so the first stays free.
  */
 import type { GuestFiles } from './guest-directory.ts';
-import { command_timeout_ms } from './migration-info.ts';
+import { command_timeout_ms } from './guest-monitor.ts';
 import { connectQmp, type QmpClient } from './qmp.ts';
 
 export interface RescueMonitors {

@@ -12,14 +12,14 @@ import {
 } from '../../../process/testing/local-process-keeper.ts';
 import { guestSpec } from '../../../testing/guest-spec.ts';
 import { waitFor } from '../../../testing/wait-for.ts';
-import type { GuestSpec, HypervisorDriver } from '../../types.ts';
+import type { GuestSpec } from '../../types.ts';
 import { type BootSectorThen, bootSector } from '../boot-sector.ts';
-import { createKvmDriver } from '../kvm-driver.ts';
+import { createKvmDriver, type KvmDriver } from '../kvm-driver.ts';
 
 export interface Side {
   readonly dir: string;
   readonly keeper: LocalProcessKeeper;
-  readonly driver: HypervisorDriver;
+  readonly driver: KvmDriver;
 }
 
 export interface Rig {

@@ -1,0 +1,34 @@
+/** Access to what only some hypervisor drivers have. */
+import type { MirrorJob } from '../mirror/types.ts';
+import { DriverError } from '../types.ts';
+import type { HypervisorDriver, HypervisorFeatures } from './types.ts';
+
+type Feature = keyof HypervisorFeatures;
+
+const titles: Readonly<Record<Feature, string>> = {
+  migration: 'live migration',
+  postcopy: 'post-copy migration',
+  hotplug: 'hotplug of disks and NICs',
+  balloon: 'changing the memory of a running instance',
+  mirror: 'mirrored disks',
+};
+
+export function unsupportedText(driver: Pick<HypervisorDriver, 'name'>, feature: Feature): string {
+  return `hypervisor ${driver.name} does not support ${titles[feature]}`;
+}
+
+/** @throws DriverError `unsupported` */
+export function featureOf<F extends Feature>(driver: HypervisorDriver, feature: F): HypervisorFeatures[F] {
+  const features: Partial<HypervisorFeatures> = driver;
+  const found = features[feature];
+  if (found === undefined) throw new DriverError('unsupported', unsupportedText(driver, feature));
+  return found;
+}
+
+/** The mirror jobs of a guest; none if its hypervisor cannot mirror. */
+export function mirrorJobs(
+  driver: Pick<HypervisorDriver, 'mirror'>,
+  name: string,
+): Promise<readonly MirrorJob[]> {
+  return driver.mirror?.jobs(name) ?? Promise.resolve([]);
+}

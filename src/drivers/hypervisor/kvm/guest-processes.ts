@@ -1,0 +1,85 @@
+/**
+ * The QEMU processes of this host. The keeper's list decides which guests exist; the record beside a process only
+ * tells what it was started with. Operations on one guest take turns, because its monitor serves one client at a time.
+ */
+import { createTurns, type Turns } from '../../process/turns.ts';
+import type { KeptProcess, ProcessKeeper, ProcessSpec } from '../../process/types.ts';
+import { notRunning } from '../errors.ts';
+import { type GuestFiles, type GuestRecord, guestFiles, readGuestRecord } from './guest-directory.ts';
+import { command_timeout_ms, type Talk, withMonitor } from './guest-monitor.ts';
+import type { QmpClient } from './qmp.ts';
+
+const name_prefix = 'guest/';
+const kill_timeout_ms = 10_000;
+
+export const guestName = (process: KeptProcess): string => process.name.slice(name_prefix.length);
+
+export function guestIdentity({ tag }: KeptProcess): { readonly uuid: string; readonly epoch: number } {
+  const at = tag.lastIndexOf(':');
+  return { uuid: tag.slice(0, at), epoch: Number(tag.slice(at + 1)) };
+}
+
+export class GuestProcesses {
+  readonly turns: Turns = createTurns();
+  readonly #run_dir: string;
+  readonly #keeper: ProcessKeeper;
+
+  constructor(run_dir: string, keeper: ProcessKeeper) {
+    this.#run_dir = run_dir;
+    this.#keeper = keeper;
+  }
+
+  files(name: string): GuestFiles {
+    return guestFiles(this.#run_dir, name);
+  }
+
+  /** The record outlives the process. */
+  record(name: string): Promise<GuestRecord | null> {
+    return readGuestRecord(this.files(name));
+  }
+
+  /** @throws DriverError `not-found` unless the guest is running */
+  async runningRecord(name: string): Promise<GuestRecord> {
+    const record = await this.record(name);
+    if (!(await this.exists(name)) || record === null) throw notRunning(name);
+    return record;
+  }
+
+  async all(): Promise<readonly KeptProcess[]> {
+    return (await this.#keeper.list()).filter((process) => process.name.startsWith(name_prefix));
+  }
+
+  async find(name: string): Promise<KeptProcess | undefined> {
+    return (await this.#keeper.list()).find((process) => process.name === `${name_prefix}${name}`);
+  }
+
+  async exists(name: string): Promise<boolean> {
+    return (await this.find(name)) !== undefined;
+  }
+
+  async spawn(name: string, spec: Omit<ProcessSpec, 'name'>): Promise<void> {
+    await this.#keeper.spawn({ name: `${name_prefix}${name}`, ...spec });
+  }
+
+  /** Resolves when the keeper has proven the process gone. It does not wait for the guest's turn. */
+  kill(name: string): Promise<void> {
+    return this.#keeper.kill(`${name_prefix}${name}`, kill_timeout_ms);
+  }
+
+  /** Runs `act` on the monitor of a guest, in its turn. @throws DriverError `not-found` */
+  monitor<T>(
+    name: string,
+    act: (client: QmpClient, files: GuestFiles) => Promise<T>,
+    timeout_ms: number = command_timeout_ms,
+  ): Promise<T> {
+    return this.turns.take(name, async () => {
+      const files = this.files(name);
+      if (!(await this.exists(name))) throw notRunning(name);
+      return withMonitor(files, timeout_ms, (client) => act(client, files));
+    });
+  }
+
+  talkTo(name: string): Talk {
+    return (act) => this.monitor(name, act);
+  }
+}

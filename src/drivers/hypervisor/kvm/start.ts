@@ -1,0 +1,211 @@
+/**
+ * Starts QEMU, to boot a guest or to receive a migration. A start that fails leaves no process and no tap. A start that
+ * is repeated finishes what an agent that died had begun.
+ */
+import { changesUser, isConfined } from '../../../config/hypervisors/kvm-values.ts';
+import { default_path } from '../../process/program-path.ts';
+import type { KeptProcess } from '../../process/types.ts';
+import { DriverError } from '../../types.ts';
+import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
+import type { GuestSpec } from '../types.ts';
+import { confine } from './confinement.ts';
+import type { CpuBinding } from './cpu-binding.ts';
+import {
+  boundConsoleLog,
+  type GuestFiles,
+  type GuestRecord,
+  readGuestRecord,
+  removeSockets,
+  writeGuestRecord,
+} from './guest-directory.ts';
+import { command_timeout_ms, firstContact, queryStatus } from './guest-monitor.ts';
+import { type Networks, networkOf, nicsDown, nicsUp } from './guest-nics.ts';
+import { type GuestProcesses, guestIdentity } from './guest-processes.ts';
+import { withHardware } from './hardware-revision.ts';
+import { asBooted } from './helper-guest.ts';
+import { kvmArguments } from './kvm-arguments.ts';
+import { forgetKey } from './migration.ts';
+import { withSlots } from './pci-slots.ts';
+import type { createPoolUsers } from './pool-users.ts';
+import type { QemuChoice } from './qemu-choice.ts';
+import type { QmpClient } from './qmp.ts';
+import { beginReplicas } from './replica-disks.ts';
+import { prepareScreen } from './screen.ts';
+import { checkFiles, checkSize } from './start-checks.ts';
+import type { GuestStatus } from './status.ts';
+import { validateKvmParameters } from './validate.ts';
+
+const image_lock_hint =
+  'make sure that no other process uses the image; on NFS the lock of a dead host stays until the server releases it (docs/kvm.md)';
+
+export interface StarterDeps {
+  readonly guests: GuestProcesses;
+  readonly status: Pick<GuestStatus, 'noteNewProcess' | 'noteRunning'>;
+  readonly networks: Networks;
+  readonly choice: QemuChoice;
+  readonly cpus: CpuBinding;
+  readonly users: ReturnType<typeof createPoolUsers>;
+  readonly spice_dir: string;
+  /** From the start of the process until its monitor answers. */
+  readonly timeout_ms: number;
+}
+
+/** The last step of a start, on the monitor of the new process. It must be safe to repeat. */
+type Finish<T> = (client: QmpClient, files: GuestFiles) => Promise<T>;
+
+export class GuestStarter {
+  readonly #deps: StarterDeps;
+  readonly #starting = new Set<string>();
+
+  constructor(deps: StarterDeps) {
+    this.#deps = deps;
+  }
+
+  /** Such a guest may be listed before it has created its sockets. */
+  isStarting(name: string): boolean {
+    return this.#starting.has(name);
+  }
+
+  /** @param here refuse unless the process exists already */
+  boot(given: GuestSpec, paused: boolean, here: boolean): Promise<void> {
+    const { guests } = this.#deps;
+    return guests.turns.take(given.name, async () => {
+      if (here && !(await guests.exists(given.name))) throw stoppedMeanwhile(given.name);
+      const guest = withSlots(withHardware(asBooted(given)));
+      await this.#start({ guest, paused }, (client, files) => this.#run(client, files, guest, paused));
+    });
+  }
+
+  /** Starts a paused copy of another host's guest. @param listen makes it wait for its state */
+  incoming<T>(guest: GuestSpec, listen: Finish<T>): Promise<T> {
+    return this.#deps.guests.turns.take(guest.name, () =>
+      this.#start({ guest, paused: true, incoming: true }, listen),
+    );
+  }
+
+  async #start<T>(wanted: Pick<GuestRecord, 'guest' | 'paused' | 'incoming'>, finish: Finish<T>): Promise<T> {
+    const { guests, status, networks, choice, cpus, users } = this.#deps;
+    const { guest } = wanted;
+    const files = guests.files(guest.name);
+    validateKvmParameters(guest.hvparams);
+    const running = await guests.find(guest.name);
+    if (running !== undefined) {
+      await checkSameGuest(running, files, guest, wanted.incoming === true);
+      return await this.#finish(guest, finish);
+    }
+    status.noteNewProcess(guest.name);
+    checkSize(guest);
+    await checkFiles(guest);
+    for (const nic of guest.nics) networkOf(networks, nic.mode);
+    const qemu = await choice.qemu(guest.hvparams);
+    const { accel } = await choice.accelerator(qemu, guest.hvparams);
+
+    // The record of an earlier start may name taps that were never taken down.
+    const former = await readGuestRecord(files);
+    if (former !== null) await nicsDown(networks, former.guest);
+    const record: GuestRecord = { version: 1, ...wanted, accel };
+    await writeGuestRecord(files, record);
+    await removeSockets(files);
+    await forgetKey(files);
+    await boundConsoleLog(files);
+    try {
+      this.#starting.add(guest.name);
+      await this.#spawn(qemu, record, files);
+      return await this.#finish(guest, finish);
+    } catch (error) {
+      await this.#rollBack(guest, files, error);
+      const known = error instanceof DriverError ? error : new DriverError('failed', String(error));
+      const hint = /Failed to get .*lock/.test(known.message) ? image_lock_hint : known.hint;
+      throw new DriverError(known.code, `cannot start ${guest.name}: ${known.message}`, hint);
+    } finally {
+      this.#starting.delete(guest.name);
+      cpus.unclaim(guest.name);
+      users.unclaim(guest.name);
+    }
+  }
+
+  async #spawn(qemu: string, record: GuestRecord, files: GuestFiles): Promise<void> {
+    const { guests, networks, cpus, users, spice_dir } = this.#deps;
+    const { guest, accel } = record;
+    const incoming = record.incoming === true;
+    const uid = guest.hvparams['security_model'] === 'pool' ? await users.claim(guest) : null;
+    if (uid !== null) await writeGuestRecord(files, { ...record, uid });
+    const bound = await cpus.claim(guest);
+    const taps = await nicsUp(networks, guest, incoming);
+    const confined = await confine(qemu, guest.hvparams, files, uid);
+    const screen = await prepareScreen(guest, files, spice_dir);
+    await guests.spawn(guest.name, {
+      tag: `${guest.uuid}:${guest.epoch}`,
+      argv: [
+        ...bound,
+        ...kvmArguments({ qemu, accel, guest, files, taps, incoming }),
+        ...screen,
+        ...confined,
+      ],
+      env: { PATH: default_path, LC_ALL: 'C' },
+      cwd: isConfined(guest.hvparams) ? files.jail : '/',
+      log_file: files.qemu_log,
+      protected: guest.protected,
+      untied: changesUser(guest.hvparams),
+    });
+  }
+
+  async #finish<T>(guest: GuestSpec, finish: Finish<T>): Promise<T> {
+    const { guests, cpus, timeout_ms } = this.#deps;
+    const files = guests.files(guest.name);
+    const client = await firstContact(files, timeout_ms, () => guests.exists(guest.name));
+    try {
+      await cpus.bind(guest);
+      return await finish(client, files);
+    } finally {
+      client.close();
+    }
+  }
+
+  /** Starts mirroring the disks and then, unless `paused`, the CPUs. */
+  async #run(client: QmpClient, files: GuestFiles, guest: GuestSpec, paused: boolean): Promise<void> {
+    const state = (): Promise<string> => queryStatus(client, command_timeout_ms);
+    // The record has the replicas that the process was started with.
+    const disks = (await readGuestRecord(files))?.guest.disks ?? guest.disks;
+    if ((await state()) === 'prelaunch') await beginReplicas(client, disks);
+    if (paused) return;
+    // A guest whose disk was full is paused at its write. Whoever starts it has freed space.
+    if (['prelaunch', 'io-error'].includes(await state())) {
+      await client.execute('cont', undefined, command_timeout_ms);
+      this.#deps.status.noteRunning(guest.name);
+    }
+    if ((await state()) === 'prelaunch')
+      throw new DriverError('failed', 'QEMU accepted "cont", but the guest did not start running');
+  }
+
+  /** QEMU's log stays, because it may hold the reason. */
+  async #rollBack(guest: GuestSpec, files: GuestFiles, cause: unknown): Promise<void> {
+    try {
+      await this.#deps.guests.kill(guest.name);
+      await nicsDown(this.#deps.networks, guest);
+      await removeSockets(files);
+    } catch (error) {
+      const message = `cannot start ${guest.name} (${String(cause)}), and the cleanup failed too (${String(error)})`;
+      throw new AggregateError([cause, error], message);
+    }
+  }
+}
+
+/** Rejects unless the running process is the one that this start would create. */
+async function checkSameGuest(
+  running: KeptProcess,
+  files: GuestFiles,
+  guest: GuestSpec,
+  incoming: boolean,
+): Promise<void> {
+  const identity = guestIdentity(running);
+  if (identity.uuid !== guest.uuid || identity.epoch !== guest.epoch)
+    throw otherGuestRunning(guest, identity);
+  const record = await readGuestRecord(files);
+  if (record?.guest.helper?.id !== guest.helper?.id)
+    throw new DriverError('exists', `${guest.name} is already running from another image`, 'stop it first');
+  if (record?.incoming === true && !incoming) {
+    const message = `${guest.name} is waiting for an incoming migration on this host`;
+    throw new DriverError('exists', message, `skein instance migrate --cleanup ${guest.name}`);
+  }
+}

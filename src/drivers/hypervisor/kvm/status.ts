@@ -1,0 +1,156 @@
+/** Lists, pauses and resumes guests. It remembers what each monitor said last, for when the monitor is busy or hangs. */
+import type { KeptProcess } from '../../process/types.ts';
+import { DriverError } from '../../types.ts';
+import type { GuestInfo, GuestSpec } from '../types.ts';
+import { memoryOf } from './balloon.ts';
+import { fullDisks, io_error } from './full-disks.ts';
+import { boundConsoleLog, type GuestFiles, type GuestRecord } from './guest-directory.ts';
+import { command_timeout_ms, goesOnByItself, guestState, queryStatus, withMonitor } from './guest-monitor.ts';
+import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
+import type { QmpClient } from './qmp.ts';
+import { failedDisks } from './replica-disks.ts';
+import { screenPort } from './screen.ts';
+
+const console_check_interval_ms = 60_000;
+
+interface Observed {
+  state?: GuestInfo['state'];
+  details?: Pick<GuestInfo, 'memory_mib' | 'screen_port'> | undefined;
+  full_disks?: readonly number[] | undefined;
+  failed_disks?: readonly string[] | undefined;
+  /** The guest was told to run, or seen running, since it was last told to pause. */
+  may_run?: boolean;
+  console_checked_ms?: number;
+}
+
+export class GuestStatus {
+  readonly #guests: GuestProcesses;
+  readonly #query_timeout_ms: number;
+  readonly #observed = new Map<string, Observed>();
+
+  constructor(guests: GuestProcesses, query_timeout_ms: number) {
+    this.#guests = guests;
+    this.#query_timeout_ms = query_timeout_ms;
+  }
+
+  #note(name: string, news: Observed): void {
+    this.#observed.set(name, { ...this.#observed.get(name), ...news });
+  }
+
+  /** A new process is about to be started under this name. */
+  noteNewProcess(name: string): void {
+    this.#note(name, { failed_disks: undefined, details: undefined });
+  }
+
+  noteRunning(name: string): void {
+    this.#note(name, { may_run: true });
+  }
+
+  forget(name: string): void {
+    this.#observed.delete(name);
+  }
+
+  forgetAllBut(processes: readonly KeptProcess[]): void {
+    const existing = new Set(processes.map(guestName));
+    for (const name of this.#observed.keys()) if (!existing.has(name)) this.forget(name);
+  }
+
+  async #query(client: QmpClient, name: string, guest: GuestSpec | undefined): Promise<string> {
+    const timeout_ms = this.#query_timeout_ms;
+    const disks = guest?.disks ?? [];
+    const status = await queryStatus(client, timeout_ms);
+    if (status === 'running') this.noteRunning(name);
+    this.#note(name, { full_disks: status === io_error ? await fullDisks(client, disks) : undefined });
+    const failed_disks = await failedDisks(client, disks, timeout_ms);
+    if (failed_disks.length > 0) this.#note(name, { failed_disks });
+    if (guest) {
+      const memory_mib = await memoryOf(client, guest, timeout_ms);
+      const screen_port = await screenPort(client, guest.hvparams, timeout_ms);
+      this.#note(name, { details: { memory_mib, ...(screen_port && { screen_port }) } });
+    }
+    return status;
+  }
+
+  /** Asks the monitor if it is free; otherwise answers the last known state. */
+  async currentState(name: string, record: GuestRecord | null): Promise<GuestInfo['state']> {
+    const { turns } = this.#guests;
+    if (turns.busy(name)) return this.#observed.get(name)?.state ?? 'starting';
+    try {
+      const status = await turns.take(name, () =>
+        withMonitor(this.#guests.files(name), this.#query_timeout_ms, (client) =>
+          this.#query(client, name, record?.guest),
+        ),
+      );
+      return guestState(status, record?.paused ?? false);
+    } catch (error) {
+      if (!(error instanceof DriverError)) throw error;
+      // A process that does not answer must be assumed to be running.
+      return this.#observed.get(name)?.state ?? 'running';
+    }
+  }
+
+  async info(process: KeptProcess, record: GuestRecord | null): Promise<GuestInfo> {
+    const name = guestName(process);
+    if (Date.now() - (this.#observed.get(name)?.console_checked_ms ?? 0) > console_check_interval_ms) {
+      this.#note(name, { console_checked_ms: Date.now() });
+      await boundConsoleLog(this.#guests.files(name));
+    }
+    const state = process.frozen ? 'paused' : await this.currentState(name, record);
+    if (!process.frozen) this.#note(name, { state });
+    const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
+    const { details, full_disks, failed_disks } = this.#observed.get(name) ?? {};
+    return {
+      name,
+      ...guestIdentity(process),
+      state,
+      memory_mib,
+      vcpus,
+      pid: process.pid,
+      ...(record && { accel: record.accel }),
+      ...details,
+      ...(full_disks && { full_disks }),
+      ...(failed_disks && { failed_disks }),
+      ...(process.held && { held: true }),
+    };
+  }
+
+  pause(name: string, timeout_ms: number): Promise<boolean> {
+    const stop = async (client: QmpClient): Promise<boolean> => {
+      this.#note(name, { may_run: false });
+      await client.execute('stop', undefined, timeout_ms);
+      const status = await queryStatus(client, timeout_ms);
+      if (status === 'running')
+        throw new DriverError(
+          'failed',
+          `cannot pause ${name}: QEMU accepted "stop", but the guest is still running`,
+        );
+      this.#note(name, { state: 'paused' });
+      return !goesOnByItself(status);
+    };
+    return this.#guests.monitor(name, stop, timeout_ms);
+  }
+
+  /** @param onRunning runs in the same turn, once the guest is running */
+  resume(name: string, onRunning: (client: QmpClient, files: GuestFiles) => Promise<void>): Promise<void> {
+    return this.#guests.monitor(name, async (client, files) => {
+      await client.execute('cont', undefined, command_timeout_ms);
+      const status = await queryStatus(client, command_timeout_ms);
+      this.#note(name, { state: guestState(status, false) });
+      if (status === 'running' || status === io_error) this.noteRunning(name);
+      if (status === 'running') return await onRunning(client, files);
+      // Its disk is still full, which `retryWrites` deals with.
+      if (status === io_error) return;
+      const message = `cannot resume ${name}: QEMU accepted "cont", but its state is "${status}"`;
+      throw new DriverError('failed', message, `read ${files.qemu_log}`);
+    });
+  }
+
+  retryWrites(name: string): Promise<void> {
+    return this.#guests.monitor(name, async (client) => {
+      // Whoever paused the guest in the meantime relies on it staying paused.
+      if (this.#observed.get(name)?.may_run !== true) return;
+      if ((await queryStatus(client, command_timeout_ms)) === io_error)
+        await client.execute('cont', undefined, command_timeout_ms);
+    });
+  }
+}

@@ -1,0 +1,162 @@
+/**
+ * Stops guests. A kill never waits for a guest that is slow to shut down, and a guest counts as gone only when the keeper
+ * has proven it. QEMU is never asked to `quit`: on a stalled disk that hangs, while SIGKILL works.
+ */
+import { rm } from 'node:fs/promises';
+import type { MirrorJob } from '../../mirror/types.ts';
+import { DriverError } from '../../types.ts';
+import { stillRunning } from '../errors.ts';
+import type { GuestSpec } from '../types.ts';
+import { removeSockets } from './guest-directory.ts';
+import { command_timeout_ms, pause, queryStatus, withMonitor } from './guest-monitor.ts';
+import { type Networks, nicsDown } from './guest-nics.ts';
+import type { GuestProcesses } from './guest-processes.ts';
+import { standStill } from './replica-disks.ts';
+import type { GuestStatus } from './status.ts';
+
+/** Ganeti also asks again every five seconds, because a guest that is still booting misses the request. */
+const powerdown_interval_ms = 5_000;
+const powerdown_poll_ms = 100;
+const state_poll_ms = 300;
+/** For a guest to pause and report its replicas. After that it is killed without a report. */
+const report_timeout_ms = 5_000;
+
+export interface StopDeps {
+  readonly guests: GuestProcesses;
+  readonly status: Pick<GuestStatus, 'currentState' | 'forget'>;
+  readonly networks: Networks;
+}
+
+/**
+ * Presses the power button. Resolves with false if the guest is paused and cannot react.
+ * @param keep_qemu QEMU stays after the guest has powered off, so that it can report on the replicas
+ */
+function pressPowerButton(
+  guests: GuestProcesses,
+  name: string,
+  timeout_ms: number,
+  keep_qemu: boolean,
+): Promise<boolean> {
+  return guests.turns.take(name, async () => {
+    try {
+      return await withMonitor(guests.files(name), timeout_ms, async (client) => {
+        const state = await queryStatus(client, timeout_ms);
+        if (state === 'running' && keep_qemu)
+          await client.execute('set-action', { shutdown: 'pause' }, timeout_ms);
+        if (state === 'running') await client.execute('system_powerdown', undefined, timeout_ms);
+        return state === 'running' || state === 'shutdown';
+      });
+    } catch (error) {
+      // QEMU may have exited or may hang. The caller finds out which, and a kill needs no monitor.
+      if (!(error instanceof DriverError)) throw error;
+      return true;
+    }
+  });
+}
+
+/** Asks the guest to power off until it has, or until `timeout_ms` is over. It does not wait for a paused guest. */
+async function powerDown(
+  { guests, status }: StopDeps,
+  name: string,
+  timeout_ms: number,
+  keep_qemu: boolean,
+): Promise<void> {
+  const deadline_ms = Date.now() + timeout_ms;
+  const pid = (await guests.find(name))?.pid;
+  let asked = 0;
+  let ask_at_ms = Date.now();
+  let poll_at_ms = ask_at_ms;
+  for (;;) {
+    const process = await guests.find(name);
+    const left_ms = deadline_ms - Date.now();
+    if (process === undefined || process.pid !== pid || left_ms <= 0) return;
+    if (Date.now() >= ask_at_ms) {
+      ask_at_ms = Date.now() + powerdown_interval_ms;
+      const reacts =
+        !process.frozen &&
+        (await pressPowerButton(guests, name, Math.min(command_timeout_ms, left_ms), keep_qemu));
+      if (!reacts && asked === 0) return;
+      asked += 1;
+    } else if (keep_qemu && Date.now() >= poll_at_ms) {
+      poll_at_ms = Date.now() + state_poll_ms;
+      if ((await status.currentState(name, null)) === 'shutdown') return;
+    }
+    await pause(Math.min(powerdown_poll_ms, left_ms));
+  }
+}
+
+/** Pauses a guest, reads the state of its replicas, and kills it in the same turn, so that nothing can resume it. */
+function reportAndKill(guests: GuestProcesses, guest: GuestSpec, pid: number): Promise<readonly MirrorJob[]> {
+  const { name } = guest;
+  return guests.turns.take(name, async () => {
+    // The turn may have come after the caller stopped waiting.
+    if ((await guests.find(name))?.pid !== pid) return [];
+    const asked = withMonitor(guests.files(name), command_timeout_ms, (client) => standStill(client, guest));
+    const jobs = await asked.catch((error: unknown): readonly MirrorJob[] => {
+      if (!(error instanceof DriverError)) throw error;
+      return [];
+    });
+    await guests.kill(name);
+    return jobs;
+  });
+}
+
+export async function stopGuest(
+  deps: StopDeps,
+  name: string,
+  timeout_ms: number,
+): Promise<readonly MirrorJob[]> {
+  const { guests, status, networks } = deps;
+  const before = await guests.find(name);
+  const guest = (await guests.record(name))?.guest;
+  const mirrored = guest?.disks.some(({ mirror }) => mirror !== undefined) === true;
+  if (before !== undefined && timeout_ms > 0) await powerDown(deps, name, timeout_ms, mirrored);
+  const left = timeout_ms > 0 && mirrored ? await guests.find(name) : undefined;
+  const jobs =
+    guest !== undefined && left !== undefined && left.pid === before?.pid && !left.frozen
+      ? await Promise.race([reportAndKill(guests, guest, left.pid), pause(report_timeout_ms).then(() => [])])
+      : [];
+  // This kill is out of turn, because whoever holds the turn may be waiting for a guest that does not answer.
+  const now = await guests.find(name);
+  if (now !== undefined && (timeout_ms === 0 || now.pid === before?.pid)) await guests.kill(name);
+  await guests.turns.take(name, async () => {
+    if (await guests.exists(name)) {
+      // It was started again in the meantime, so only a forced stop applies to it.
+      if (timeout_ms !== 0) return;
+      await guests.kill(name);
+    }
+    status.forget(name);
+    const record = await guests.record(name);
+    if (record !== null) await nicsDown(networks, record.guest);
+    await removeSockets(guests.files(name));
+  });
+  return jobs;
+}
+
+export async function stopHelper(
+  deps: StopDeps,
+  name: string,
+  id: string,
+  timeout_ms: number,
+): Promise<void> {
+  const { guests, networks } = deps;
+  if ((await guests.record(name))?.guest.helper?.id === id) await powerDown(deps, name, timeout_ms, false);
+  // Check and kill in one turn, because the instance's own guest may be started at any time after the helper's job.
+  await guests.turns.take(name, async () => {
+    const guest = (await guests.record(name))?.guest;
+    if (guest?.helper?.id !== id) return;
+    await guests.kill(name);
+    await nicsDown(networks, guest);
+    await removeSockets(guests.files(name));
+  });
+}
+
+export function cleanUp({ guests, networks }: StopDeps, name: string): Promise<void> {
+  return guests.turns.take(name, async () => {
+    const files = guests.files(name);
+    if (await guests.exists(name)) throw stillRunning(name);
+    const record = await guests.record(name);
+    if (record !== null) await nicsDown(networks, record.guest);
+    await rm(files.directory, { recursive: true, force: true });
+  });
+}

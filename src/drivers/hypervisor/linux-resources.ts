@@ -1,0 +1,30 @@
+/** The resources of a hypervisor whose guests are processes of this Linux system. */
+import { readFileSync } from 'node:fs';
+import { countSockets, readCpuTopology } from '../process/cpu-topology.ts';
+import type { HostResources } from './types.ts';
+
+type Cpus = Pick<HostResources, 'cpus' | 'topology'>;
+
+/** Read once, because that takes several files per CPU. */
+let known_cpus: Cpus | undefined;
+
+function readCpus(): Cpus {
+  const { cores, online } = readCpuTopology();
+  return {
+    cpus: cores.flatMap(({ cpus }) => cpus).length,
+    topology: {
+      threads_per_core: Math.max(...cores.map(({ cpus }) => cpus.length)),
+      numa_nodes: new Set(cores.map(({ numa }) => numa)).size,
+      sockets: countSockets(online),
+    },
+  };
+}
+
+export async function linuxResources(): Promise<HostResources> {
+  known_cpus ??= readCpus();
+  // Synchronous, so that a lease renewal never waits for a thread pool that hanging storage has used up.
+  const text = readFileSync('/proc/meminfo', 'latin1');
+  const mib = (name: string): number =>
+    Math.floor(Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(text)?.[1] ?? 0) / 1024);
+  return { total_memory_mib: mib('MemTotal'), free_memory_mib: mib('MemAvailable'), ...known_cpus };
+}

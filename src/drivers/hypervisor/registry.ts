@@ -1,0 +1,37 @@
+/** The driver of each hypervisor in src/config/hypervisors. A row there without a line here does not compile. */
+import { join } from 'node:path';
+import type { HypervisorName } from '../../config/hypervisors/index.ts';
+import type { NetworkDriver } from '../network/types.ts';
+import type { ProcessKeeper } from '../process/types.ts';
+import { createFakeDriver } from './fake/fake-driver.ts';
+import { createKvmDriver } from './kvm/kvm-driver.ts';
+import type { HypervisorDriver } from './types.ts';
+
+/** What the agent gives to a hypervisor driver. */
+export interface HypervisorHost {
+  /** For state that ends with the host's boot. Each driver gets a directory of its own. */
+  readonly run_dir: string;
+  readonly data_dir: string;
+  readonly boot_id: string;
+  /** Refuses to start a guest that the lease does not allow. */
+  readonly keeper: ProcessKeeper;
+  /** By NIC mode. */
+  readonly network: ReadonlyMap<string, NetworkDriver>;
+  readonly emulation_allowed: boolean;
+  readonly onWarning: (text: string) => void;
+}
+
+const hypervisor_drivers: Readonly<Record<HypervisorName, (host: HypervisorHost) => HypervisorDriver>> = {
+  kvm: (host) => createKvmDriver({ ...host, spice_dir: host.data_dir }),
+  fake: ({ run_dir, boot_id }) => createFakeDriver({ dir: run_dir, boot_id }),
+};
+
+/** All drivers, by name. Creating one does no I/O, so it works on a host that lacks the hypervisor. */
+export function createHypervisorDrivers(host: HypervisorHost): ReadonlyMap<string, HypervisorDriver> {
+  return new Map(
+    Object.entries(hypervisor_drivers).map(([name, create]) => [
+      name,
+      create({ ...host, run_dir: join(host.run_dir, name) }),
+    ]),
+  );
+}
