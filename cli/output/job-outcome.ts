@@ -28,7 +28,7 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_INSTANCE_REINSTALL: (op) => `reinstalled ${op.instance_name}`,
   OP_INSTANCE_SET_PARAMS: (op) => `modified ${op.instance_name}`,
   OP_INSTANCE_FAILOVER: (op) =>
-    op.cleanup ? migrated(op) : `failed over ${op.instance_name}${toNode(op.target_node)}`,
+    op.cleanup ? migrated(op) : `completed the failover of ${op.instance_name}${toNode(op.target_node)}`,
   OP_INSTANCE_MOVE: (op) => `moved ${op.instance_name}${toNode(op.target_node)}`,
   OP_INSTANCE_GROW_DISK: (op) => `resized disk ${op.disk} of ${op.instance_name}`,
   OP_INSTANCE_REPLACE_DISKS: (op) =>

@@ -11,6 +11,7 @@ function helpOf(program_name: string): string {
     note: 'With everything',
     line: "skein add --size 1g --a-very-long-option-name 'two words' --size 2g",
   })
+    .option('--submit', 'do not wait')
     .option('--a-very-long-option-name <value>', 'is described below')
     .requiredOption('--size <size>', 'disk size')
     .helpInformation();
@@ -28,6 +29,9 @@ Options:
   --a-very-long-option-name <value>
                                 is described below
   -h, --help                    display help for command
+
+Job options:
+  --submit                      do not wait
 
 Examples:
   skein add --size 1g

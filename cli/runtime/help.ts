@@ -1,10 +1,20 @@
 /** The layout of `--help`: required options first, examples last, and no line wider than the terminal. */
-import { type Command, Help, type HelpConfiguration } from 'commander';
+import { type Command, Help, type HelpConfiguration, type Option } from 'commander';
 import { type Example, examplesOf, shellWords } from './examples.ts';
 
 /** A longer option has its description on the next line, so that it does not squeeze all other descriptions. */
 const max_term_width = 28;
 const default_width = 80;
+/** All commands that submit jobs have these. They are listed after the command's own options. */
+const job_options: ReadonlySet<string> = new Set([
+  '--submit',
+  '--print-jobid',
+  '--priority',
+  '--reason',
+  '--dry-run',
+]);
+
+const longOf = (item: Command | Option): string => ('long' in item ? (item.long ?? '') : '');
 
 /** Breaks a command line with backslashes, but never between an option and its value. */
 function wrapCommandLine(line: string, width: number): readonly string[] {
@@ -49,8 +59,11 @@ export const help_layout: HelpConfiguration = {
   },
   groupItems(all, visible, headingOf) {
     const required = visible.filter((item) => 'mandatory' in item && item.mandatory);
-    const others = visible.filter((item) => !required.includes(item));
-    return new Map([['Required options:', required], ...Help.prototype.groupItems(all, others, headingOf)]);
+    const submits = all.some((item) => longOf(item) === '--submit');
+    const of_job = visible.filter((item) => submits && job_options.has(longOf(item)));
+    const others = visible.filter((item) => !required.includes(item) && !of_job.includes(item));
+    const groups = [...Help.prototype.groupItems(all, others, headingOf)];
+    return new Map([['Required options:', required], ...groups, ['Job options:', of_job]]);
   },
   formatHelp(command, helper) {
     const text = Help.prototype.formatHelp.call(helper, command, helper);

@@ -40,7 +40,7 @@ export function agentOf(session: Session): Agent {
       said(async () => {
         const watched = await followJob(session, id, new JobView(terminal, false), state);
         if (watched.type === 'ended') return endOf(watched.job);
-        throw new AgentError(`job ${id} is not watched any more: it may go on`);
+        throw new AgentError(`stopped following job ${id}, which may still be running`);
       }),
     async close() {
       state.detached = true;

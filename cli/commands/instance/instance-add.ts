@@ -148,19 +148,16 @@ function sizesWithoutUnit({
 }
 
 export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
-  const command = addOsParameterOptions(
-    addExamples(
-      parent.command('add').alias('create'),
-      {
-        note: 'Install an OS on a replicated disk',
-        line: 'skein instance add -t mirror -s 10g -o debootstrap+default -B memory=2g,vcpus=2 web1',
-      },
-      {
-        note: 'Start from a disk image, on a given node',
-        line: 'skein instance add -t sharedfile -s 20g -O os-image=/srv/images/debian.raw -n n2 db1',
-      },
-    ),
-    true,
+  const command = addExamples(
+    parent.command('add').alias('create'),
+    {
+      note: 'Install an OS on a replicated disk',
+      line: 'skein instance add -t mirror -s 10g -o debootstrap+default -B memory=2g,vcpus=2 web1',
+    },
+    {
+      note: 'Start from a disk image, on a given node',
+      line: 'skein instance add -t sharedfile -s 20g -O os-image=/srv/images/debian.raw -n n2 db1',
+    },
   )
     .description('create an instance, install its OS and start it')
     .argument('<new-name>')
@@ -202,7 +199,7 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('--file-driver <driver>', 'driver for file-based disks')
     .option('--file-storage-dir <dir>', 'subdirectory for file-based disks')
     .option('--tags <tags>', 'tags, separated by commas');
-  addSubmitOptions(command).action(
+  addSubmitOptions(addOsParameterOptions(command, true)).action(
     wrap(async (session, name: string, options: InstanceAddOptions) => {
       const op = instanceCreateOp(name, options);
       for (const size of session.globals.ganeti ? [] : sizesWithoutUnit(options))

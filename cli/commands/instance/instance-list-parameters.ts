@@ -1,6 +1,7 @@
 /** `skein instance list-parameters`: the parameters that `-H` accepts. It needs no cluster. */
 import type { Command } from 'commander';
 import type { HypervisorParameter } from '../../../src/config/hypervisors/parameter.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -34,8 +35,7 @@ async function listParameters(session: Session, hypervisor: string): Promise<voi
 }
 
 export function registerListParameters(parent: Command, wrap: Wrap): void {
-  parent
-    .command('list-parameters')
+  addExamples(parent.command('list-parameters'), 'skein instance list-parameters kvm')
     .description('list the hypervisor parameters that -H accepts, with their built-in defaults')
     .argument('[hypervisor]', 'name of the hypervisor', 'kvm')
     .action(wrap(listParameters));
