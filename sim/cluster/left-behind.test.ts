@@ -73,7 +73,7 @@ for (const [seed, template] of [
     lost.powerOff();
     await cluster.until('the second job', 300_000, () => (job(second)?.end_timestamp ?? null) !== null);
     assert.equal(job(second)?.status, 'error');
-    const warned = /n3 is lost; disk\.remove was not done there/.test(JSON.stringify(job(second)?.ops));
+    const warned = /n3 is lost; disk\.remove did not run there/.test(JSON.stringify(job(second)?.ops));
     assert.equal(warned, template === 'file');
     assert.equal(files().size, template === 'file' ? 2 : 1, 'left behind');
     lost.powerOn();

@@ -57,7 +57,7 @@ function excused(jobs: readonly Job[], name: string): boolean {
     job.ops.some(
       (op) =>
         op.input['instance_name'] === name &&
-        op.log.some(([, , , text]) => String(text).includes('was not undone')),
+        op.log.some(([, , , text]) => String(text).includes('was not rolled back')),
     ),
   );
 }

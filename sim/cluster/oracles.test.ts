@@ -161,6 +161,6 @@ test('an instance that no job which succeeded has made', () => {
   assert.equal(notUndone(state([create(1, 'success'), remove(2, 'error')], ['web'])), null);
   const again = [create(1, 'success'), remove(2, 'success'), create(3, 'canceled')];
   assert.match(notUndone(state(again, ['web'])) ?? '', /^O11/);
-  const said = [create(1, 'error', '"add" was not undone: n1 is lost')];
+  const said = [create(1, 'error', '"add" was not rolled back: n1 is lost')];
   assert.equal(notUndone(state(said, ['web'])), null);
 });

@@ -360,7 +360,7 @@ test('storm brake: holds horizon, not boot; declares nobody lost; lifts after a 
 
 test('a person who lifts the storm brake waives no evidence', () => {
   const lift = (n0: number) => lossesToLift(world(state({}, 7), {}, { n0, n1: T - 1, n2: T - 1 }));
-  assert.match(String(lift(T - 1)), /silence of .* proves nothing yet/);
+  assert.match(String(lift(T - 1)), /cannot resume failover yet: instances may still be running on/);
   const losses = lift(T);
   assert.deepEqual(typeof losses === 'string' ? losses : losses.map(({ node }) => node), ['n0']);
 });

@@ -171,7 +171,7 @@ export const election_mutants: readonly Mutant[] = [
     edits: [
       consensus(
         'replica/replica',
-        "this.stepDown('it stood still for longer than an election timeout');",
+        "this.stepDown('the agent hung for longer than an election timeout');",
         '',
       ),
     ],

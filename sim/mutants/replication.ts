@@ -223,8 +223,8 @@ export const replication_mutants: readonly Mutant[] = [
     edits: [
       consensus(
         'replica/waiting-proposals',
-        "lostError('the lead was lost before it was committed', 'unknown', leader)",
-        "lostError('the lead was lost before it was committed', 'not-proposed', leader)",
+        "lostError('leadership changed before the entry was committed', 'unknown', leader)",
+        "lostError('leadership changed before the entry was committed', 'not-proposed', leader)",
       ),
     ],
   },

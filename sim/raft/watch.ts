@@ -57,15 +57,14 @@ export class Watch {
     this.#world.note(member, `${level} ${message} ${JSON.stringify(shown)}`);
     if (message === 'frame dropped') this.#mark('altered frame refused');
     if (message === 'snapshot refused') this.#mark('altered snapshot refused');
-    if (message === 'a snapshot was installed') this.#mark('snapshot installed');
-    if (message.startsWith('the end of the log is a write that a crash cut off'))
-      this.#mark('torn tail recovered');
+    if (message === 'installed a Raft snapshot') this.#mark('snapshot installed');
+    if (message.startsWith('dropped an incomplete write')) this.#mark('torn tail recovered');
     if (message.startsWith('the disk is full')) this.#mark('log reserve given up');
-    if (message === 'a snapshot was not taken') this.#mark('snapshot given up');
-    if (message === 'gives up the lead') {
+    if (message === 'a snapshot transfer failed') this.#mark('snapshot given up');
+    if (message === 'stepping down as leader') {
       const reason = String(shown['reason']);
-      if (reason.startsWith('it stood still')) this.#mark('leader stood still and stepped down');
-      if (reason.startsWith('a write to the log')) this.#mark('leader stepped down: slow disk');
+      if (reason.startsWith('the agent hung')) this.#mark('leader stood still and stepped down');
+      if (reason.startsWith('a write to the Raft log')) this.#mark('leader stepped down: slow disk');
     }
   }
 

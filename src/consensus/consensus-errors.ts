@@ -7,8 +7,8 @@ import type { MemberId } from './types.ts';
 
 /** The answer to who asked the wrong member. */
 export function notLeader(leader: MemberId): ConsensusError {
-  const text = leader === 0 ? 'no leader is known' : `member ${leader} leads`;
-  return new ConsensusError('not-leader', `this member does not lead; ${text}`, 'not-proposed', leader);
+  const text = leader === 0 ? 'no leader is known' : `the leader is member ${leader}`;
+  return new ConsensusError('not-leader', `this member is not the leader; ${text}`, 'not-proposed', leader);
 }
 
 export function closedError(outcome: ConsensusError['outcome'] = 'not-proposed'): ConsensusError {

@@ -169,7 +169,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_TAGS_DEL', { kind: 'cluster', tags: ['not ok'] }, /"not ok" is no tag/],
   ['OP_TAGS_GET', { kind: 'instance' }, /name is missing/],
   ['OP_TEST_DELAY', { duration: 'long' }, /invalid duration "long": expected a number/],
-  ['OP_WARP', {}, /"OP_WARP" is no operation/],
+  ['OP_WARP', {}, /"OP_WARP" is not an operation/],
 ];
 
 for (const [OP_ID, params, message] of bad) {

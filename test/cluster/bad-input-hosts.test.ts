@@ -160,7 +160,7 @@ test('the leader’s disk is full: it says so, another leads, no acknowledged wr
   }
   const ended = said(/"agent ended"/);
   assert.ok(ended, 'a leader that cannot write must not go on');
-  assert.ok(said(/"the disk is full; the reserve of the log is given up"/));
+  assert.ok(said(/"the disk is full; releasing the space reserved for the Raft log"/));
   assert.match(said(/"fatal"/) ?? '', /ENOSPC|no space left/i);
   assert.equal((JSON.parse(ended) as { code: number }).code, 71, ended);
   const leader = await leaderOf(lab, { among: ['n1', 'n2'] });

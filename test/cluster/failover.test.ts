@@ -102,10 +102,11 @@ describe('node loss', { timeout: 480_000 }, () => {
     assertNeverTwice(watch, pid);
     const change = await lastChange(lab, steady, 'web1');
     assert.equal(change.evidence.kind, 'horizon');
-    const silent = /not heard for (\d+) ms .*T is (\d+) ms/.exec(change.evidence.text);
+    const silent = /no heartbeat for ([\d.]+) s .*failover timeout: ([\d.]+) s/.exec(change.evidence.text);
     assert.ok(silent, change.evidence.text);
     // More than the configured T for a while after joining: the node may still hold what it was first told.
-    assert.ok(Number(silent[2]) >= horizon_ms, change.evidence.text);
+    // The text is rounded, to whole seconds at most.
+    assert.ok(Number(silent[2]) >= Math.floor(horizon_ms / 1000), change.evidence.text);
     assert.ok(Number(silent[1]) >= Number(silent[2]), change.evidence.text);
     assert.equal(change.from, home);
     assert.equal(change.epoch, epoch + 1);
@@ -222,7 +223,7 @@ describe('node loss', { timeout: 480_000 }, () => {
     assertNeverTwice(watch, before_off.pid);
     const change = await lastChange(lab, leader, 'web1');
     assert.deepEqual([change.evidence.kind, change.from], ['power', target]);
-    assert.match(await cliOk(lab, leader, ['instance', 'why', 'web1']), /says that n\d has no power/);
+    assert.match(await cliOk(lab, leader, ['instance', 'why', 'web1']), /reports that n\d is powered off/);
     await runsOnce(lab, leader, 'web1');
     await labPowerOn(lab, target);
     await allWell(lab, leader);

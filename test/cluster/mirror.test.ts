@@ -135,7 +135,10 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     );
     await inSync(lab, leader);
     const why = await cliOk(lab, leader, ['instance', 'why', instance]);
-    assert.match(why, /repair gave it another second copy with job \d+: the host of its second copy is lost/);
+    assert.match(
+      why,
+      /repair gave it another second copy with job \d+: the node of its secondary replica is lost/,
+    );
     await labPowerOn(lab, second);
     await waitUntil(() => readdirSync(lab.node(second).disk_dir!).length === 0, 'the former copy removed');
     assert.equal((await runsOnce(lab, leader, instance)).pid, pid);

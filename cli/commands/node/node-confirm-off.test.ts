@@ -49,7 +49,7 @@ test('the former name vouch-off still works', async () => {
 
 test('a node that is heard is no node that is off', async () => {
   agent.handle('node.vouch', () => {
-    throw new FakeError('refused', 'node n2 is not off: it renewed its lease 12 ms ago');
+    throw new FakeError('refused', 'node n2 is not off: its last heartbeat was 12 ms ago');
   });
   const { status, err } = await vouch('--yes');
   assert.equal(status, 1);

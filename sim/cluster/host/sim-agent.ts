@@ -305,13 +305,13 @@ export class SimAgent {
     else if (message === 'leader') {
       marks.hit('new leader');
       watcher.leading(name, 'leads');
-    } else if (message === 'the lead is handed over') watcher.leading(name, 'hands-over');
+    } else if (message === 'transferring leadership') watcher.leading(name, 'hands-over');
     else if (message === 'the cluster is recovered here: a new generation begins')
       marks.hit('cluster recovered');
-    else if (message === 'a snapshot was installed') marks.hit('snapshot installed');
-    else if (message.startsWith('the log is damaged')) marks.hit('storage found damaged');
+    else if (message === 'installed a Raft snapshot') marks.hit('snapshot installed');
+    else if (message.startsWith('the Raft log is damaged')) marks.hit('storage found damaged');
     else if (message === 'repair') marks.hit('repair');
-    else if (message === 'ending a guest' && String(fields['why']).includes('does not give it'))
+    else if (message === 'killing a guest' && String(fields['why']).includes('no longer assigned'))
       marks.hit('guest superseded');
   }
 }

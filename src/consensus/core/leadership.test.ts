@@ -211,7 +211,7 @@ test('an uncommitted change is rolled back with its entry, also across a restart
 test('the lead is handed over without waiting; nothing is proposed meanwhile', () => {
   const cluster = new TestCluster([1, 2, 3], { learners: [4] });
   cluster.elect(1);
-  assert.match(detail(cluster.core(1).transfer(1)), /leads already/);
+  assert.match(detail(cluster.core(1).transfer(1)), /is already the leader/);
   assert.match(detail(cluster.core(1).transfer(4)), /not a voter/);
   assert.match(detail(cluster.core(2).transfer(3)), /is follower/);
   assert.equal(cluster.core(1).transfer(3).ok, true);

@@ -19,7 +19,7 @@ export function propose(s: CoreState, payloads: readonly Uint8Array[]): ProposeR
   const { uncommitted_bytes } = s.lead;
   // One proposal that is too large by itself still gets through when nothing else waits.
   if (uncommitted_bytes > 0 && uncommitted_bytes + bytes > s.options.max_uncommitted_bytes) {
-    const detail = `${uncommitted_bytes} bytes wait to be committed, ${bytes} more would exceed ${s.options.max_uncommitted_bytes}`;
+    const detail = `${uncommitted_bytes} bytes are waiting to be committed; ${bytes} more would exceed ${s.options.max_uncommitted_bytes}`;
     return { ok: false, reason: 'busy', detail };
   }
   return { ok: true, first_index: appendOwn(s, 'command', payloads), term: s.term };
@@ -34,9 +34,9 @@ export function proposeChange(s: CoreState, changes: readonly MemberChange[]): P
     if (!Number.isSafeInteger(id) || id <= 0) return refused(`member ${id}: expected a positive integer`);
   }
   const pending = s.configs.current_index;
-  if (pending > s.applied)
-    return refused(`the change of configuration in entry ${pending} is not applied yet`);
-  if (isJoint(s.configuration)) return refused('the joint configuration has not been left yet');
+  if (pending > s.applied) return refused(`the membership change in entry ${pending} is not applied yet`);
+  if (isJoint(s.configuration))
+    return refused('the previous membership change is still in progress (joint configuration)');
   if (!s.ownTermCommitted) return refused(`no entry of term ${s.term} is committed yet`);
   const damaged = changes.find(({ type, id }) => type === 'add-voter' && s.faulty.has(id));
   if (damaged !== undefined)
@@ -51,7 +51,11 @@ function notNow(s: CoreState): Refusal | null {
   if (s.role !== 'leader') return { ok: false, reason: 'not-leader', detail: `member ${s.id} is ${s.role}` };
   const { transfer } = s.lead;
   if (transfer === null) return null;
-  return { ok: false, reason: 'transferring', detail: `the lead is being handed to member ${transfer.to}` };
+  return {
+    ok: false,
+    reason: 'transferring',
+    detail: `leadership is being transferred to member ${transfer.to}`,
+  };
 }
 
 function refused(detail: string): Refusal {

@@ -16,10 +16,11 @@ export function transfer(s: CoreState, to: MemberId): ProposeResult {
     return {
       ok: false,
       reason: 'refused',
-      detail: 'no other voter has been heard within an election timeout',
+      detail: 'no other voter was reachable within an election timeout',
     };
   }
-  if (target === s.id) return { ok: false, reason: 'refused', detail: `member ${s.id} leads already` };
+  if (target === s.id)
+    return { ok: false, reason: 'refused', detail: `member ${s.id} is already the leader` };
   if (!s.configuration.voters.includes(target)) {
     const voters = s.configuration.voters.join(', ');
     return { ok: false, reason: 'refused', detail: `member ${target} is not a voter (voters: ${voters})` };

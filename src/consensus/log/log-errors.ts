@@ -23,7 +23,7 @@ export class LogCorruptError extends Error {
 /** The directory holds no log. A member that had one must not begin again with an empty one. */
 export class LogMissingError extends Error {
   constructor() {
-    super('there is no log here; a new one begins only with bootstrapLog');
+    super('no Raft log was found in the data directory');
     this.name = 'LogMissingError';
   }
 }
@@ -33,7 +33,7 @@ export class LogExistsError extends Error {
   readonly file: string;
 
   constructor(file: string) {
-    super(`there is a log already: found ${file}; expected an empty directory`);
+    super(`a Raft log already exists: found ${file}; expected an empty directory`);
     this.name = 'LogExistsError';
     this.file = file;
   }

@@ -178,7 +178,7 @@ function checkSegments(scanned: readonly Scanned[]): void {
     if (slot === null)
       throw new LogCorruptError(name, 0, 0, 'neither copy of its header passes its checksum');
     if (slot.segment !== number)
-      throw new LogCorruptError(name, 0, 0, `it says that it is segment ${slot.segment}`);
+      throw new LogCorruptError(name, 0, 0, `its header belongs to segment ${slot.segment}`);
     const is_last = i === scanned.length - 1;
     if (tail.type === 'corrupt') throw new LogCorruptError(name, tail.offset, tail.index, tail.reason);
     if (tail.type === 'torn' && !is_last) {
@@ -224,7 +224,12 @@ function collect(
       }
       const end = base + kept.length;
       if (batch.end.last_index !== end) {
-        throw new LogCorruptError(name, 0, end, `a seal says that the log ends at ${batch.end.last_index}`);
+        throw new LogCorruptError(
+          name,
+          0,
+          end,
+          `an end marker puts the end of the log at ${batch.end.last_index}`,
+        );
       }
     }
     min_indices.push(min_index);

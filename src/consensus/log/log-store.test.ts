@@ -203,7 +203,7 @@ test('a torn last batch is dropped as a whole, with a warning', async () => {
       { ...small, warn: (m) => void warnings.push(m) },
     );
     assert.deepEqual(indices(again), [1, 2, 3], String(share));
-    assert.equal(warnings.filter((m) => m.includes('cut off')).length, 1);
+    assert.equal(warnings.filter((m) => m.includes('incomplete write')).length, 1);
     await again.append(null, [entry(4)]);
     await again.close();
   }

@@ -113,7 +113,7 @@ export async function openLogStore(disk: LogDisk, options: LogStoreOptions = {})
     if (!(error instanceof LogCorruptError)) throw error;
     const { file, offset, index, reason } = error;
     const fault = await setLogAside(disk, { file, offset, index, reason });
-    options.warn?.('the log is damaged; it is set aside, and a new one begun', { ...fault });
+    options.warn?.('the Raft log is damaged; moving it aside and starting a new one', { ...fault });
     return openAsFound(disk, options, fault);
   }
 }
@@ -127,7 +127,7 @@ async function openAsFound(
   const { active } = recovered;
   const warn = options.warn ?? (() => undefined);
   if (!recovered.boundary_whole) {
-    warn('one copy of the snapshot file was bad or old; written anew', {
+    warn('one copy of the snapshot file was damaged or outdated and has been rewritten', {
       index: recovered.boundary.meta.index,
     });
     await writeBoundary(disk, recovered.boundary);
@@ -136,12 +136,13 @@ async function openAsFound(
   if (recovered.leftover.length > 0) await disk.syncDirectory();
   if (active.torn_bytes > 0) {
     const fields = { file: segmentName(active.number), offset: active.end, bytes: active.torn_bytes };
-    warn('the end of the log is a write that a crash cut off; dropped', fields);
+    warn('dropped an incomplete write at the end of the Raft log, left by a crash', fields);
   }
   const writer = await SegmentWriter.resume(disk, active, recovered.hard_state);
   const reserve_bytes = options.reserve_bytes ?? 16 * 1024 * 1024;
   const reserved = await makeReserve(disk, await disk.list(), reserve_bytes);
-  if (!reserved && reserve_bytes > 0) warn('no room for the reserve of the log', { bytes: reserve_bytes });
+  if (!reserved && reserve_bytes > 0)
+    warn('not enough free space for the Raft log reserve', { bytes: reserve_bytes });
   const room_bytes = options.room_bytes ?? 0;
   const segment_bytes = options.segment_bytes ?? 4 * 1024 * 1024;
   return new Store(
@@ -349,7 +350,7 @@ class Store implements DiskLogStore {
       return await write();
     } catch (error) {
       if (!isDiskFull(error) || !this.#reserved) throw error;
-      this.#options.warn('the disk is full; the reserve of the log is given up', {
+      this.#options.warn('the disk is full; releasing the space reserved for the Raft log', {
         reserve_bytes: this.#options.reserve_bytes,
       });
       this.#reserved = false;

@@ -38,13 +38,14 @@ export function configurationIn(found: LogStore['initial']): Configuration {
  */
 export function planLogRecovery(found: LogStore['initial'], self: MemberId): LogRecovery {
   if (found.fault !== undefined)
-    throw new Error(`the log of this member is damaged (${describeFault(found.fault)})`);
+    throw new Error(`the Raft log of this member is damaged (${describeFault(found.fault)})`);
   if (!membersOf(configurationIn(found)).includes(self))
-    throw new Error(`member ${self} is not in the configuration of its own log`);
+    throw new Error(`member ${self} is not in the configuration of its own Raft log`);
   const last = found.entries.at(-1) ?? found.snapshot;
   const newest = Math.max(found.hard_state.term, last.term);
   const term = newest + term_step;
-  if (!Number.isSafeInteger(term + term_step)) throw new RangeError(`term ${newest} leaves no room above it`);
+  if (!Number.isSafeInteger(term + term_step))
+    throw new RangeError(`term ${newest} is too large to be increased`);
   return { self, index: last.index + 1, term };
 }
 

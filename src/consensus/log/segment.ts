@@ -213,7 +213,7 @@ export function scanSegment(content: Uint8Array): ScannedSegment {
     }
     // Its chain hash says that all entries of the batch came before it.
     if (record.data.length !== seal_bytes) {
-      reason = 'the seal has a wrong length';
+      reason = 'the end marker has the wrong length';
       at -= record.bytes.length;
       break;
     }

@@ -88,7 +88,7 @@ async function finish(disk: LogDisk, n: number, fault: StorageFault): Promise<vo
 
 /** The mark counts, whatever is in it. */
 function lostReport(file: string): StorageFault {
-  const reason = 'the log was found damaged earlier, and the report of it cannot be read';
+  const reason = 'the Raft log was found damaged earlier, and the damage report cannot be read';
   return { file, offset: 0, index: 0, good_to: 0, hard_state: null, reason };
 }
 

@@ -73,7 +73,7 @@ test('one faulty and one dead of three: nothing is committed, and the status say
   const lonely = c.replica(1).propose(bytes('lonely'));
   lonely.catch(() => undefined);
   const read = c.replica(1).readIndex();
-  await assert.rejects(c.wait(read), /lost|does not lead/);
+  await assert.rejects(c.wait(read), /lost|is not the leader/);
   await assert.rejects(c.wait(lonely), { outcome: 'unknown' });
   await c.clock.run(60_000);
   assert.deepEqual(c.leaders(), []);

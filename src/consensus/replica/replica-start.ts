@@ -29,9 +29,9 @@ export function startState(found: LogStore['initial'], durable: SnapshotMeta): S
   const fault = found.fault === undefined ? {} : { fault: describeFault(found.fault) };
   if (durable.index < snapshot.index) {
     const reason =
-      `the state image ends at index ${durable.index}, but the log begins after ${snapshot.index}: ` +
+      `the state image ends at index ${durable.index}, but the Raft log begins after ${snapshot.index}: ` +
       'the image is older than the log, as after restoring one of them from a backup; ' +
-      'remove this member from the cluster and join it anew';
+      'remove this member from the cluster and join it again';
     return { type: 'unfit', reason };
   }
   const last_index = entries.at(-1)?.index ?? snapshot.index;

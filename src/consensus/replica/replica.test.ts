@@ -274,8 +274,11 @@ test('an image older than the log is refused, with what to do', async () => {
   await log.close();
   const c = new Cluster();
   const empty = { meta: { index: 0, term: 0, configuration: configurationOf([]) }, values: [] };
-  await assert.rejects(c.open(1, disk, { image: empty }), /ends at index 0, .* begins after 1.*join it anew/);
-  assert.match(c.all[0]!.fatal_reason ?? '', /join it anew/);
+  await assert.rejects(
+    c.open(1, disk, { image: empty }),
+    /ends at index 0, .* begins after 1.*join it again/,
+  );
+  assert.match(c.all[0]!.fatal_reason ?? '', /join it again/);
 });
 
 test('a leader that stood still steps down before it does anything else', async () => {

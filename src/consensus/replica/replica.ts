@@ -101,7 +101,7 @@ class Replica implements ReplicaApi {
     machine.configuration(start.applied.index, start.applied.configuration);
     this.#pipeline = new LogPipeline(log, start.initial.hard_state, {
       durable: (seq, messages) => this.#guard(() => this.#durable(seq, messages)),
-      failed: (error) => this.#fatal('the log could not be written', error),
+      failed: (error) => this.#fatal('the Raft log could not be written', error),
     });
     this.#apply = new ApplyQueue(machine, {
       applied: (entry, result) => this.#proposals.applied(entry, result),
@@ -160,7 +160,9 @@ class Replica implements ReplicaApi {
     const barred = this.#barred();
     if (barred !== null) return Promise.reject(barred);
     if (!this.#proposals.admits(data.length)) {
-      return Promise.reject(new ConsensusError('busy', 'too many proposals wait', 'not-proposed', this.#id));
+      return Promise.reject(
+        new ConsensusError('busy', 'too many proposals are waiting', 'not-proposed', this.#id),
+      );
     }
     return new Promise((resolve, reject) => {
       this.#proposals.add({ data, begun_ms: this.#deps.env.now_ms(), resolve, reject });
@@ -197,7 +199,7 @@ class Replica implements ReplicaApi {
 
   stepDown(reason: string): void {
     if (this.#closed || this.#held !== null || this.#core.status().role !== 'leader') return;
-    this.#deps.env.log('warn', 'gives up the lead', { reason });
+    this.#deps.env.log('warn', 'stepping down as leader', { reason });
     this.#act(() => this.#core.stepDown());
   }
 
@@ -283,7 +285,7 @@ class Replica implements ReplicaApi {
     for (let i = 0; i < ticks; i++) this.#core.tick();
     const age_ms = this.#pipeline.age_ms(now_ms);
     if (age_ms > this.#limits.slow_append_ms)
-      this.stepDown(`a write to the log has taken ${age_ms} ms so far`);
+      this.stepDown(`a write to the Raft log has been pending for ${(age_ms / 1000).toFixed(1)} s`);
     this.#receive(this.#receiver.expire());
     this.#sender.expire();
     this.#proposals.expire(now_ms);
@@ -293,7 +295,7 @@ class Replica implements ReplicaApi {
   /** A leader that stood still for an election timeout may have a successor: it goes before it does anything else. */
   #noticeStandstill(): void {
     if (this.#closed || this.#held !== null || !this.#clock.stoodStill(this.#deps.env.now_ms())) return;
-    this.stepDown('it stood still for longer than an election timeout');
+    this.stepDown('the agent hung for longer than an election timeout');
   }
 
   // ---------------------------------------------------------------- what the core wants done
@@ -424,7 +426,7 @@ class Replica implements ReplicaApi {
         this.#sender.compacted(meta.index - keep);
         this.#act(() => this.#core.compacted(meta, keep));
       },
-      (error: unknown) => this.#fatal('the state could not be made durable', error),
+      (error: unknown) => this.#fatal('the state could not be written to disk', error),
     );
   }
 
@@ -456,7 +458,7 @@ class Replica implements ReplicaApi {
   #snapshotInstalled(meta: SnapshotMeta): void {
     this.#waits.appliedTo(meta.index);
     if (!isJoint(meta.configuration)) this.#waits.changeApplied(meta.index);
-    this.#deps.env.log('info', 'a snapshot was installed', { index: meta.index, term: meta.term });
+    this.#deps.env.log('info', 'installed a Raft snapshot', { index: meta.index, term: meta.term });
     this.#emitter.emit('applied', meta.index);
     this.#emitter.emit('configuration', meta.configuration);
   }
@@ -465,7 +467,7 @@ class Replica implements ReplicaApi {
   async #hold(work: Promise<void>): Promise<void> {
     const held = work.then(
       () => undefined,
-      (error: unknown) => this.#fatal('the log could not be reset', error),
+      (error: unknown) => this.#fatal('the Raft log could not be reset', error),
     );
     this.#held = held;
     await held;

@@ -62,7 +62,7 @@ export class WaitingProposals {
     const waiter = this.#take(entry.index);
     if (waiter === undefined) return;
     if (waiter.term === entry.term) waiter.resolve({ index: entry.index, result });
-    else waiter.reject(lostError('another leader put its own entry in its place', 'not-proposed'));
+    else waiter.reject(lostError('a new leader replaced the entry', 'not-proposed'));
   }
 
   /** The lead is lost. Those up to the commit index will still get their result. */
@@ -70,7 +70,7 @@ export class WaitingProposals {
     this.refused(this.takeUnproposed(), notLeader(leader));
     this.#rejectWhere(
       (index) => index > committed,
-      lostError('the lead was lost before it was committed', 'unknown', leader),
+      lostError('leadership changed before the entry was committed', 'unknown', leader),
     );
   }
 
@@ -78,7 +78,11 @@ export class WaitingProposals {
     const late = (waiter: Waiter) => now_ms - waiter.begun_ms > proposal_timeout_ms;
     // Called at each tick: an error has a stack, and is not made for nothing.
     if (!this.#waiting.values().some(late)) return;
-    const error = new ConsensusError('timeout', `no commit within ${proposal_timeout_ms} ms`, 'unknown');
+    const error = new ConsensusError(
+      'timeout',
+      `no commit within ${proposal_timeout_ms / 1000} s`,
+      'unknown',
+    );
     this.#rejectWhere((_index, waiter) => late(waiter), error);
   }
 

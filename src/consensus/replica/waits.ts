@@ -36,7 +36,7 @@ export class Waits {
   }
 
   read(timeout_ms: number): Promise<{ index: number; term: number }> {
-    const late = `no quorum confirmed the read within ${timeout_ms} ms`;
+    const late = `no quorum confirmed the read within ${timeout_ms / 1000} s`;
     const group = this.#new_reads;
     return this.#wait(timeout_ms, late, 'not-proposed', group, (wait) => wait);
   }
@@ -67,7 +67,7 @@ export class Waits {
 
   /** Resolves once {@link appliedTo} reached `index`. */
   applied(index: number, timeout_ms: number): Promise<void> {
-    const late = `index ${index} was not applied here within ${timeout_ms} ms`;
+    const late = `index ${index} was not applied here within ${timeout_ms / 1000} s`;
     return this.#wait(timeout_ms, late, 'not-proposed', this.#applied, (wait) => ({ ...wait, index }));
   }
 
@@ -77,7 +77,7 @@ export class Waits {
 
   /** Resolves once a configuration of `index` or later that is not joint is applied. */
   change(index: number, timeout_ms: number): Promise<void> {
-    const late = `the change of members did not end within ${timeout_ms} ms`;
+    const late = `the membership change did not finish within ${timeout_ms / 1000} s`;
     return this.#wait(timeout_ms, late, 'unknown', this.#changes, (wait) => ({ ...wait, index }));
   }
 
@@ -86,13 +86,17 @@ export class Waits {
   }
 
   transfer(timeout_ms: number): Promise<void> {
-    const late = `the lead was not taken over within ${timeout_ms} ms`;
+    const late = `the leadership transfer did not finish within ${timeout_ms / 1000} s`;
     return this.#wait(timeout_ms, late, 'unknown', this.#transfers, (wait) => wait);
   }
 
   /** Changes up to `committed` will still come about. */
   leadLost(committed: number, leader: MemberId): void {
-    const lost = lostError('the lead was lost before the change was committed', 'unknown', leader);
+    const lost = lostError(
+      'leadership changed before the membership change was committed',
+      'unknown',
+      leader,
+    );
     for (const wait of [...this.#changes]) if (wait.index > committed) wait.reject(lost);
     for (const wait of [...this.#transfers]) wait.resolve();
   }
@@ -115,7 +119,7 @@ export class Waits {
   ): Promise<T> {
     if (this.#count >= max_waits) {
       return Promise.reject(
-        new ConsensusError('busy', `more than ${max_waits} requests wait`, 'not-proposed'),
+        new ConsensusError('busy', `more than ${max_waits} requests are waiting`, 'not-proposed'),
       );
     }
     this.#count += 1;

@@ -189,7 +189,7 @@ export class SnapshotSender {
   #begin(t: Transfer, chunk: number): void {
     t.begin = chunk;
     if (chunk > 0)
-      this.#deps.env.log('info', 'goes on with a snapshot', {
+      this.#deps.env.log('info', 'resuming a snapshot transfer', {
         to: t.to,
         index: t.snapshot.meta.index,
         chunk,
@@ -222,7 +222,7 @@ export class SnapshotSender {
     t.cancelTimer = env.after(limits.resend_ms, () => {
       const silent_ms = env.now_ms() - t.progress_ms;
       if (silent_ms >= limits.give_up_ms) {
-        this.#fail(t, `no progress for ${silent_ms} ms`);
+        this.#fail(t, `no progress for ${(silent_ms / 1000).toFixed(1)} s`);
         return;
       }
       if (silent_ms >= limits.resend_ms) {
@@ -277,7 +277,12 @@ export class SnapshotSender {
     this.#failures.set(t.to, failures);
     const pause_ms =
       Math.min(limits.max_pause_ms, 500 * 2 ** Math.min(failures - 1, 16)) * (0.5 + env.random() / 2);
-    env.log('warn', 'a snapshot was not taken', { to: t.to, index: t.snapshot.meta.index, reason, pause_ms });
+    env.log('warn', 'a snapshot transfer failed', {
+      to: t.to,
+      index: t.snapshot.meta.index,
+      reason,
+      pause_ms,
+    });
     this.#pauses.set(
       t.to,
       env.after(pause_ms, () => {

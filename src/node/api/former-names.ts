@@ -1,13 +1,13 @@
 /** Names of removed nodes. The configuration forgets them, but the evidence of a change of owner names the former one. */
 import type { OwnerChange } from '../../config/model.ts';
 
-/** How each kind of evidence names its node. */
+/** How each kind of evidence names its node. The texts are stored, so the wording of older releases counts too. */
 const naming = [
   /\b(?:on|from) node ([^\s,;]+)/,
   /^node (\S+) is in boot /,
-  /^(\S+) (?:not heard for|was seen with boot) /,
-  / (?:said|says) that (\S+) (?:is off|has no power)/,
-  /^the keeper of (\S+) has ended /,
+  /^(\S+) (?:is down:|has rebooted|not heard for|was seen with boot) /,
+  / (?:confirmed|reports|said|says) that (\S+) (?:is powered off|is off|has no power)/,
+  /^the keeper of (\S+) has (?:stopped|ended) /,
 ];
 
 /** Undefined: the log does not tell. */

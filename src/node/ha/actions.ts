@@ -56,11 +56,12 @@ export function createActions(
           admin_state_source: 'user',
           skein_if_ended: true,
         };
-        await jobs.submit(action.instance, op, 'it shut itself down (user_shutdown)', 1);
+        await jobs.submit(action.instance, op, 'the guest shut itself down (user_shutdown)', 1);
         return;
       }
       case 'hold':
-        if (action.reason !== held_reason) env.log('warn', 'repair holds', { reason: action.reason });
+        if (action.reason !== held_reason)
+          env.log('warn', 'automatic failover is on hold', { reason: action.reason });
         held_reason = action.reason;
         return;
       default:

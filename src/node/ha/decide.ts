@@ -13,6 +13,7 @@ import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import type { Evidence, Instance, Node } from '../../config/model.ts';
 import { fillHvParams } from '../../config/params.ts';
 import { retryDelayMs, runsNot } from './attempts.ts';
+import { durationText } from './duration-text.ts';
 import { evidenceFor, evidenceOn, isHealthy, isSuspect } from './evidence.ts';
 import type { HaAction, HaView } from './ha-types.ts';
 import { calmMs, no_memory, observe } from './observe.ts';
@@ -46,7 +47,9 @@ export function decide(world: HaWorld): readonly HaAction[] {
   const repairs = isWatcherPaused(world.cluster.tags, world.wall_s) ? [] : repair(world, storm, held);
   if (!storm) return [...health, ...repairs];
   const silent = memory.suspect_since_ms.size;
-  const reason = `${silent} of ${world.nodes.length} nodes fell silent together; automatic failover waits${held.length === 0 ? '' : ` (${held.length} instances)`} until fewer are, or for a person`;
+  const waiting =
+    held.length === 0 ? '' : ` for ${held.length} ${held.length === 1 ? 'instance' : 'instances'}`;
+  const reason = `${silent} of ${world.nodes.length} nodes became unreachable together; automatic failover is on hold${waiting} until nodes return or an operator resumes it`;
   return [{ type: 'hold', reason }, ...health, ...repairs];
 }
 
@@ -74,21 +77,20 @@ function nodeHealth(
       if (evidence !== null)
         return storm && evidence.kind !== 'power' && evidence.kind !== 'word'
           ? null
-          : become(lossOf(node, evidence), `${evidence.kind}: ${evidence.text}`);
+          : become(lossOf(node, evidence), evidence.text);
       if (node.health === 'member') return null;
       return isCalm(world, node, calm_since_ms)
-        ? become('member', `heard without a gap for ${calmMs(world.ha)} ms`)
+        ? become('member', `heartbeats were stable for ${durationText(calmMs(world.ha))}`)
         : null;
     }
     case 'lost':
     case 'fenced': {
       const evidence = node.health === 'lost' ? evidenceFor(world, node.uuid) : null;
-      if (evidence !== null && lossOf(node, evidence) === 'fenced')
-        return become('fenced', `${evidence.kind}: ${evidence.text}`);
+      if (evidence !== null && lossOf(node, evidence) === 'fenced') return become('fenced', evidence.text);
       return heard !== undefined && !isSuspect(world, node.uuid)
         ? become(
             'returning',
-            `heard again; it is given instances after ${calmMs(world.ha) / 1000} s without a gap`,
+            `reachable again; it accepts instances after ${durationText(calmMs(world.ha))} of stable heartbeats`,
           )
         : null;
     }
@@ -199,7 +201,7 @@ function actionFor(
     if (isHealthy(world, owner) && needsStart(world, instance, owner)) return start(instance, owner);
     if (evidence === null) return null;
   }
-  const reason = `${evidence.kind}: ${evidence.text}`;
+  const reason = evidence.text;
   // Also of what was given up in an earlier boot: whoever else could take it may be drained.
   if (instance.owner.boot < owner.boot && isHealthy(world, owner)) {
     return { type: 'failover', instance: instance.uuid, target: owner.uuid, reason };
@@ -210,7 +212,11 @@ function actionFor(
     // Nothing is given up in a storm, whatever was said.
     if (storm || waitsForHost(instance, owner) || remakeProblem(world, instance, world.wall_s) !== null)
       return null;
-    return { type: 'remake', instance: instance.uuid, reason: `its data is lost with its host: ${reason}` };
+    return {
+      type: 'remake',
+      instance: instance.uuid,
+      reason: `its disks were lost with its node: ${reason}`,
+    };
   }
   // Disarmed: a host that has rebooted is waited for.
   if (evidence.kind === 'boot' && owner.disarmed !== undefined) return null;
@@ -224,7 +230,7 @@ function actionFor(
 /** Its own copy of a disk has failed: it goes to the other one, running or not, or is left as it is. */
 function leaveFailed(world: HaWorld, instance: Instance, owner: Node, sound: Node): Repair | null {
   if (!isMovable(world, instance, owner)) return null;
-  const reason = `its disk has answered an error on ${owner.name}, and is whole on ${sound.name}`;
+  const reason = `I/O error on its disk on ${owner.name}; the replica on ${sound.name} is intact`;
   return {
     type: 'failover',
     instance: instance.uuid,
@@ -250,7 +256,7 @@ export function isMovable(world: HaWorld, instance: Instance, owner: Node): bool
 }
 
 function start(instance: Instance, owner: Node): Repair {
-  return { type: 'start', instance: instance.uuid, reason: `should run on ${owner.name} and does not` };
+  return { type: 'start', instance: instance.uuid, reason: `should be running on ${owner.name} but is not` };
 }
 
 function needsStart(world: HaWorld, instance: Instance, owner: Node): boolean {

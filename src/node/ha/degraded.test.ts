@@ -169,7 +169,7 @@ test('one guest at a time leaves, the most important first', () => {
   const next = toLeave(worldOf({ instances }), []);
   assert.deepEqual(next, {
     instance: 'i-b',
-    reason: 'node n1 is ailing: a fan stands still',
+    reason: 'node n1 is degraded: a fan stands still',
     count: 1,
   });
   assert.equal(toLeave(worldOf({ instances }), [repairOf('b', 7, 'running', 0)]), null);

@@ -114,7 +114,11 @@ export function toLeave(world: HaWorld, jobs: readonly Job[]): Leaving | null {
     const count = failuresInARow(repairs, name, world.wall_s);
     if (count === null) continue;
     const node = nodes.get(owner.node)!;
-    return { instance: uuid, reason: `node ${node.name} is ailing: ${node.ailing!.text}`, count: count + 1 };
+    return {
+      instance: uuid,
+      reason: `node ${node.name} is degraded: ${node.ailing!.text}`,
+      count: count + 1,
+    };
   }
   return null;
 }

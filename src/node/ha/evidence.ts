@@ -7,6 +7,7 @@ import { type HeldLease, horizonMs } from '../../config/ha/failover-timeout.ts';
 import { loggedLease } from '../../config/ha/fencing.ts';
 import type { Evidence, HaParams, Instance, Node } from '../../config/model.ts';
 import { suspect_at } from '../lease/node-lease.ts';
+import { durationText } from './duration-text.ts';
 import type { HaView, HeardNode } from './ha-types.ts';
 
 export type EvidenceView = Pick<
@@ -37,23 +38,23 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
     if (!word || heard?.heard_at_ms != null) return null;
     return {
       kind: 'word',
-      text: `an operator said that ${node.name} is off, after the cluster was recovered`,
+      text: `an operator confirmed that ${node.name} is powered off, after a cluster recovery`,
     };
   }
   const of_boot = boot ?? node.boot;
   const seen_boot = Math.max(node.boot, heard?.boot ?? 0);
   if (seen_boot > of_boot) {
-    return { kind: 'boot', text: `${node.name} was seen with boot ${seen_boot}: boot ${of_boot} is over` };
+    return { kind: 'boot', text: `${node.name} has rebooted (boot ${of_boot}, now ${seen_boot})` };
   }
   // Its keeper may let guests run on without a lease.
   if (node.disarmed !== undefined) return null;
   const silent_ms = silentMs(view, node_uuid);
   const horizon_ms = waitFor(view, node);
   if (silent_ms < horizon_ms) return null;
-  const whom = heard?.heard_at_ms == null ? 'since this leader was elected' : 'since its last renewal';
+  const since = heard?.heard_at_ms == null ? ' since the leader was elected' : '';
   return {
     kind: 'horizon',
-    text: `${node.name} not heard for ${Math.round(silent_ms)} ms ${whom}, T is ${horizon_ms} ms`,
+    text: `${node.name} is down: no heartbeat for ${durationText(silent_ms)}${since} (failover timeout: ${durationText(horizon_ms)})`,
   };
 }
 
@@ -77,7 +78,7 @@ export function confirmedOff(view: EvidenceView, node: Node, of_boot: number): E
   const why = word.text === '' ? '' : ` (${word.text})`;
   return {
     kind: 'word',
-    text: `${word.by} said that ${name} is off in boot ${word.boot}${why}; not heard for ${Math.round(silent_ms)} ms`,
+    text: `${word.by} confirmed that ${name} is powered off in boot ${word.boot}${why}; no heartbeat for ${durationText(silent_ms)}`,
   };
 }
 

@@ -48,7 +48,7 @@ test('it counts after T of silence, counted by this leader, for its boot and tho
   assert.equal(kind(view(heardAt(now_ms - T), { word })), 'word');
   assert.match(
     evidenceFor(view(null, { word }), 'node-1')!.text,
-    /^ann said that node1 is off in boot 3 \(burnt\); /,
+    /^ann confirmed that node1 is powered off in boot 3 \(burnt\); /,
   );
   assert.equal(kind(view(heardAt(now_ms - T + 1), { word })), null, 'heard less than T ago');
   assert.equal(kind(view(null, { word }, T - 1)), null, 'a new leader waits T, whatever was said');
@@ -63,10 +63,10 @@ test('it counts after T of silence, counted by this leader, for its boot and tho
 test('it is not taken of a node that is heard, nor by a leader that cannot know yet', () => {
   const refusal = (heard: HeardNode | null, led_ms = 5 * T) =>
     confirmationRefusal(view(heard, {}, led_ms), node);
-  assert.match(refusal(heardAt(now_ms - L + 1))!, /^node node1 is not off: it renewed its lease 9999 ms ago/);
+  assert.match(refusal(heardAt(now_ms - L + 1))!, /^node node1 is not off: its last heartbeat was 10 s ago/);
   assert.equal(refusal(heardAt(now_ms - L)), null);
-  assert.match(refusal(null, L - 1)!, /^the leader has led for 9999 ms only/);
-  assert.match(refusal(heardAt(null), L - 1)!, /^the leader has led for 9999 ms only/);
+  assert.match(refusal(null, L - 1)!, /^the leader was elected only 10 s ago/);
+  assert.match(refusal(heardAt(null), L - 1)!, /^the leader was elected only 10 s ago/);
   assert.equal(refusal(null, L), null);
 });
 

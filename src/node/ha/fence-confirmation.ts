@@ -7,6 +7,7 @@ import { isProtected } from '../../config/ha/protected.ts';
 import { givenUpWith } from '../../config/ha/recreate.ts';
 import type { Instance, Node } from '../../config/model.ts';
 import type { VouchLook } from '../api/api-types.ts';
+import { durationText } from './duration-text.ts';
 import { type EvidenceView, silentMs } from './evidence.ts';
 
 /** Why the word is not taken now, by what this leader has heard; null: it is. Whoever renewed within a lease is not off. */
@@ -15,8 +16,8 @@ export function confirmationRefusal(view: EvidenceView, node: Node): string | nu
   const silent_ms = Math.round(silentMs(view, node.uuid));
   if (silent_ms >= lease_ms) return null;
   return view.heard.get(node.uuid)?.heard_at_ms == null
-    ? `the leader has led for ${silent_ms} ms only and does not know yet whether node ${node.name} is silent: expected ${lease_ms} ms`
-    : `node ${node.name} is not off: it renewed its lease ${silent_ms} ms ago; expected silence of ${lease_ms} ms at least`;
+    ? `the leader was elected only ${durationText(silent_ms)} ago and needs ${durationText(lease_ms)} to tell whether node ${node.name} is unreachable; try again then`
+    : `node ${node.name} is not off: its last heartbeat was ${durationText(silent_ms)} ago; it must be unreachable for at least ${durationText(lease_ms)}`;
 }
 
 /** @param time Unix seconds, for suspensions that end */

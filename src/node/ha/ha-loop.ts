@@ -156,7 +156,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     cancel();
     pass()
       .catch((error: Error) => {
-        if (!stopped) env.log('error', 'the repair decider failed', { error: error.message });
+        if (!stopped) env.log('error', 'the HA loop failed', { error: error.message });
       })
       .finally(() => {
         acting = false;
@@ -195,7 +195,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
       await Promise.all(losses.map(act));
       memory = { ...memory, storm: no_memory.storm };
       const lost = losses.map(({ node }) => nodeName(state, node)).sort();
-      env.log('warn', 'a person lifted the storm brake', { lost });
+      env.log('warn', 'an operator resumed automatic failover', { lost });
       return lost;
     },
     stop() {

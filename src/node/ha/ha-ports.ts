@@ -19,7 +19,7 @@ export async function attempt(ports: HaPorts, what: string, work: () => Promise<
   } catch (error) {
     if (ports.stopped()) return;
     const level = error instanceof CommandRefused ? 'info' : 'warn';
-    ports.env.log(level, 'a repair was not taken on', { what, error: (error as Error).message });
+    ports.env.log(level, 'cannot submit a repair; retrying', { what, error: (error as Error).message });
   }
 }
 

@@ -45,7 +45,7 @@ export function createHealthWatch({ env, driver, ...deps }: HealthWatchDeps): He
     if (stopped) return;
     cancel = env.after(delay_ms, () => {
       look().catch((error: Error) => {
-        env.log('error', 'this host did not look at itself', { error: error.message });
+        env.log('error', 'the host health check failed', { error: error.message });
         schedule(looks_every * deps.leaseMs());
       });
     });

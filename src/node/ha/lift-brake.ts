@@ -19,6 +19,9 @@ export function lossesToLift(world: HaWorld): readonly Loss[] | string {
     (node) => !isLost(node) && isSuspect(world, node.uuid) && !losses.some((loss) => loss.node === node.uuid),
   );
   if (left.length > stormThreshold(counted.length))
-    return `the silence of ${named(left)} proves nothing yet: expected it to have lasted until their leases are surely over; try again when skein ha status names the storm brake`;
-  return losses.map((loss) => ({ ...loss, reason: `${loss.reason}; a person lifted the storm brake` }));
+    return `cannot resume failover yet: instances may still be running on ${named(left)}. Try again after the failover timeout, when skein ha status reports mass-failure protection`;
+  return losses.map((loss) => ({
+    ...loss,
+    reason: `${loss.reason}; an operator resumed automatic failover`,
+  }));
 }

@@ -36,7 +36,10 @@ export function createHeartbeatRecorder(ports: HaPorts, source: HeartbeatSource)
     if (word === undefined || word.boot !== heard.boot) return;
     if ((heard.heard_at_ms ?? 0) <= confirmations.get(uuid)!.since_ms) return;
     await ports.propose({ type: 'node-word-drop', time: env.wall_s(), uuid, boot: word.boot });
-    env.log('warn', 'a node is heard that was said to be off', { node: nodeName(state, uuid), by: word.by });
+    env.log('warn', 'heartbeat from a node that was confirmed off; dropping the confirmation', {
+      node: nodeName(state, uuid),
+      by: word.by,
+    });
   }
 
   return async () => {
@@ -77,7 +80,7 @@ export function createDisarmTimer(ports: HaPorts): () => Promise<void> {
     if (env.now_ms() < disarming.until_ms) return;
     await attempt(ports, 'arming', async () => {
       await ports.propose({ type: 'ha-arm', time: env.wall_s(), id });
-      env.log('warn', 'armed again: the time is over');
+      env.log('warn', 'HA is armed again: the disarm period has ended');
     });
   };
 }
@@ -131,7 +134,7 @@ export function createReturnHandler(ports: HaPorts): (seen: HaWorld) => Promise<
       }
       const allow_restart = seen.ha.host_shutdown === 'failover';
       const op = { OP_ID: 'OP_NODE_UNDRAIN', node_name: node.name, allow_restart };
-      const why = `node ${node.name} was shut down in order, and is back`;
+      const why = `node ${node.name} is back after a clean shutdown`;
       const reason = [['skein:repair', why, Math.round(env.wall_s() * 1e9)] as const];
       const jobs = [{ ops: [op], priority: 0, depends: [], reason }];
       await attemptCommand(ports, what, { type: 'job-submit', time: env.wall_s(), request_id, jobs });

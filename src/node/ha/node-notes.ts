@@ -7,6 +7,7 @@ import { levelHas } from '../../config/levels.ts';
 import type { Instance, Node, NodeNote } from '../../config/model.ts';
 import { isLost } from '../../ops/opcodes/common/lookup.ts';
 import { pause_at } from '../lease/node-lease.ts';
+import { durationText } from './duration-text.ts';
 import { isSuspect, silentMs } from './evidence.ts';
 import { calmMs } from './observe.ts';
 import type { HaWorld } from './world.ts';
@@ -38,14 +39,18 @@ function noteOf(world: HaWorld, node: Node): NodeNote | null {
   const last = node.noted?.condition ?? 'heard';
   if (isLost(node))
     return last !== 'repaired' && isRepaired(world, node)
-      ? { uuid, condition: 'repaired', reason: 'no instance that is to run needs it any more' }
+      ? {
+          uuid,
+          condition: 'repaired',
+          reason: 'no instance that should be running depends on this node any more',
+        }
       : null;
   const silent_ms = Math.round(silentMs(world, uuid));
   // What is over before its guests are paused, as an agent's restart is, is not worth an entry.
   if (last !== 'suspect' && silent_ms > pause_at * world.ha.lease_ms)
-    return { uuid, condition: 'suspect', reason: `not heard for ${silent_ms} ms` };
+    return { uuid, condition: 'suspect', reason: `no heartbeat for ${durationText(silent_ms)}` };
   return last !== 'heard' && world.heard.has(uuid) && !isSuspect(world, uuid)
-    ? { uuid, condition: 'heard', reason: `it is ${last} no more` }
+    ? { uuid, condition: 'heard', reason: `reachable again (was ${last})` }
     : null;
 }
 

@@ -74,7 +74,10 @@ test('who has been silent for T, with an instance that nobody ends there and tha
   const [wanted, ...rest] = wantedIn({});
   assert.deepEqual(rest, []);
   assert.deepEqual([wanted!.name, wanted!.boot], ['node1', 1]);
-  assert.match(wanted!.reason, /^silent for 25 s; not guarded, and to be started elsewhere: web$/);
+  assert.match(
+    wanted!.reason,
+    /^no heartbeat for 25 s; instances that cannot fail over until it is powered off: web$/,
+  );
   assert.equal(wantedIn({ silent_ms: 5 * minute, ha: { power_off_after_ms: 4 * minute } }).length, 1);
   assert.equal(wantedIn({ also_silent: 2 }).length, 1, 'three of ten are no storm');
 });

@@ -51,7 +51,7 @@ export function unfreeable(world: HaWorld, silent: readonly SilentNode[]): reado
     if (names.length === 0) return [];
     const shown =
       names.length > 3 ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more` : names.join(', ');
-    const reason = `silent for ${Math.round(silent_ms / 1000)} s; not guarded, and to be started elsewhere: ${shown}`;
+    const reason = `no heartbeat for ${Math.round(silent_ms / 1000)} s; instances that cannot fail over until it is powered off: ${shown}`;
     return [{ ...one, reason }];
   });
 }
@@ -127,20 +127,23 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
     await record('begun', reason);
     // It took a while to be recorded.
     if (!deps.wanted().some((one) => one.uuid === uuid && one.boot === boot)) {
-      await record('failed', 'it was heard again, or more nodes fell silent: the program was not run');
+      await record(
+        'failed',
+        'power-off skipped: the node is reachable again, or more nodes became unreachable',
+      );
       return;
     }
-    deps.log('warn', 'a silent node is switched off', { node: name, boot, reason });
+    deps.log('warn', 'powering off an unreachable node', { node: name, boot, reason });
     try {
       await deps.powerOff(program, name);
     } catch (error) {
       const { message } = error as Error;
-      deps.log('warn', 'a silent node could not be switched off', { node: name, boot, error: message });
+      deps.log('warn', 'cannot power off an unreachable node', { node: name, boot, error: message });
       await record('failed', message.slice(0, 1_000));
       return;
     }
     deps.ran(uuid);
-    await record('done', `${program} power-off was run`);
+    await record('done', `ran ${program} power-off`);
   }
 
   return {
@@ -151,7 +154,10 @@ export function createPowerOff(deps: PowerOffDeps): PowerOff {
       running = true;
       switchOff(one)
         .catch((error: Error) =>
-          deps.log('info', 'switching off a silent node', { node: one.name, error: error.message }),
+          deps.log('info', 'cannot record the power-off of an unreachable node', {
+            node: one.name,
+            error: error.message,
+          }),
         )
         .finally(() => {
           running = false;

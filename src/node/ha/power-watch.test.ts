@@ -52,7 +52,7 @@ test('a silent node without power is proven off under the boot that was logged w
   );
   assert.equal(watch.proofs().size, 0);
   await asked[0]!.answer(false);
-  assert.deepEqual(watch.proofs().get('uuid-n2'), { boot: 3, text: '/oob says that n2 has no power' });
+  assert.deepEqual(watch.proofs().get('uuid-n2'), { boot: 3, text: '/oob reports that n2 is powered off' });
   watch.look([silent('n2')]);
   assert.equal(asked.length, 1, 'once is enough');
 });

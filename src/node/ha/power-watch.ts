@@ -60,14 +60,17 @@ export function createPowerWatch(deps: PowerWatchDeps): PowerWatch {
       (powered) => {
         over(one);
         if (powered || asked.get(one.node.uuid) !== one) return;
-        one.proof = { boot, text: `${program} says that ${name} has no power` };
-        deps.log('warn', 'a silent node has no power', { node: name, boot });
+        one.proof = { boot, text: `${program} reports that ${name} is powered off` };
+        deps.log('warn', 'an unreachable node is powered off', { node: name, boot });
       },
       (error: Error) => {
         over(one);
         if (error.message === one.problem) return;
         one.problem = error.message;
-        deps.log('warn', 'no word on the power of a silent node', { node: name, error: error.message });
+        deps.log('warn', 'cannot read the power status of an unreachable node', {
+          node: name,
+          error: error.message,
+        });
       },
     );
   }

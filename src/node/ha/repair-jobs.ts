@@ -98,7 +98,12 @@ export function createRepairJobs(ports: HaPorts, term: number): RepairJobs {
     for (const [uuid, { count, state: now, job }] of attempts) {
       if (now !== 'failed' || before.get(uuid)?.state === 'failed') continue;
       const wait_ms = retryDelayMs(count);
-      env.log('warn', 'a repair did not last', { instance: instanceName(state, uuid), job, count, wait_ms });
+      env.log('warn', 'repair failed, or the instance stopped again; retrying later', {
+        instance: instanceName(state, uuid),
+        job,
+        count,
+        wait_ms,
+      });
     }
     forgetRemoved(state, submitted);
     return failuresOf(attempts);

@@ -84,7 +84,7 @@ export function copiesToReplace(world: HaWorld, attempts: CopyAttempts): readonl
     const reason =
       problem === null
         ? reasonFor(world, secondOf(instance, copies), nodes)
-        : `its second copy keeps failing: ${problem}`;
+        : `its secondary replica keeps failing: ${problem}`;
     if (reason === null || !mayBegin(world, instance, copies, nodes)) return [];
     const last = attempts.get(instance.uuid);
     if (last && world.now_ms - (last.failed_at_ms ?? world.now_ms) < retryDelayMs(last.count)) return [];
@@ -110,10 +110,10 @@ function reasonFor(
   nodes: ReadonlyMap<string, Node>,
 ): string | null {
   const node = nodes.get(second ?? '');
-  if (node === undefined) return 'it has no second copy';
+  if (node === undefined) return 'it has no secondary replica';
   const evidence = evidenceFor(world, node.uuid);
   if (evidence === null || silentMs(world, node.uuid) < copyPatienceMs(world.ha)) return null;
-  return `the host of its second copy is lost: ${evidence.kind}: ${evidence.text}`;
+  return `the node of its secondary replica is lost: ${evidence.text}`;
 }
 
 /** Its guest runs on a host that is well, nobody works on it, and there is a node that has none of its copies. */

@@ -88,7 +88,7 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
       });
     } catch (error) {
       if (deposed.signal.aborted && !options.signal?.aborted)
-        throw new RpcError('lost', `member ${leader} leads no more and has not answered`);
+        throw new RpcError('lost', `member ${leader} lost leadership before it answered`);
       throw error;
     } finally {
       off();
@@ -121,7 +121,7 @@ export function createLeaderClient(deps: LeaderClientDeps): LeaderClient {
             if (perhaps_done.has(code) && !options.repeat) {
               throw new RpcError(
                 'unknown-outcome',
-                `the leader went away before it answered: ${(error as Error).message}`,
+                `lost contact with the leader before it answered: ${(error as Error).message}`,
               );
             }
             if (!not_done.has(code) && !perhaps_done.has(code)) throw error;

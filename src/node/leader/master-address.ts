@@ -75,14 +75,18 @@ export function createMasterAddress(
   async function takeDown(params: MasterIpParams): Promise<void> {
     up = null;
     if (announced)
-      await within(env.after, deps.beforeStop(params), hooks_head_start_ms, 'they').catch((error: Error) =>
-        env.log('warn', `the master IP goes before its pre hooks have ended: ${error.message}`),
+      await within(env.after, deps.beforeStop(params), hooks_head_start_ms, 'the hooks').catch(
+        (error: Error) =>
+          env.log(
+            'warn',
+            `removing the master IP although its pre hooks have not finished: ${error.message}`,
+          ),
       );
     try {
       await driver.stop(params);
       stop_trouble = '';
     } catch (error) {
-      stop_trouble = `the master IP's stop script failed, this host will not take the address before it succeeds: ${(error as Error).message}`;
+      stop_trouble = `the master IP's stop script failed; this host will not take the address until the script succeeds: ${(error as Error).message}`;
       env.log('error', stop_trouble);
       tryLater();
       pending_stop = params;
@@ -103,7 +107,7 @@ export function createMasterAddress(
       return same(params, wanted());
     } catch (error) {
       if (abort.signal.aborted) return false;
-      start_trouble = `the master IP is not taken: ${(error as Error).message}`;
+      start_trouble = `cannot activate the master IP: ${(error as Error).message}`;
       env.log('error', start_trouble);
       tryLater();
       return false;

@@ -213,7 +213,7 @@ test('a pre hook that says no keeps the address down, loudly, and is asked again
   rig.beforeStart = () => Promise.reject(new Error('no route'));
   rig.leads_ms = 2_000;
   await rig.env.advance(500);
-  assert.deepEqual([rig.acts, rig.role.trouble()], [[], 'the master IP is not taken: no route']);
+  assert.deepEqual([rig.acts, rig.role.trouble()], [[], 'cannot activate the master IP: no route']);
   rig.beforeStart = () => Promise.resolve();
   await rig.env.advance(1_000);
   assert.deepEqual([rig.role.held(), rig.role.trouble()], [true, '']);

@@ -70,7 +70,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
     }
     if (same(up(), wanted()) && !pendingStop()) return;
     busy = work()
-      .catch((error: Error) => env.log('error', 'master role', { error: error.stack }))
+      .catch((error: Error) => env.log('error', 'managing the master IP failed', { error: error.stack }))
       .finally(() => {
         busy = null;
       });

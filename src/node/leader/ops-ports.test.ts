@@ -65,7 +65,7 @@ test('what the node says ends it: failed, refused, and what nobody expected', as
     ['no-method', 'failed'],
   ] as const) {
     const rig = createRig(() => Promise.reject(new RpcError(code, 'no space')));
-    await assert.rejects(rig.call(), { code: expected, message: 'node1: no space' });
+    await assert.rejects(rig.call(), { code: expected, message: 'no space' });
     assert.equal(rig.calls.length, 1);
   }
 });
@@ -74,7 +74,7 @@ test('evidence of its loss ends the wait for a node that hangs; an unknown node 
   const rig = createRig(frozen);
   const lost = assert.rejects(rig.call(), {
     code: 'node-lost',
-    message: /^horizon: T has passed$/,
+    message: /^T has passed$/,
   });
   await rig.env.advance(5_000);
   rig.evidence = { kind: 'horizon', text: 'T has passed' } as Evidence;

@@ -107,10 +107,9 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     for (let attempt = 0; ; attempt += 1) {
       if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
       const node = state.get('nodes', node_uuid);
-      if (!node)
-        throw new NodeCallError('node-lost', `node ${node_uuid} is not in the configuration any more`);
+      if (!node) throw new NodeCallError('node-lost', `node ${node_uuid} is no longer in the cluster`);
       const lost = deps.evidence(node_uuid);
-      if (lost) throw new NodeCallError('node-lost', `${lost.kind}: ${lost.text}`);
+      if (lost) throw new NodeCallError('node-lost', lost.text);
       const found_lost = new AbortController();
       const unwatch = watchEvidence(node_uuid, found_lost);
       try {
@@ -127,14 +126,12 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
         );
       } catch (error) {
         const code = (error as { code?: string }).code ?? '';
-        if (code === 'failed') throw new NodeCallError('failed', `${node.name}: ${(error as Error).message}`);
-        if (code === 'refused')
-          throw new NodeCallError('refused', `${node.name}: ${(error as Error).message}`);
+        if (code === 'failed') throw new NodeCallError('failed', (error as Error).message);
+        if (code === 'refused') throw new NodeCallError('refused', (error as Error).message);
         if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
         if (found_lost.signal.aborted) continue;
-        if (!retry_codes.has(code))
-          throw new NodeCallError('failed', `${node.name}: ${(error as Error).message}`);
-        env.log('debug', 'node call is repeated', { node: node.name, verb, code, attempt });
+        if (!retry_codes.has(code)) throw new NodeCallError('failed', (error as Error).message);
+        env.log('debug', 'retrying a node call', { node: node.name, verb, code, attempt });
       } finally {
         unwatch();
       }

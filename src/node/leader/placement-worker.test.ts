@@ -138,11 +138,11 @@ describe('placement worker', () => {
     });
     const view = viewOf(large(2, 2));
     const both = [worker.answer(view, ask('a')), worker.answer(view, ask('b'))];
-    for (const one of both) await assert.rejects(one, /ended with status 3/);
-    await assert.rejects(worker.answer(view, ask('c')), /died 1 times and is started again in 100 ms/);
+    for (const one of both) await assert.rejects(one, /exited with status 3/);
+    await assert.rejects(worker.answer(view, ask('c')), /died 1 times; it restarts in 0\.1 s/);
     now_ms = 100;
-    await assert.rejects(worker.answer(view, ask('d')), /ended with status 3/);
-    await assert.rejects(worker.answer(view, ask('e')), /died 2 times and is started again in 200 ms/);
+    await assert.rejects(worker.answer(view, ask('d')), /exited with status 3/);
+    await assert.rejects(worker.answer(view, ask('e')), /died 2 times; it restarts in 0\.2 s/);
   });
 
   it('ends a thread that does not answer in time', async () => {
@@ -151,7 +151,7 @@ describe('placement worker', () => {
       entry: program('parentPort.on("message", () => { for (;;); });'),
       timeout_ms: 50,
     });
-    await assert.rejects(worker.answer(viewOf(large(2, 2)), ask('a')), /no answer within 50 ms/);
+    await assert.rejects(worker.answer(viewOf(large(2, 2)), ask('a')), /no answer within 0\.05 s/);
   });
 
   it('takes a bounded number of questions, and none once it is closed', async () => {
@@ -160,10 +160,10 @@ describe('placement worker', () => {
     const view = viewOf(large(2, 2));
     const waiting = Array.from({ length: 64 }, (_, at) => answer(view, ask(`i${at}`)));
     const ended = Promise.allSettled(waiting);
-    await assert.rejects(answer(view, ask('more')), /64 questions wait already/);
+    await assert.rejects(answer(view, ask('more')), /64 requests are already waiting/);
     await worker.close();
     for (const one of await ended) assert.equal(one.status, 'rejected');
-    await assert.rejects(answer(view, ask('late')), /the agent is ending/);
+    await assert.rejects(answer(view, ask('late')), /the agent is stopping/);
   });
 
   it('answers an error of the engine with its text', async () => {

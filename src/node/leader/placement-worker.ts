@@ -87,8 +87,10 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
       else waiting.reject(new Error(response.error));
     });
     worker.on('error', (error: Error) => end(thread, `the placement thread died: ${error.message}`));
-    worker.on('messageerror', (error) => end(thread, `the placement thread sent no data: ${error.message}`));
-    worker.on('exit', (code) => end(thread, `the placement thread ended with status ${code}`));
+    worker.on('messageerror', (error) =>
+      end(thread, `the placement thread sent an unreadable message: ${error.message}`),
+    );
+    worker.on('exit', (code) => end(thread, `the placement thread exited with status ${code}`));
     return thread;
   }
 
@@ -113,26 +115,29 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
   function send(thread: Thread, request: WorkerQuestion, timeout_ms: number): Promise<WorkerAnswer> {
     return new Promise((resolve, reject) => {
       const id = next_id++;
-      const cancel = env.after(timeout_ms, () => end(thread, `no answer within ${timeout_ms} ms`));
+      const cancel = env.after(timeout_ms, () => end(thread, `no answer within ${timeout_ms / 1000} s`));
       thread.waiting.set(id, { resolve, reject, cancel });
       try {
         thread.worker.postMessage({ ...request, id } satisfies WorkerRequest);
       } catch (error) {
         // Nothing of it was sent, but the copy is taken for sent: that thread is of no more use.
-        end(thread, `the question cannot be sent: ${(error as Error).message}`);
+        end(thread, `cannot send the request: ${(error as Error).message}`);
       }
     });
   }
 
   function chooser(): Thread {
-    if (closed) throw new Error('the agent is ending');
+    if (closed) throw new Error('the agent is stopping');
     if (choosing !== null) {
-      if (choosing.waiting.size >= most_waiting) throw new Error(`${most_waiting} questions wait already`);
+      if (choosing.waiting.size >= most_waiting)
+        throw new Error(`${most_waiting} requests are already waiting`);
       return choosing;
     }
     const left_ms = not_before_ms - env.now_ms();
     if (left_ms > 0) {
-      throw new Error(`its thread died ${deaths} times and is started again in ${Math.ceil(left_ms)} ms`);
+      throw new Error(
+        `the placement thread died ${deaths} times; it restarts in ${Math.ceil(left_ms / 100) / 10} s`,
+      );
     }
     choosing = start();
     return choosing;
@@ -146,10 +151,12 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
     },
     report(view, ask) {
       if (waiting_reports >= most_reports)
-        return Promise.reject(new Error(`${most_reports} reports are being worked out: try again later`));
+        return Promise.reject(
+          new Error(`${most_reports} reports are already being computed; try again later`),
+        );
       waiting_reports += 1;
       const made = last_report.then(async () => {
-        if (closed) throw new Error('the agent is ending');
+        if (closed) throw new Error('the agent is stopping');
         const thread = start();
         try {
           return (await send(thread, { view, report: ask }, report_timeout_ms)) as never;
@@ -167,7 +174,7 @@ export function createPlacementWorker(options: PlacementWorkerOptions): Placemen
       closed = true;
       await Promise.all(
         [...threads].map((thread) => {
-          end(thread, 'the agent is ending');
+          end(thread, 'the agent is stopping');
           return thread.worker.terminate();
         }),
       );

@@ -40,7 +40,7 @@ export function createDisarm(deps: DisarmDeps): Disarm {
     if (off) {
       armed = false;
       await keeper.setArmed(false);
-      env.log('warn', 'disarmed: guests run on without a lease');
+      env.log('warn', 'HA is disarmed: guests keep running without a lease');
       return;
     }
     // Under a live lease: otherwise the keeper would end them all at once.
@@ -48,7 +48,7 @@ export function createDisarm(deps: DisarmDeps): Disarm {
     armed = true;
     if (since === undefined) return;
     await deps.propose({ type: 'node-armed', time: env.wall_s(), uuid: deps.node_uuid, id: since });
-    env.log('warn', 'armed again');
+    env.log('warn', 'HA is armed again');
   }
 
   function isSettled(): boolean {
@@ -66,7 +66,7 @@ export function createDisarm(deps: DisarmDeps): Disarm {
         wake();
       },
       (error: Error) => {
-        env.log('info', 'arming or disarming is tried again', { error: error.message });
+        env.log('info', 'arming or disarming HA failed; retrying', { error: error.message });
         cancel = env.after(retry_ms, () => {
           busy = false;
           wake();

@@ -70,13 +70,16 @@ export class GrantQueue {
     this.#known.set(node, fresh);
     if (input.now_ms - fresh.progressed_at_ms > horizonMs(input.ha, largest(fresh))) {
       // Its heartbeat lives and its replica does not: what it believes is old, so what it holds must end.
-      answer({ ok: false, reason: `it has applied nothing beyond entry ${renewal.applied} for too long` });
+      answer({
+        ok: false,
+        reason: `the node has been stuck at Raft log entry ${renewal.applied} for too long`,
+      });
       return;
     }
     fresh.heard_at_ms = input.now_ms;
     const replaced = this.#waiting.get(node);
     this.#waiting.delete(node);
-    replaced?.answer({ ok: false, reason: 'a newer renewal came' });
+    replaced?.answer({ ok: false, reason: 'superseded by a newer renewal' });
     this.#waiting.set(node, { renewal, answer });
     if (this.#waiting.size > max_waiting) this.#turnAwayOldest();
   }
@@ -85,11 +88,11 @@ export class GrantQueue {
     const { node, boot, sent_at_ms } = renewal;
     if (input.logged_boot === null) return `${node} is not a node of this cluster`;
     const highest = Math.max(input.logged_boot, known?.boot ?? 0);
-    if (boot < highest) return `boot ${boot} is over: this node was seen with boot ${highest}`;
-    if (this.#bars.has(node)) return 'its loss is being decided';
+    if (boot < highest) return `the renewal is from boot ${boot}, but the node is already in boot ${highest}`;
+    if (this.#bars.has(node)) return 'the node is being declared lost';
     // By time and not by sequence: an agent that died and came back counts from one again, its host's clock does not.
     if (known !== undefined && known.boot === boot && sent_at_ms < known.sent_at_ms)
-      return 'it came after a younger one';
+      return 'the renewal arrived out of order';
     return null;
   }
 
@@ -120,7 +123,7 @@ export class GrantQueue {
   #turnAwayOldest(): void {
     for (const [node, waiting] of this.#waiting) {
       this.#waiting.delete(node);
-      waiting.answer({ ok: false, reason: 'too many renewals wait' });
+      waiting.answer({ ok: false, reason: 'too many renewals are waiting' });
       return;
     }
   }
@@ -140,9 +143,9 @@ export class GrantQueue {
     if (round === null) return;
     for (const [node, { renewal, answer }] of round) {
       if (confirmed === null) answer({ ok: false, reason: 'no quorum' });
-      else if (this.#bars.has(node)) answer({ ok: false, reason: 'its loss is being decided' });
+      else if (this.#bars.has(node)) answer({ ok: false, reason: 'the node is being declared lost' });
       else if ((this.#known.get(node)?.boot ?? 0) > renewal.boot)
-        answer({ ok: false, reason: 'it has rebooted since' });
+        answer({ ok: false, reason: 'the node has rebooted since' });
       else {
         const { sequence, sent_at_ms } = renewal;
         const { lease_ms, guard_slack_ms } = ha;

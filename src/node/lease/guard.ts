@@ -120,7 +120,7 @@ export function createGuard(deps: GuardDeps): Guard {
     once()
       .catch((error: Error) => {
         sweep.failed = true;
-        env.log('error', 'guard', { error: error.message });
+        env.log('error', 'the lease guard failed', { error: error.message });
       })
       .finally(() => {
         acting = false;

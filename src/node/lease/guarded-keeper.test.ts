@@ -27,7 +27,7 @@ test('asks in the moment of the spawn, and lets the rest pass', async () => {
   });
   assert.deepEqual(await guarded.spawn(spec('web:1')), { pid: 7 });
   reason = 'epoch 1 is over';
-  await assert.rejects(guarded.spawn(spec('web:1')), /guest\/web is not started: epoch 1 is over/);
+  await assert.rejects(guarded.spawn(spec('web:1')), /cannot start guest\/web: epoch 1 is over/);
   await guarded.spawn(spec('web:2'));
   await guarded.kill('guest/web', 1);
   guarded.onExit(() => undefined);

@@ -16,7 +16,7 @@ export function guardedKeeper(
     spawn: (spec) => {
       const reason = refusal(spec);
       if (reason === null) return keeper.spawn(spec);
-      return Promise.reject(new DriverError('failed', `${spec.name} is not started: ${reason}`));
+      return Promise.reject(new DriverError('failed', `cannot start ${spec.name}: ${reason}`));
     },
     kill: (name, timeout_ms) => keeper.kill(name, timeout_ms),
     list: () => keeper.list(),

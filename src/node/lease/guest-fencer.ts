@@ -74,10 +74,10 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     const now = await limited(driver.list(), list_timeout_ms, 'listing guests');
     const same = now.find((one) => one.name === guest.name);
     if (!same || same.uuid !== guest.uuid || same.epoch !== guest.epoch) return;
-    env.log('warn', 'ending a guest', { guest: guest.name, epoch: guest.epoch, why });
-    await limited(driver.stop(guest.name, 0), driver_timeout_ms, 'ending it');
+    env.log('warn', 'killing a guest', { guest: guest.name, epoch: guest.epoch, why });
+    await limited(driver.stop(guest.name, 0), driver_timeout_ms, 'killing the guest');
     paused.delete(guest.name);
-    await limited(driver.cleanup(guest.name), driver_timeout_ms, 'cleaning up after it');
+    await limited(driver.cleanup(guest.name), driver_timeout_ms, 'cleaning up after the guest');
     // Storage that hangs must not hold up fencing.
     void deactivateIfElsewhere(deps, guest.uuid);
     deps.changed();
@@ -88,7 +88,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     if (deps.mayStart() !== null) return;
     await forEach(
       found.filter(({ guest }) => !ours(guest) && !isAwaited(guest) && !isNeeded(guest)),
-      (one) => end(one, 'the configuration does not give it to this node, boot and epoch'),
+      (one) => end(one, 'it is no longer assigned to this node, boot and epoch'),
     );
   }
 
@@ -98,12 +98,12 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     paused.add(guest.name);
     const may_stop = !isMirrored(guest) || isAwaited(guest);
     const stands =
-      may_stop && (await limited(driver.pause(guest.name, timeout_ms), timeout_ms, 'pausing it'));
+      may_stop && (await limited(driver.pause(guest.name, timeout_ms), timeout_ms, 'pausing the guest'));
     // What would go on by itself is held as well: it would do so before anybody has compared its epoch.
-    if (!stands) await limited(deps.hold(guest.name), timeout_ms, 'holding it');
+    if (!stands) await limited(deps.hold(guest.name), timeout_ms, 'freezing the guest');
     env.log('warn', 'paused a guest: the lease was not renewed', { guest: guest.name });
     deps.changed();
-    if (stands) await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'telling the keeper');
+    if (stands) await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
   }
 
   /** Without a lease the keeper freezes it, as one that is proven paused, and ends it not: its guest would be lost. */
@@ -117,7 +117,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     await forEach(
       [...now].filter(([tag]) => !needed.has(tag)).map(([, one]) => one),
       async ({ guest }) => {
-        await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'telling the keeper');
+        await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
         needed.add(`${guest.uuid}:${guest.epoch}`);
       },
     );
@@ -132,29 +132,29 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       // Proof is what the hypervisor says now, not what was done some time ago.
       if (paused.has(one.guest.name) && one.guest.state === 'paused') return;
       unproven = true;
-      if (kill) await end(one, 'the lease ran out and it is not proven paused');
+      if (kill) await end(one, 'the lease expired before the guest was confirmed paused');
       else await pause(one);
     });
   }
 
   async function resume(one: Found): Promise<void> {
     const { driver, guest } = one;
-    if (!ours(guest)) return end(one, 'it was taken over while the lease was away');
+    if (!ours(guest)) return end(one, 'it was reassigned while this node had no lease');
     // Asked in the moment in which lease and epoch were looked at, and judged by the keeper under the lease of then.
-    if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'letting it go on')))
+    if (guest.held && (await limited(deps.letGo(guest.name), driver_timeout_ms, 'thawing the guest')))
       return resumed(guest);
     // Of one that is on its way to another host, the log says who lets it go on.
     if (isMigrating(guest)) return;
     const instance = state.get('instances', guest.uuid);
     const jobs = isMirrored(guest)
-      ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'asking for its mirrors')
+      ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'querying the disk mirrors')
       : null;
     // Withdrawn before the resume: a guest that runs must not count as proven paused.
-    await limited(deps.setPaused(guest.name, false), driver_timeout_ms, 'telling the keeper');
+    await limited(deps.setPaused(guest.name, false), driver_timeout_ms, 'notifying the keeper');
     // Looked up again: the wait may have outlived the lease, or the epoch.
     if (deps.mayStart() !== null || !ours(guest) || isMigrating(guest)) {
       unresumed = true;
-      await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'telling the keeper');
+      await limited(deps.setPaused(guest.name, true), driver_timeout_ms, 'notifying the keeper');
       return;
     }
     if (instance && jobs !== null && !writesAllCopies(state, instance, jobs)) {
@@ -162,13 +162,13 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
       paused.delete(guest.name);
       return;
     }
-    await limited(driver.resume(guest.name), driver_timeout_ms, 'resuming it');
+    await limited(driver.resume(guest.name), driver_timeout_ms, 'resuming the guest');
     resumed(guest);
   }
 
   function resumed(guest: GuestInfo): void {
     paused.delete(guest.name);
-    env.log('warn', 'resumed a guest: the lease is back', { guest: guest.name });
+    env.log('warn', 'resumed a guest: the lease was renewed', { guest: guest.name });
     deps.changed();
   }
 

@@ -34,7 +34,7 @@ export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>
           return found.map((guest) => ({ driver, guest }));
         } catch (error) {
           sweep.failed = true;
-          env.log('error', 'guard: guests cannot be listed', {
+          env.log('error', 'the lease guard cannot list guests', {
             hypervisor: driver.name,
             error: (error as Error).message,
           });
@@ -53,7 +53,10 @@ export function createGuestSweep(env: Env, drivers: Pick<Drivers, 'hypervisors'>
           await act(one);
         } catch (error) {
           sweep.failed = true;
-          env.log('error', 'guard', { guest: one.guest.name, error: (error as Error).message });
+          env.log('error', 'the lease guard cannot act on a guest', {
+            guest: one.guest.name,
+            error: (error as Error).message,
+          });
         }
       }),
     );

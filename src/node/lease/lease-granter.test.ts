@@ -120,11 +120,11 @@ test('a barred node is granted nothing, not even by a round under way, until eve
   const under_way = granter.renew(renewal());
   const lift = [granter.bar('a'), granter.bar('a')];
   rounds[0]!.resolve({ index: 1, term: 1 });
-  await assert.rejects(under_way, refused(/loss is being decided/));
+  await assert.rejects(under_way, refused(/is being declared lost/));
   const heard_at = granter.heard().get('a')?.heard_at_ms;
   lift[0]!();
   lift[0]!();
-  await assert.rejects(granter.renew(renewal({ sent_at_ms: 700 })), refused(/loss is being decided/));
+  await assert.rejects(granter.renew(renewal({ sent_at_ms: 700 })), refused(/is being declared lost/));
   assert.equal(granter.heard().get('a')?.heard_at_ms, heard_at, 'a refused renewal postpones no horizon');
   lift[1]!();
   const again = granter.renew(renewal({ sent_at_ms: 800 }));
@@ -138,9 +138,9 @@ test('older boots, strangers and late renewals are refused by name', async () =>
   const second = granter.renew(renewal({ boot: 2, sent_at_ms: 50 }));
   await assert.rejects(
     granter.renew(renewal({ boot: 1, sent_at_ms: 5000 })),
-    refused(/boot 1 is over.*boot 2/),
+    refused(/from boot 1, but the node is already in boot 2/),
   );
-  await assert.rejects(granter.renew(renewal({ boot: 2, sent_at_ms: 40 })), refused(/younger/));
+  await assert.rejects(granter.renew(renewal({ boot: 2, sent_at_ms: 40 })), refused(/out of order/));
   rounds[0]!.resolve({ index: 1, term: 1 });
   await second;
   world.boots.set('b', 3);
@@ -193,10 +193,7 @@ test('a node whose replica stands still for T is granted nothing and not counted
   const begin_ms = world.now_ms;
   world.applied = 20;
   world.now_ms = begin_ms + horizonMs(default_ha, default_ha) + 1;
-  await assert.rejects(
-    granter.renew(renewal({ sent_at_ms: 30_000 })),
-    refused(/applied nothing beyond entry 10/),
-  );
+  await assert.rejects(granter.renew(renewal({ sent_at_ms: 30_000 })), refused(/stuck at Raft log entry 10/));
   assert.equal(granter.heard().get('a')?.heard_at_ms, begin_ms);
   const better = granter.renew(renewal({ sent_at_ms: 31_000, applied: 11 }));
   rounds[1]!.resolve({ index: 1, term: 1 });
@@ -207,7 +204,7 @@ test('guests that are reported as before are the same array as before', () => {
   const { granter } = setUp();
   function reported(state: string) {
     const guests = [{ name: 'web', uuid: 'web', epoch: 1, state, memory_mib: 1, vcpus: 1 }];
-    granter.renew(renewal({ live: { ...live, guests } })).catch(refused(/a newer renewal came/));
+    granter.renew(renewal({ live: { ...live, guests } })).catch(refused(/superseded by a newer renewal/));
     assert.deepEqual(granter.liveOf('a'), granter.live().get('a'));
     return granter.liveOf('a')?.guests;
   }

@@ -85,7 +85,10 @@ export function createLeaseGranter(ports: LeaseGranterPorts): LeaseGranter {
       (read) => {
         term ??= read.term;
         if (read.term !== term) {
-          ports.log('warn', 'the lead was lost and won again: grants end here', { term, now: read.term });
+          ports.log('warn', 'leadership was lost and regained; no more leases are granted for the old term', {
+            term,
+            now: read.term,
+          });
           cancel();
           stop();
           return;

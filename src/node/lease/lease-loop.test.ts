@@ -99,7 +99,7 @@ test('a grant counts for starting only once its index is applied here', async ()
   rig.applied = 49;
   rig.asked[0]!.grant(1, 50);
   await rig.env.advance(0);
-  assert.match(rig.loop.mayStart() ?? '', /applied entry 49/);
+  assert.match(rig.loop.mayStart() ?? '', /at entry 49/);
   rig.applied = 50;
   assert.equal(rig.loop.mayStart(), null);
   rig.loop.stop();
@@ -174,7 +174,7 @@ test('a host that cannot be looked at renews with what it knew last; one never s
   await rig.env.advance(3_000);
   assert.ok(rig.asked.length > count);
   assert.ok(rig.asked.every((call) => call.renewal.live === live));
-  assert.match(rig.env.complaints.join(), /could not be looked at/);
+  assert.match(rig.env.complaints.join(), /cannot collect the status/);
   rig.loop.stop();
 });
 

@@ -65,7 +65,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
       .then((found) => {
         last_facts = found;
       })
-      .catch((error: Error) => env.log('warn', 'this host could not be looked at', { error: error.message }));
+      .catch((error: Error) =>
+        env.log('warn', 'cannot collect the status of this host', { error: error.message }),
+      );
   }
 
   /** A look that begins after this call: one under way may have missed what has just changed. */
@@ -141,7 +143,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
     const oldest = calls[0];
     if (oldest && calls.length >= max_calls_per_member) {
       if (env.now_ms() - oldest.at_ms < deps.ha().renew_ms) return null;
-      oldest.abort.abort('a later renewal takes its place');
+      oldest.abort.abort('superseded by a newer renewal');
       answered(member, oldest.abort);
     }
     const abort = new AbortController();
@@ -171,7 +173,9 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
           { timeout_ms: Math.max(lease_ms, renew_ms), signal: abort.signal },
         )
         .then((grant) => take(grant, sent))
-        .catch((error: Error) => env.log('debug', 'lease renewal', { member, method, error: error.message }))
+        .catch((error: Error) =>
+          env.log('debug', 'lease renewal failed', { member, method, error: error.message }),
+        )
         .finally(() => answered(member, abort));
     }
   }
@@ -183,7 +187,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
   function tick(urgent: boolean): void {
     if (stopped) return;
     cancel();
-    renew(urgent).catch((error: Error) => env.log('error', 'lease renewal', { error: error.message }));
+    renew(urgent).catch((error: Error) => env.log('error', 'lease renewal failed', { error: error.message }));
     cancel = env.after(deps.ha().renew_ms, () => tick(false));
     deps.changed();
   }
@@ -204,7 +208,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
       stopped = true;
       off();
       cancel();
-      for (const { abort } of [...in_flight.values()].flat()) abort.abort('the agent stops');
+      for (const { abort } of [...in_flight.values()].flat()) abort.abort('the agent is stopping');
     },
   };
 }

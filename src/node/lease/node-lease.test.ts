@@ -66,7 +66,7 @@ test('stages at 0.3, 0.65 and 1 L since the sending', () => {
 
 test('starts only on a lease that is ok and an index that is applied', () => {
   assert.equal(startRefusal(1500, taken.lease, 40), null);
-  assert.match(startRefusal(1500, taken.lease, 39) ?? '', /applied entry 39.*from 40/);
+  assert.match(startRefusal(1500, taken.lease, 39) ?? '', /at entry 39, needs 40/);
   assert.match(startRefusal(4000, taken.lease, 40) ?? '', /suspect/);
   assert.match(startRefusal(11_000, taken.lease, 40) ?? '', /kill/);
   assert.match(startRefusal(0, no_node_lease.lease, 40) ?? '', /no lease yet/);
@@ -104,8 +104,8 @@ test('a renewal that is an entry ahead stops no start, as long as the lease befo
   assert.equal(lease.take(next), true);
   const fresh_until_ms = sent_at_ms + suspect_at * lease_ms;
   assert.equal(lease.mayStart(fresh_until_ms - 1, index), null);
-  assert.match(lease.mayStart(fresh_until_ms - 1, index - 1) ?? '', /its lease counts from/);
-  assert.match(lease.mayStart(fresh_until_ms, index) ?? '', /its lease counts from/);
+  assert.match(lease.mayStart(fresh_until_ms - 1, index - 1) ?? '', /still catching up/);
+  assert.match(lease.mayStart(fresh_until_ms, index) ?? '', /still catching up/);
   assert.equal(lease.mayStart(fresh_until_ms, index + 2), null);
 
   // A shorter lease ends when it ends, whatever the longer one before it said.

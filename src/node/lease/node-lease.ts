@@ -76,7 +76,7 @@ export function startRefusal(now_ms: number, lease: LeaseState, applied: number)
   const stage = stageOf(now_ms, lease);
   if (stage !== 'ok') return `this node's lease was not renewed in time (${stage})`;
   if (applied < lease.index)
-    return `this node has applied entry ${applied}, its lease counts from ${lease.index}`;
+    return `this node is still catching up with the Raft log (at entry ${applied}, needs ${lease.index})`;
   return null;
 }
 

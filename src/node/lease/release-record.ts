@@ -35,7 +35,7 @@ export function createReleaseRecord(deps: ReleaseRecordDeps): ReleaseRecord {
 
   const take = ({ node, boot, epochs }: Release): Promise<void> => {
     const name = state.get('nodes', node)?.name ?? node;
-    const text = `the keeper of ${name} has ended it in boot ${boot}, and never starts it again under this epoch`;
+    const text = `the keeper of ${name} has stopped the instance (boot ${boot}) and released it for failover`;
     return deps.propose({ type: 'instances-released', time: env.wall_s(), node, boot, epochs, text });
   };
 
@@ -61,7 +61,7 @@ export function createReleaseRecord(deps: ReleaseRecordDeps): ReleaseRecord {
         wake();
       },
       (error: Error) => {
-        env.log('info', 'what was given up is not recorded yet', { error: error.message });
+        env.log('info', 'cannot record the released instances yet', { error: error.message });
         cancel = env.after(retry_ms, () => {
           busy = false;
           wake();

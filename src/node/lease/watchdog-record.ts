@@ -66,7 +66,7 @@ export function createWatchdogRecord(deps: WatchdogRecordDeps): WatchdogRecord {
         wake();
       },
       (error: Error) => {
-        env.log('info', 'the watchdog is not recorded yet', { error: error.message });
+        env.log('info', 'cannot record the watchdog yet', { error: error.message });
         cancel = env.after(retry_ms, () => {
           busy = false;
           wake();
@@ -80,7 +80,7 @@ export function createWatchdogRecord(deps: WatchdogRecordDeps): WatchdogRecord {
       const ha = state.get('cluster', 'cluster')?.ha ?? default_ha;
       const { kill_ms } = loggedLease(ha, state.get('nodes', deps.node_uuid));
       if (watchdog === null || watchdog.timeout_ms <= kill_ms) return null;
-      return `the log does not say yet that the watchdog of this host takes ${watchdog.timeout_ms} ms`;
+      return `the cluster has not yet recorded this host's watchdog timeout of ${watchdog.timeout_ms / 1000} s`;
     },
     wake,
     stop() {

@@ -192,6 +192,6 @@ test('power lost at any act of following leaves a host that stands down, or one 
 test('a damaged log is not recovered, and nothing is ordered', async () => {
   const host = await oldMember();
   host.disk.flipBit('segment-0000000001', 8192 + 20, 3);
-  await assert.rejects(orderRecovery(host, old_file, order), /the log of this member is damaged/);
+  await assert.rejects(orderRecovery(host, old_file, order), /the Raft log of this member is damaged/);
   assert.deepEqual(await fileOf(host), old_file);
 });

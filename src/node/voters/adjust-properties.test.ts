@@ -87,7 +87,7 @@ function after(view: VoterView, step: Exclude<VoterStep, { type: 'none' }>): Vot
   };
 }
 
-/** A stand-by gives its vote to a candidate. */
+/** A standby gives its vote to a candidate. */
 function yields(facts: VoterFacts, id: MemberId, added: readonly MemberId[]): boolean {
   const candidate = (of: MemberId) => facts.node(of)?.master_candidate === true;
   return !candidate(id) && added.length === 1 && added.every(candidate);
@@ -171,7 +171,7 @@ test('repeated steps end, each keeping what must be kept, in an odd number of vo
   }
 });
 
-test('when everybody comes back, no vote moves back but those of stand-bys', () => {
+test('when everybody comes back, no vote moves back but those of standbys', () => {
   let returned = 0;
   forEachCluster(0, (settled) => {
     const facts = new VoterFacts(settled);
@@ -181,7 +181,7 @@ test('when everybody comes back, no vote moves back but those of stand-bys', () 
     returned += learners.filter((id) => facts.isLost(id)).length;
     const progress = new Map([...settled.progress.keys()].map((id) => [id, well]));
     const step = adjustVoters({ ...settled, progress });
-    if (step.type !== 'none') assert.match(step.reason, /is no master candidate/);
+    if (step.type !== 'none') assert.match(step.reason, /is not a master candidate/);
   });
   assert.ok(returned > 100, `only ${returned} came back`);
 });

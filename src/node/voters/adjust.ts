@@ -54,14 +54,15 @@ export function leaveStep(view: VoterView, member: MemberId): VoterStep {
   if (learners.includes(member))
     return { type: 'change', changes: [{ type: 'remove', id: member }], reason: `${name} leaves` };
   if (!voters.includes(member)) return none('');
-  if (member === view.self) return leaderUnfit(facts) ?? none(`${name} leads, and nobody can take its place`);
+  if (member === view.self)
+    return leaderUnfit(facts) ?? none(`${name} is the leader, and no other node can take over`);
   return takeVote(facts, member, `${name} leaves`, (id) => facts.isCaughtUp(id));
 }
 
 function underWay({ view }: VoterFacts): VoterStep | null {
   const { voters, voters_outgoing } = view.configuration;
-  if (voters_outgoing.length > 0) return none('a change of the voters is under way');
-  return voters.includes(view.self) ? null : none('the leader is on its way out of the group');
+  if (voters_outgoing.length > 0) return none('a voter change is in progress');
+  return voters.includes(view.self) ? null : none('the leader is leaving the Raft group');
 }
 
 /** The lead first, then the vote; a lone voter gets a second one beside it to hand the lead to. */
@@ -69,7 +70,7 @@ function leaderUnfit(facts: VoterFacts): VoterStep | null {
   const { self, configuration } = facts.view;
   const unfit = facts.unfit(self);
   if (unfit === '') return null;
-  const why = `${facts.name(self)} leads and ${unfit}`;
+  const why = `${facts.name(self)} is the leader and ${unfit}`;
   const heir = bestHeir(facts);
   if (heir !== undefined)
     return { type: 'hand-over', to: heir, reason: `${why}: ${facts.name(heir)} takes over` };
@@ -80,7 +81,12 @@ function leaderUnfit(facts: VoterFacts): VoterStep | null {
     [],
   );
   if (second === undefined) return null;
-  return change(facts, [second], [], `${why}: ${facts.name(second)} gets a vote to take over with`);
+  return change(
+    facts,
+    [second],
+    [],
+    `${why}: ${facts.name(second)} becomes a voter so that it can take over`,
+  );
 }
 
 /** Nobody is missing, there are just too few: nothing to be patient about. */
@@ -121,8 +127,8 @@ function formerVoter(facts: VoterFacts): VoterStep | null {
 function pace(facts: VoterFacts): VoterStep | null {
   const { configuration, since_change_ms, limits } = facts.view;
   const suspects = configuration.voters.filter((id) => facts.isSuspect(id));
-  if (suspects.length > 1) return none(`waits until it is clear what ails ${names(facts, suspects)}`);
-  if (since_change_ms < limits.between_ms) return none('waits a while after the last change');
+  if (suspects.length > 1) return none(`waiting to see whether ${names(facts, suspects)} recover`);
+  if (since_change_ms < limits.between_ms) return none('waiting after the last voter change');
   return null;
 }
 
@@ -152,7 +158,7 @@ function surplus(facts: VoterFacts): VoterStep | null {
     facts,
     [],
     drop,
-    `${target} are to vote, not ${voters.length}: ${names(facts, drop)} no more`,
+    `reducing the voters from ${voters.length} to ${target}: demoting ${names(facts, drop)}`,
   );
 }
 
@@ -207,14 +213,14 @@ function standByYields(facts: VoterFacts): VoterStep | null {
       facts,
       [add],
       [drop],
-      `${facts.name(drop)} is no master candidate: ${facts.name(add)} votes instead`,
+      `${facts.name(drop)} is not a master candidate: ${facts.name(add)} votes instead`,
     );
   const heir = bestHeir(facts);
   if (candidate(self) || heir === undefined) return null;
   return {
     type: 'hand-over',
     to: heir,
-    reason: `${facts.name(self)} leads and is no master candidate: ${facts.name(heir)} takes over`,
+    reason: `${facts.name(self)} is the leader but not a master candidate: ${facts.name(heir)} takes over`,
   };
 }
 
@@ -280,7 +286,7 @@ function grow(facts: VoterFacts, ready: (id: MemberId) => boolean): VoterStep | 
     spare = spare.filter((id) => id !== best);
   }
   if (add.length === 0) return null;
-  return change(facts, add, [], `${facts.target} are to vote: ${names(facts, add)} from now on`);
+  return change(facts, add, [], `the cluster needs ${facts.target} voters: promoting ${names(facts, add)}`);
 }
 
 /** Takes the vote of `drop`; whoever is `ready` gets it, or else another vote goes too, so that the number stays odd. */
@@ -297,15 +303,15 @@ function takeVote(
     const add = bestLearner(facts, learners.filter(ready), rest);
     if (add !== undefined) return change(facts, [add], [drop], `${why}: ${facts.name(add)} votes instead`);
     const coming = learners.filter((id) => facts.isLive(id));
-    if (coming.length > 0) return none(`${why}; waits for ${names(facts, coming)} to catch up`);
+    if (coming.length > 0) return none(`${why}; waiting for ${names(facts, coming)} to catch up`);
   }
   const other = weakestVoter(facts, rest);
-  if (other === undefined) return none(`${why}; but nobody else can vote`);
+  if (other === undefined) return none(`${why}; but no other node can vote`);
   return change(
     facts,
     [],
     [drop, other],
-    `${why}; ${facts.name(other)} no longer votes either, to keep it odd`,
+    `${why}; ${facts.name(other)} no longer votes either, to keep the number of voters odd`,
   );
 }
 
@@ -318,11 +324,13 @@ function incomplete(facts: VoterFacts): string {
   const { voters } = facts.view.configuration;
   const missing = voters
     .filter((id) => facts.unfit(id) !== '')
-    .map((id) => `${facts.name(id)} ${facts.unfit(id)}, and nobody is ready to vote instead`);
+    .map((id) => `${facts.name(id)} ${facts.unfit(id)}, and no other node is ready to vote instead`);
   const suspect = voters
     .filter((id) => facts.isSuspect(id))
-    .map((id) => `${facts.name(id)} is silent, not for long enough to be replaced`);
+    .map((id) => `${facts.name(id)} is unreachable, but not yet long enough to be replaced`);
   const few =
-    voters.length < facts.target ? [`${voters.length} of ${facts.target} vote: nobody else is ready`] : [];
+    voters.length < facts.target
+      ? [`${voters.length} of ${facts.target} voters: no other node is ready`]
+      : [];
   return [...missing, ...suspect, ...few].join('; ');
 }

@@ -108,11 +108,11 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
 
   async function perform(step: Exclude<VoterStep, { type: 'none' }>): Promise<void> {
     if (step.type === 'hand-over') {
-      env.log('info', 'the lead is handed over', { reason: step.reason, to: step.to });
+      env.log('info', 'transferring leadership', { reason: step.reason, to: step.to });
       await replica.transferLeadership(step.to);
       return;
     }
-    env.log('info', 'the voters change', { reason: step.reason, changes: step.changes });
+    env.log('info', 'changing the voters', { reason: step.reason, changes: step.changes });
     // Whatever becomes of it: it may have come about.
     changed_ms = env.now_ms();
     await replica.changeMembers(step.changes);
@@ -127,7 +127,7 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
       backoff.accepted();
     } catch (error) {
       backoff.refused(env.now_ms());
-      env.log('info', `${what} did not come about`, { error: (error as Error).message });
+      env.log('info', `${what} failed; retrying later`, { error: (error as Error).message });
     }
     return true;
   }
@@ -141,8 +141,8 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
       if (!members.includes(id) || now_ms - at_ms > leaving_for_ms) leaving.delete(id);
     const changes = admitMembers(configuration, members, new Set(leaving.keys()));
     if (changes.length === 0) return false;
-    return attempt(admissions, 'a change of the learners', async () => {
-      env.log('info', 'the learners change', { changes });
+    return attempt(admissions, 'changing the learners', async () => {
+      env.log('info', 'changing the learners', { changes });
       await replica.changeMembers(changes);
     });
   }
@@ -153,7 +153,7 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
     const step = adjustVoters(view);
     reason = step.reason;
     if (step.type === 'none') return false;
-    return attempt(voters, 'a change of the voters', () => perform(step));
+    return attempt(voters, 'changing the voters', () => perform(step));
   }
 
   async function renew(): Promise<boolean> {
@@ -169,9 +169,9 @@ export function createGroupChanges(deps: VoterReconcilerDeps): GroupChanges {
       }),
     );
     if (member === undefined) return false;
-    return attempt(renewals, 'a renewal', async () => {
+    return attempt(renewals, 'assigning a new member ID', async () => {
       const name = names.get(member) ?? '';
-      env.log('warn', 'a faulty member begins anew under a new number', { name, member });
+      env.log('warn', 'a member with damaged storage rejoins with a new member ID', { name, member });
       renewed.set(name, env.now_ms());
       await deps.renew(member);
     });

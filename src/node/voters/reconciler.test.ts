@@ -335,7 +335,10 @@ test('a voter with damaged storage is replaced at once, not after the patience f
   });
   await env.advance(stable_ms - 1_000);
   assert.deepEqual(replica.asked, []);
-  assert.match(reconciler.reason(), /n3 has damaged storage \(segment 7 is torn\), and nobody is ready/);
+  assert.match(
+    reconciler.reason(),
+    /n3 has damaged storage \(segment 7 is torn\), and no other node is ready/,
+  );
   await env.advance(2_000);
   assert.equal(replica.asked[0], 'add-voter 4 add-learner 3');
   reconciler.stop();

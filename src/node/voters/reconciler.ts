@@ -51,7 +51,9 @@ export function createVoterReconciler(deps: VoterReconcilerDeps): VoterReconcile
       return;
     }
     again = false;
-    hold(act()).catch((error: Error) => env.log('warn', 'voters', { error: error.stack }));
+    hold(act()).catch((error: Error) =>
+      env.log('warn', 'reconciling the voters failed', { error: error.stack }),
+    );
   }
 
   /** Nothing else is changed until `work` is over. */

@@ -52,38 +52,39 @@ export function memberStandings(
   });
 }
 
-const begins_anew = 'neither votes nor counts until it has begun anew under a new number';
+const must_rejoin = 'does not vote or count for quorum until it has rejoined with a new member ID';
 
 function whyItVotes(facts: VoterFacts, member: MemberId, fault: string): string {
   const node = facts.node(member);
   if (node === undefined)
-    return 'was the number of a node that begins anew: counts for nothing, and goes when another can vote';
-  if (fault !== '') return begins_anew;
+    return 'former member ID of a rejoining node: ignored, and removed when another node can vote';
+  if (fault !== '') return must_rejoin;
   const unfit = facts.unfit(member);
-  if (unfit !== '') return `${unfit}: votes until another is ready`;
-  if (facts.isSuspect(member)) return 'is silent, not for long enough to be replaced';
-  if (!node.master_candidate) return 'is no master candidate: votes until one is ready';
+  if (unfit !== '') return `${unfit}: votes until another node is ready`;
+  if (facts.isSuspect(member)) return 'is unreachable, but not yet long enough to be replaced';
+  if (!node.master_candidate) return 'is not a master candidate: votes until one is ready';
   return facts.isWitness(member) ? 'votes, as a witness' : 'votes';
 }
 
 function whyItDoesNot(facts: VoterFacts, member: MemberId, role: string, fault: string): string {
   const { view } = facts;
   const { voters } = view.configuration;
-  if (facts.node(member) === undefined) return 'is not in the cluster any more: leaves the group';
-  if (role === 'outside') return 'is about to be taken into the group';
-  if (fault !== '') return begins_anew;
+  if (facts.node(member) === undefined) return 'is no longer in the cluster: leaving the Raft group';
+  if (role === 'outside') return 'is about to join the Raft group';
+  if (fault !== '') return must_rejoin;
   const barred = facts.barred(member);
   if (barred !== '') return `not eligible: ${barred}`;
   const unfit = facts.unfit(member);
   if (unfit !== '') return `not eligible: ${unfit}`;
-  if (!facts.isLive(member)) return 'not eligible: is silent';
-  const candidate = facts.node(member)?.master_candidate === true ? '' : ', no master candidate';
-  if (!facts.isCaughtUp(member)) return `stand-by${candidate}: has yet to catch up`;
-  if (voters.length >= facts.target) return `stand-by${candidate}: ${voters.length} of ${facts.target} vote`;
+  if (!facts.isLive(member)) return 'not eligible: is unreachable';
+  const candidate = facts.node(member)?.master_candidate === true ? '' : ', not a master candidate';
+  if (!facts.isCaughtUp(member)) return `standby${candidate}: still catching up`;
+  if (voters.length >= facts.target)
+    return `standby${candidate}: ${voters.length} of ${facts.target} voters are in place`;
   const stable_s = Math.floor((view.progress.get(member)?.stable_for_ms ?? 0) / 1000);
   if (!facts.isStable(member)) {
     const needed_s = view.limits.stable_ms / 1000;
-    return `stand-by${candidate}: caught up for ${stable_s} s, votes after ${needed_s} s where one is missing`;
+    return `standby${candidate}: caught up for ${stable_s} s, can fill a vacancy after ${needed_s} s`;
   }
-  return `stand-by${candidate}: the number of voters stays odd`;
+  return `standby${candidate}: the number of voters stays odd`;
 }

@@ -103,7 +103,7 @@ export class VoterFacts {
   /** May not vote under any circumstances: its vote is taken even if nobody else can have it. In words, or ''. */
   barred(id: MemberId): string {
     const node = this.node(id);
-    if (node === undefined) return 'is not in the cluster any more';
+    if (node === undefined) return 'is no longer in the cluster';
     return node.master_capable ? '' : 'is not master_capable';
   }
 
@@ -117,7 +117,7 @@ export class VoterFacts {
     if (node !== undefined && node.trouble !== '') return node.trouble;
     if (this.isLost(id)) {
       const silent_s = Math.round((this.view.progress.get(id)?.silent_for_ms ?? 0) / 1000);
-      return `has been silent for ${silent_s} s`;
+      return `has been unreachable for ${silent_s} s`;
     }
     return '';
   }

@@ -29,7 +29,9 @@ export function startArchiver(deps: ArchiverDeps): () => void {
     const jobs = endedBefore(deps.state, time - archive_after_s);
     const done = jobs.length === 0 ? Promise.resolve() : deps.propose({ type: 'job-archive', time, jobs });
     done
-      .catch((error: Error) => deps.log('info', 'old jobs are not archived yet', { error: error.message }))
+      .catch((error: Error) =>
+        deps.log('info', 'cannot archive old jobs; retrying later', { error: error.message }),
+      )
       .finally(() => {
         if (!stopped) cancel = deps.after(look_every_ms, look);
       });

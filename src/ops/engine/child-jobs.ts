@@ -61,7 +61,7 @@ export async function runChild(
 ): Promise<ChildEnd> {
   const [job] = await submitChildren(ctx, name, [op], why);
   if (job === undefined)
-    return { job: 0, problem: 'it was submitted so long ago that its number is not known any more' };
+    return { job: 0, problem: 'it was submitted so long ago that its job ID is no longer known' };
   if (isEnough !== undefined) {
     await ctx.until(() => hasEnded(ctx, job) || isEnough(), enough_ms, `job ${job} to end`);
     if (!(await ctx.learn(`in-time-${name}`, () => hasEnded(ctx, job))))
@@ -80,7 +80,7 @@ export function hasEnded(ctx: RunContext, job: number): boolean {
 
 function problemOf(ctx: RunContext, job: number): string | null {
   const found = ctx.state.get('jobs', jobKey(job));
-  if (found === undefined) return 'it was archived before anybody read what became of it';
+  if (found === undefined) return 'it was archived before its result was read';
   if (found.status === 'success') return null;
   const failed = found.ops.find((op) => op.status === 'error');
   return failed === undefined ? `it was ${found.status}` : errorText(failed);

@@ -275,7 +275,7 @@ test('a replay by another version of an opcode, or of other steps, fails loudly 
   await settle(world, () => ended(world, id!));
   assert.match(
     JSON.stringify(world.job(id!).ops[0]!.result),
-    /begun by version \d of its code; this is version 99/,
+    /started by version \d of the operation, and this node has version 99/,
   );
   assert.deepEqual(leftovers(world), []);
   second.stop();
@@ -301,7 +301,7 @@ test('a replay by another version of an opcode, or of other steps, fails loudly 
   await settle(other, () => ended(other, other_id!));
   assert.match(
     JSON.stringify(other.job(other_id!).ops[0]!.result),
-    /asks for learn .*something else.* but the log has learn .*plan/,
+    /asks for learn .*something else.* but the recorded step is learn .*plan/,
   );
   assert.deepEqual(leftovers(other), []);
   third.stop();
@@ -363,7 +363,10 @@ test('undo on a lost node is skipped with a warning in the log of the op, and th
   const [id] = world.submit([{ ...create, disk_template: 'file' }]);
   await settle(world, () => ended(world, id!));
   assert.equal(world.job(id!).status, 'error');
-  assert.match(JSON.stringify(world.job(id!).ops[0]!.log), /create-disk-0.*was not undone: node n2 is lost/);
+  assert.match(
+    JSON.stringify(world.job(id!).ops[0]!.log),
+    /create-disk-0.*was not rolled back: node n2 is lost/,
+  );
   assert.equal(world.state.count('instances'), 0);
   assert.equal(world.state.count('steps'), 0);
   engine.stop();

@@ -31,7 +31,7 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
 
   function onHalt(session: Session, outcome_unknown: boolean, reason: string): void {
     if (scheduler?.session !== session) return;
-    ports.log('warn', `job engine of term ${term} stops: ${reason}`);
+    ports.log('warn', `job engine of term ${term} stopped: ${reason}`);
     scheduler = null;
     unsettled = session;
     if (outcome_unknown) settle(settle_first_ms);
@@ -50,7 +50,10 @@ export function createJobEngine(ports: OpsPorts, opcodes: ReadonlyMap<string, Op
         (error: unknown) => {
           if (!still()) return;
           if (isRefusal(error)) return reopen();
-          ports.log('warn', `job engine of term ${of_term} still waits: ${messageOf(error)}`);
+          ports.log(
+            'warn',
+            `job engine of term ${of_term} is still waiting for the Raft log: ${messageOf(error)}`,
+          );
           settle(Math.min(settle_most_ms, delay_ms * 2));
         },
       );

@@ -24,7 +24,7 @@ export function dependencyGate(state: StateView, job: Job): Gate {
       const was_there = wanted < (state.get('meta', meta_key)?.next_job ?? 1);
       // Ended long ago and forgotten: enough for who only wants it ended.
       if (was_there && states.length === 0) continue;
-      const what = was_there ? 'is no longer kept, so how it ended cannot be told' : 'does not exist';
+      const what = was_there ? 'has been archived, so its result is unknown' : 'does not exist';
       return never(`job ${job.id} depends on job ${wanted}, which ${what}`);
     }
     if (!isFinal(other.status)) return { type: 'wait', job: wanted };
@@ -52,7 +52,7 @@ export function checkOps(opcodes: ReadonlyMap<string, Opcode<unknown>>, ops: rea
     if (!opcode) {
       throw new OpError(
         'OpPrereqError',
-        `${which}${JSON.stringify(input.OP_ID)} is no operation of this cluster`,
+        `${which}${JSON.stringify(input.OP_ID)} is not an operation that this cluster supports`,
         'wrong_input',
       );
     }

@@ -111,7 +111,7 @@ export function runJob(
     if (!opcode) throw new OpError('OpPrereqError', `unknown opcode ${input.OP_ID}`, 'wrong_input');
     if (version !== 0 && version !== opcode.version) {
       throw new ReplayMismatch(
-        `${input.OP_ID} was begun by version ${version} of its code; this is version ${opcode.version}`,
+        `${input.OP_ID} cannot resume: it was started by version ${version} of the operation, and this node has version ${opcode.version}`,
       );
     }
     const context = input['dry_run'] === true ? dryContext(run.context) : run.context;
@@ -119,7 +119,7 @@ export function runJob(
       await runHooked(opcode.hooks, run, context, input, (ctx) => opcode.run(ctx, opcode.parse(input))),
     );
     if (!run.replayedAll())
-      throw new ReplayMismatch(`replay of job ${id} op ${op} ended before the steps that the log has`);
+      throw new ReplayMismatch(`replay of job ${id} op ${op} ended before its last recorded step`);
     return result;
   }
 
@@ -177,7 +177,10 @@ export function runJob(
       // Canceled before it began, or the cluster that it belonged to is gone: it has ended already.
       if (error instanceof CommandRefused && (!now || isFinal(now.status))) return;
       // A state that refuses a running job's own bookkeeping is a broken invariant; going on would repeat it for ever.
-      ports.log('error', `job ${id} cannot go on: ${error instanceof Error ? error.stack : String(error)}`);
+      ports.log(
+        'error',
+        `job ${id} cannot continue: ${error instanceof Error ? error.stack : String(error)}`,
+      );
       await giveUp(session, id, error);
     }
   }
@@ -195,7 +198,7 @@ async function giveUp(session: Session, job: number, error: unknown): Promise<vo
     await session.propose({ type: 'job-end', time: session.ports.wall_s(), job, status: 'error' });
   } catch (refused) {
     if (!(refused instanceof CommandRefused)) throw refused;
-    session.ports.log('error', `job ${job} cannot be ended either: ${refused.message}`, {
+    session.ports.log('error', `job ${job} cannot be marked as failed either: ${refused.message}`, {
       because: String(error),
     });
   }

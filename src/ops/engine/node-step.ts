@@ -120,7 +120,7 @@ function outcome<V extends VerbName>(
       if (options.tolerate_lost) return null as NodeVerbs[V]['result'];
       throw new OpError(
         'OpExecError',
-        `${step.name}: ${nodeName(state, step.node)} was lost: ${failureText(step)}`,
+        `${step.name} failed because its node was lost: ${failureText(step)}`,
         'environment_error',
       );
     case 'failed':

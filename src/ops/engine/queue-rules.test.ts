@@ -103,7 +103,7 @@ for (const [title, text, rule] of [
     await settle(world, () => before.inside.size === 2);
     await idle();
     assert.deepEqual([...before.inside], jobs.slice(0, 2));
-    assert.match(first.why(jobs[4]!) ?? '', /waits for a turn: .* lets 2 run at a time \(now: 1, 2\)/);
+    assert.match(first.why(jobs[4]!) ?? '', /waits for a rate limit: .* allows 2 at a time \(now: 1, 2\)/);
     before.letGo(jobs[0]!);
     await settle(world, () => before.inside.has(jobs[2]!));
     first.stop();

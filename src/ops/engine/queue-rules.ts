@@ -98,7 +98,10 @@ export function createQueueRules(state: StateView, isFree: (job: Job) => boolean
         const inside = [...(buckets.get(bucket) ?? [])];
         if (inside.length < most) continue;
         const shown = `${inside.slice(0, 5).join(', ')}${inside.length > 5 ? ', …' : ''}`;
-        return { type: 'held', why: `waits for a turn: ${what} lets ${most} run at a time (now: ${shown})` };
+        return {
+          type: 'held',
+          why: `waits for a rate limit: ${what} allows ${most} at a time (now: ${shown})`,
+        };
       }
       enter(job.id, limits);
       return passes;

@@ -88,7 +88,7 @@ export function createRunningJobs(
         },
         (error: unknown) => {
           if (!(error instanceof EngineStopped))
-            ports.log('warn', `job ${id} keeps its locks: ${messageOf(error)}`);
+            ports.log('warn', `job ${id} cannot release its spare locks: ${messageOf(error)}`);
         },
       );
     }

@@ -91,7 +91,7 @@ export function createScheduler(
       if (job.place === 'gate') return job.why;
       const blockers = locks.blockers(id);
       if (blockers.length === 0)
-        return `waits for one of ${running.runners.size} running jobs to end (max_running_jobs)`;
+        return `waits for a free job slot: ${running.runners.size} running (max_running_jobs)`;
       const shown = blockers.slice(0, 5).map(({ job, lock }) => `${lockInWords(state, lock)} (job ${job})`);
       const more = blockers.length > shown.length ? ` and ${blockers.length - shown.length} more` : '';
       return `waits for ${shown.join(', ')}${more}`;

@@ -75,7 +75,7 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
     if (!live) throw new EngineStopped();
   };
 
-  /** null: the log was busy. */
+  /** null: the Raft log was busy. */
   async function proposeOnce(command: Command): Promise<Applied | null> {
     try {
       const { index, value } = await ports.propose(command);
@@ -108,7 +108,7 @@ export function createSession(ports: OpsPorts, events: SessionEvents): Session {
         const applied = await proposeOnce(command);
         if (applied) return applied;
         if (attempt >= busy_retries) {
-          session.halt(false, `${command.type}: the log was busy for too long`);
+          session.halt(false, `${command.type}: the Raft log was busy for too long`);
           throw new EngineStopped();
         }
         await session.pause(Math.min(2_000, 20 * 2 ** attempt));

@@ -87,7 +87,7 @@ export function createStepJournal(
     if (found.name !== asked.name || found.verb !== asked.verb || found.args_hash !== asked.args_hash) {
       throw new ReplayMismatch(
         `replay of job ${job} op ${op} step ${asked.step} asks for ${asked.verb} "${asked.name}" (${asked.args_hash}), ` +
-          `but the log has ${found.verb} "${found.name}" (${found.args_hash})`,
+          `but the recorded step is ${found.verb} "${found.name}" (${found.args_hash})`,
       );
     }
     return found;

@@ -35,7 +35,7 @@ function dependsOf({ OP_ID, depends }: OpInput): readonly Depends[] {
         return { job: id, states: states as readonly OpStatus[] };
     }
     throw wrongInput(
-      `${OP_ID}: parameter depends has ${shorten(one)}: expected [job id, list of success, error, canceled]`,
+      `${OP_ID}: parameter depends has the invalid entry ${shorten(one)}: expected [job id, list of success, error, canceled]`,
     );
   });
 }
@@ -48,7 +48,7 @@ function reasonOf({ OP_ID, reason }: OpInput): readonly ReasonLine[] {
     if (typeof source === 'string' && typeof text === 'string' && typeof time === 'number')
       return [source, text, time];
     throw wrongInput(
-      `${OP_ID}: parameter reason has ${shorten(line)}: expected [source, text, nanoseconds since 1970]`,
+      `${OP_ID}: parameter reason has the invalid entry ${shorten(line)}: expected [source, text, nanoseconds since 1970]`,
     );
   });
 }

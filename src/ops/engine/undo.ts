@@ -51,7 +51,7 @@ export async function rollBack(
 
 async function giveUp(session: Session, step: Step, problem: string): Promise<void> {
   const { job, op } = step;
-  const text = `"${step.name}" was not undone: ${problem}`;
+  const text = `step "${step.name}" was not rolled back: ${problem}`;
   session.ports.log('warn', text, { job, op, step: step.step });
   const time = session.ports.wall_s();
   await proposeAll(session, [
@@ -91,7 +91,7 @@ async function recordRollback(
       result: toPlain(failure),
       commands: [],
     },
-  ]); // prettier-ignore
+  ]);
 }
 
 /** null: undone and recorded. Otherwise why not. */
@@ -128,7 +128,7 @@ async function undoCall(session: Session, step: Step): Promise<string | null> {
   }
   const where = nodeName(state, step.node);
   if (outcome.status === 'failed') return `${verb} failed on ${where}: ${outcome.why}`;
-  const text = `${where} is lost; ${verb} was not done there`;
+  const text = `${where} is lost; ${verb} did not run there`;
   if (!canUndoElsewhere(step)) {
     // In the same turn as the evidence: with a lease from before this entry the node would take a late call, and start a guest.
     const release = session.barLease(step.node);
@@ -137,7 +137,7 @@ async function undoCall(session: Session, step: Step): Promise<string | null> {
   }
   // No bar while others are waited for: a removal needs no lease, and a late one finds nothing.
   const problem = await removeElsewhere(session, step);
-  if (problem !== null) return `${text}, nor elsewhere: ${problem}`;
+  if (problem !== null) return `${text} or on another node: ${problem}`;
   await proposeAll(session, [undoneCommand(session, step, null, [])]);
   return null;
 }
@@ -153,7 +153,7 @@ function undoneCommand(session: Session, step: Step, result: unknown, commands: 
     status: 'undone',
     result,
     commands,
-  }; // prettier-ignore
+  };
 }
 
 /** One entry; a refusal here means that the job is not ours any more, so the caller must not go on. */
@@ -163,7 +163,7 @@ async function proposeAll(session: Session, commands: readonly Command[]): Promi
     await session.propose(commands.length === 1 ? commands[0]! : { type: 'batch', time, commands });
   } catch (error) {
     if (!(error instanceof CommandRefused)) throw error;
-    session.ports.log('error', `undo bookkeeping was refused: ${error.message}`, {
+    session.ports.log('error', `cannot record the rollback: ${error.message}`, {
       commands: commands.map((c) => c.type),
     });
   }

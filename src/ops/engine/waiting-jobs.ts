@@ -123,7 +123,7 @@ export function createWaitingJobs(
     session.propose(command).catch((error: unknown) => {
       // The next session looks at it again.
       if (!(error instanceof EngineStopped))
-        ports.log('warn', `job ${job} is not rejected: ${messageOf(error)}`);
+        ports.log('warn', `cannot reject job ${job}: ${messageOf(error)}`);
     });
   }
 
@@ -171,7 +171,7 @@ function recordStatus(session: Session, all: Iterable<Waiting>, has_slot: boolea
     const jobs = some.map(({ id }) => id);
     session.propose({ type: 'jobs-wait', time: ports.wall_s(), jobs, waiting }).catch((error: unknown) => {
       if (!(error instanceof EngineStopped))
-        ports.log('warn', `the status of jobs ${jobs.join(', ')} is not recorded: ${messageOf(error)}`);
+        ports.log('warn', `cannot record the status of jobs ${jobs.join(', ')}: ${messageOf(error)}`);
     });
   }
 }

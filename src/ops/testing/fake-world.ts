@@ -547,7 +547,8 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         await Promise.resolve();
         await hooks.call?.(seen, called++);
         if (signal.aborted) throw new NodeCallError('canceled', 'canceled');
-        if (evidence.has(uuid)) throw new NodeCallError('node-lost', `node ${uuid} is lost`);
+        if (evidence.has(uuid))
+          throw new NodeCallError('node-lost', `${state.get('nodes', uuid)?.name} is down`);
         const node = nodeOf(uuid);
         const id = JSON.stringify([key.job, key.op, key.step, key.undo]);
         if (!node.done.has(id)) node.done.set(id, act(node, uuid, verb, seen.args));

@@ -60,7 +60,7 @@ async function run(
   engine.stop();
   const op = world.job(id!).ops[0]!;
   assert.equal(world.job(id!).status, 'error');
-  assert.match(JSON.stringify(op.result), /n2 was lost/);
+  assert.match(JSON.stringify(op.result), /its node was lost: n2 is down/);
   assert.deepEqual(leftovers(world), []);
   const warnings = op.log.filter(([, , kind]) => kind === 'warning').map(([, , , text]) => String(text));
   const removals = world.calls.filter((seen) => seen.verb === 'disk.remove' && seen.node !== lost);
@@ -81,8 +81,8 @@ test('disks that only their node reaches are left to it, with a warning', async 
   assert.equal(world.nodes.get(lost)!.disks.size, 2);
   assert.deepEqual(asked, []);
   assert.deepEqual(warnings, [
-    '"create-disk-1" was not undone: node n2 is lost; disk.remove was not done there',
-    '"create-disk-0" was not undone: node n2 is lost; disk.remove was not done there',
+    'step "create-disk-1" was not rolled back: node n2 is lost; disk.remove did not run there',
+    'step "create-disk-0" was not rolled back: node n2 is lost; disk.remove did not run there',
   ]);
 });
 
@@ -117,7 +117,7 @@ test('a node of which nothing was heard yet is waited for; one that stays silent
   assert.deepEqual(silent.asked, []);
   assert.match(
     silent.warnings[0]!,
-    /n2 is lost; disk\.remove was not done there, nor elsewhere: no other node of its group is well$/,
+    /n2 is lost; disk\.remove did not run there or on another node: no other node of its group is well$/,
   );
 
   const heard = await run('sharedfile', (world) => {
@@ -147,8 +147,8 @@ test('when the other node is lost too or fails, the next is asked; when all do, 
   const neither = await run('sharedfile', none, fail);
   assert.equal(neither.world.nodes.get(lost)!.disks.size, 2);
   assert.deepEqual(neither.warnings, [
-    '"create-disk-1" was not undone: node n2 is lost; disk.remove was not done there, nor elsewhere: node n3: node-3 cannot',
-    '"create-disk-0" was not undone: node n2 is lost; disk.remove was not done there, nor elsewhere: node n3: node-3 cannot',
+    'step "create-disk-1" was not rolled back: node n2 is lost; disk.remove did not run there or on another node: node n3: node-3 cannot',
+    'step "create-disk-0" was not rolled back: node n2 is lost; disk.remove did not run there or on another node: node n3: node-3 cannot',
   ]);
 });
 

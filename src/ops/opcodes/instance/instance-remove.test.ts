@@ -39,7 +39,7 @@ for (const acted of [false, true]) {
 test('a disk of its host alone waits for that: the instance is still listed, and can be removed again', async () => {
   const { world, status, text } = await removeWhileLost('file', false);
   assert.equal(status, 'error');
-  assert.match(text, /node n1 was lost/);
+  assert.match(text, /its node was lost: n1 is down/);
   assert.equal(world.state.count('instances'), 1);
 });
 
