@@ -287,7 +287,7 @@ test('status, raft transfer, why, watch', async () => {
 test('no agent: says which socket', async () => {
   const { status, err } = await runCli('/nonexistent/api.sock', ['node', 'list']);
   assert.equal(status, 1);
-  assert.match(err, /^skein: no agent answers on \/nonexistent\/api\.sock: ENOENT\nTry: /);
+  assert.match(err, /^skein: cannot connect to the agent at \/nonexistent\/api\.sock: ENOENT\nTry: /);
 });
 
 test('console: bytes both ways, binary safe; ^] leaves; --follow sends nothing; a guest without one is refused', async () => {

@@ -85,7 +85,7 @@ test('-L: the cluster of the agent that skein would ask, by name; a socket of it
   assert.equal(nobody.status, 1);
   assert.match(
     nobody.err,
-    /^Error: failed to load data, aborting: no agent answers on \/nonexistent\/api\.sock: .*; try: /,
+    /^Error: failed to load data, aborting: cannot connect to the agent at \/nonexistent\/api\.sock: .*; try: /,
   );
 });
 

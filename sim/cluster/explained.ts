@@ -8,16 +8,16 @@ import type { SimCluster } from './cluster.ts';
 const answer_ms = 30_000;
 /** Words of src/node/api/instance-why.ts for what keeps an instance from being started on another node. */
 const reasons = [
-  /^not guarded: /,
-  /^its disks .* are on its node alone/,
+  /^not HA-managed: /,
+  /^its disks .* exist only on its primary node/,
   // Of a mirrored disk: the only copy with all that was acknowledged went with the node.
-  /^\S+ is not up to date on /,
-  /^\S+ has no second copy/,
-  /^its copy on \S+ may lack what was written last/,
-  /^repair may not/,
-  /^repair tried it last/,
+  /^\S+ is out of sync on /,
+  /^\S+ has no secondary replica/,
+  /^its replica on \S+ may be missing the last writes/,
+  /^automatic failover is not allowed/,
+  /^the last automatic repair/,
   /^there is no node to start it on: /,
-  /^node \S+ was not seen/,
+  /^node \S+ has not been seen/,
 ];
 
 /** The first that is not explained now; null: all are. Repair may be about to look at it. */

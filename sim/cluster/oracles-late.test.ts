@@ -48,7 +48,7 @@ test('an instance is given to a node that is drained, or that has no room for it
 });
 
 test('a standstill: the explanation names the lost node and what keeps the instance there, or there is none', () => {
-  const lines = ['web: admin state up', 'node n1 is lost: gone', 'not guarded: it waits'];
+  const lines = ['web: admin state up', 'node n1 is lost: gone', 'not HA-managed: it waits'];
   assert.equal(unexplained('n1', true, lines), null);
   assert.equal(unexplained('n1', false, lines), 'n1 is there');
   assert.match(String(unexplained('n2', true, lines)), /nothing says that n2 is lost/);
@@ -66,7 +66,7 @@ test('what the agent says of an instance is what the oracle looks for', () => {
   const tag = 'ganeti:watcher:autorepair:suspend';
   accept(state, { type: 'tags', time: 5, kind: 'instance', uuid: web().uuid, add: [tag], remove: [] });
   const lines = whyLines(state, web(), 6);
-  assert.ok(lines.some((line) => line.startsWith('repair may not start it elsewhere')));
+  assert.ok(lines.some((line) => line.startsWith('automatic failover is not allowed')));
 });
 
 test('a mirrored disk whose only good copy went with its host is a reason to stand still', () => {
@@ -79,7 +79,7 @@ test('a mirrored disk whose only good copy went with its host is a reason to sta
     { type: 'cluster-recover', time: 3, generation: 2, node: 'node-2', words: [node.uuid] },
   );
   const [web] = state.list('instances');
-  const said = () => whyLines(state, web!, 4).filter((line) => !line.startsWith('not guarded'));
+  const said = () => whyLines(state, web!, 4).filter((line) => !line.startsWith('not HA-managed'));
   assert.equal(unexplained(node.name, true, said()), null);
   accept(state, {
     type: 'mirror-in-sync',

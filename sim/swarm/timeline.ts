@@ -49,7 +49,7 @@ export class Timeline {
       const again = this.#leader === who ? ' again' : '';
       this.#leader = who;
       add('leader', `${who} leads${again}, in term ${/\d+/.exec(text)?.[0]}`);
-    } else if (text.startsWith('info leader no more')) add('leader', `${who} leads no more`);
+    } else if (text.startsWith('info no longer the leader')) add('leader', `${who} leads no more`);
   }
 
   /** Looks at the leader's state from now on. */

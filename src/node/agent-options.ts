@@ -80,7 +80,7 @@ function listenMultiaddr(text: string): string {
     );
   if (Number(port) < 1 || Number(port) > max_port)
     throw new UsageError(
-      `--listen ${text}: expected a port from 1 to ${max_port}; the next two are used too`,
+      `--listen ${text}: expected a port from 1 to ${max_port}; the agent also uses the next two ports`,
     );
   return `/ip${found}/${host}/tcp/${Number(port)}`;
 }

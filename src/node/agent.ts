@@ -104,12 +104,15 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
         // What is left of its state is nothing to answer from.
         methods = outside;
         leave(reason, Number.POSITIVE_INFINITY).catch((error: Error) =>
-          env.fatal(`this host is in the cluster no more and cannot forget it: ${error.message}`, error),
+          env.fatal(
+            `this host has left the cluster, but cannot delete its membership data: ${error.message}`,
+            error,
+          ),
         );
       },
       superseded,
       restart(reason) {
-        env.log('warn', 'the agent starts anew', { reason });
+        env.log('warn', 'restarting the agent', { reason });
         deps.exit(0);
       },
     });

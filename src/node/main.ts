@@ -46,7 +46,7 @@ async function main(): Promise<void> {
   const keeper = await connectKeeper({ stream: keeper_fd, data_dir: options.data_dir });
   // An agent without its keeper may not hold a lease, hence may do nothing.
   keeper.onClosed(() => {
-    env.log('error', 'the keeper is gone');
+    env.log('error', 'lost the connection to the keeper');
     process.exit(1);
   });
   const identity = await loadOrCreateIdentity(options.data_dir);
@@ -85,7 +85,7 @@ main().catch((error: Error) => {
       level: 'error',
       agent: 'agent',
       message: 'fatal',
-      reason: `${error.message}. What this disk is given it does not give back: replace it, skein node remove on another node, and skein join`,
+      reason: `${error.message}. This disk does not return the data written to it. Replace it, run skein node remove on another node, then skein join`,
     };
     process.stderr.write(`${JSON.stringify(what)}\n`);
     process.exit(fatal_status);

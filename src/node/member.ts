@@ -193,7 +193,9 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     after: env.after,
     stalled(lag_ms) {
       if (replica.status().role !== 'leader') return;
-      env.log('error', 'the event loop does not keep up: giving up the lead', { lag_ms: Math.round(lag_ms) });
+      env.log('error', 'the event loop is overloaded: stepping down as leader', {
+        lag_ms: Math.round(lag_ms),
+      });
       replica.stepDown(`the event loop lags by ${Math.round(lag_ms)} ms`);
     },
   });
@@ -240,7 +242,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
       ) {
         await replica
           .transferLeadership()
-          .catch((error: Error) => env.log('info', 'the lead was not handed over', { error: error.message }));
+          .catch((error: Error) => env.log('info', 'cannot transfer leadership', { error: error.message }));
       }
       closing = true;
       leadership.resign();

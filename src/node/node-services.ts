@@ -129,7 +129,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   };
   mirrors = createMirrorLoop({ ...node, mayStart: leaseRefusal, ask, propose });
   drivers.follow(state, (tag) =>
-    isAssignedHere(node, tag) ? mayStart() : `${tag} is not given to this node and boot by the configuration`,
+    isAssignedHere(node, tag) ? mayStart() : `${tag} is not assigned to this node in its current boot`,
   );
   const warmUp = () => drivers.warmUp?.(state.get('cluster', 'cluster')?.enabled_hypervisors ?? []);
   warmUp();
@@ -157,7 +157,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   };
   keeper.onExit((exit) => {
     ended_guests.exited(exit);
-    env.log('info', 'a process ended', {
+    env.log('info', 'process exited', {
       name: exit.name,
       code: exit.code,
       signal: exit.signal,

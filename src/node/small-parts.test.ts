@@ -169,7 +169,7 @@ test('all guests are ended: what stays is tried again, what never ends is named'
   assert.equal(guests.size, 0);
   guests.add('db');
   stubborn = 99;
-  const failed = assert.rejects(endGuests(deps, 3), /not ended: fake: in D state/);
+  const failed = assert.rejects(endGuests(deps, 3), /cannot stop these guests: fake: in D state/);
   await env.advance(60_000);
   await failed;
 });

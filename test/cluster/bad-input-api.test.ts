@@ -90,9 +90,9 @@ const wrong_params: readonly Wrong[] = [
     'submit',
     job([{ OP_ID: 'OP_EXT_STORAGE_DIAGNOSE' }]),
     'invalid',
-    /is not used here: the disk template ext is not supported/,
+    /is not supported: the disk template ext is not supported/,
   ],
-  ['submit', job([{ OP_ID: 'OP_NO_SUCH' }]), 'invalid', /OP_NO_SUCH is not known; known: OP_/],
+  ['submit', job([{ OP_ID: 'OP_NO_SUCH' }]), 'invalid', /unknown opcode OP_NO_SUCH; expected one of: OP_/],
   ['submit', job([{ OP_ID: 'OP_TEST_DELAY' }]), 'invalid', /duration is required: expected a number/],
   ['submit', job([{ ...noop, duration: 'long' }]), 'invalid', /invalid duration "long": expected a number/],
   ['submit', job([{ ...noop, duration: -1 }]), 'invalid', /invalid duration -1: expected/],
@@ -207,7 +207,7 @@ describe('bad input: the API', () => {
         const { lines, closed } = await talk(socketOf(name), [`${text}\n`], 0);
         assert.ok(closed, text.slice(0, 80));
         assert.equal(lines[0]?.error?.code, 'invalid', text.slice(0, 80));
-        assert.match(lines[0]?.error?.message ?? '', /^not a request: /, text.slice(0, 80));
+        assert.match(lines[0]?.error?.message ?? '', /^invalid request: /, text.slice(0, 80));
       }
     }),
   );
@@ -228,7 +228,7 @@ describe('bad input: the API', () => {
         const { lines, closed } = await talk(socketOf('n2'), [line], 0);
         assert.ok(closed);
         // The refusal may be lost with the connection, which ends while we still write; an answer may not come.
-        for (const heard of lines) assert.match(heard.error?.message ?? '', /1048576 bytes at most/);
+        for (const heard of lines) assert.match(heard.error?.message ?? '', /the limit is 1048576 bytes/);
       }
     }),
   );

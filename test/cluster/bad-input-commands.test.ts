@@ -238,8 +238,8 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(2, /unknown hypervisor "nosuch"/, 'cluster', 'modify', '-H', 'nosuch:x=1'),
     refused(13, /will destroy cluster lab/, 'cluster', 'destroy'),
     failed(/the cluster still has 3 instances/, 'cluster', 'destroy', '-f'),
-    refused(1, /is a member of cluster lab already/, 'cluster', 'init', 'again'),
-    refused(1, /is a member of cluster lab already/, 'join', 'garbage'),
+    refused(1, /is already a member of cluster lab/, 'cluster', 'init', 'again'),
+    refused(1, /is already a member of cluster lab/, 'join', 'garbage'),
     refused(1, /node "nosuch" does not exist/, 'raft', 'transfer', 'nosuch'),
   ],
   jobs: [
@@ -274,7 +274,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(2, /unknown option '--nosuch'/, '--nosuch', 'status'),
     refused(
       1,
-      /no agent answers on \/nonexistent\/x\.sock: ENOENT/,
+      /cannot connect to the agent at \/nonexistent\/x\.sock: ENOENT/,
       '--socket',
       '/nonexistent/x.sock',
       'status',
@@ -338,7 +338,7 @@ describe('bad input: commands', () => {
     assert.equal((await cli(lab, 'n2', ['instance', 'shutdown', 'idle'])).code, 0);
     const canceled = await cli(lab, 'n3', ['job', 'cancel', '-f', '1']);
     assert.equal(canceled.code, 1);
-    assert.match(canceled.stdout, /job 1 has ended already \(success\)/);
+    assert.match(canceled.stdout, /job 1 has already finished \(success\)/);
     assert.deepEqual(await observe(lab, 'n1'), looks);
   });
 });

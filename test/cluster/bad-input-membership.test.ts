@@ -106,14 +106,14 @@ describe('bad input: membership and lab', () => {
       init(2, /enabled_disk_templates: "tape" is not one of/, '--enabled-disk-templates', 'tape'),
       init(2, /file_storage_dir "here": expected an absolute path/, '--file-storage-dir', 'here'),
       init(2, /shared_file_storage_dir "\/a\/\.\.\/b"/, '--shared-file-storage-dir', '/a/../b'),
-      init(2, /ha parameter "nosuch" is not known; known: .*lease_ms/, '--ha', 'nosuch=1'),
+      init(2, /unknown ha parameter "nosuch"; expected one of: .*lease_ms/, '--ha', 'nosuch=1'),
       init(2, /ha parameter lease_ms: "long" has the wrong type/, '--ha', 'lease_ms=long'),
       init(2, /ha parameter lease_ms: -5, expected more than 0/, '--ha', 'lease_ms=-5'),
       init(2, /-C: invalid number "0"/, '-C', '0'),
-      refused(5, /this host is in no cluster/, 'node', 'leave'),
-      refused(5, /this host is in no cluster/, 'node', 'leave', '--force'),
-      refused(5, /this host is in no cluster/, 'raft', 'transfer'),
-      refused(5, /this host is in no cluster/, 'cluster', 'destroy', '-f'),
+      refused(5, /this host is not in a cluster/, 'node', 'leave'),
+      refused(5, /this host is not in a cluster/, 'node', 'leave', '--force'),
+      refused(5, /this host is not in a cluster/, 'raft', 'transfer'),
+      refused(5, /this host is not in a cluster/, 'cluster', 'destroy', '-f'),
     ]),
   );
 
@@ -132,11 +132,11 @@ describe('bad input: membership and lab', () => {
     const used = await cli(lab, 'n3', ['join']);
     assert.equal(used.code, 2, used.stderr);
     await unchanged('n3', [
-      refused(2, /a join token begins with "skein-join-1:"/, 'join', 'hello'),
-      refused(2, /cut short or damaged|is damaged|malformed/, 'join', join_token_prefix),
-      refused(2, /cut short or damaged/, 'join', good.slice(0, -9)),
-      refused(2, /cut short or damaged|is damaged/, 'join', flipped),
-      refused(2, /the token expired at .* Make a new one/, 'join', tokenUntil(good, Date.now() - 1_000)),
+      refused(2, /invalid join token: it must begin with "skein-join-1:"/, 'join', 'hello'),
+      refused(2, /truncated or damaged|is damaged|malformed/, 'join', join_token_prefix),
+      refused(2, /truncated or damaged/, 'join', good.slice(0, -9)),
+      refused(2, /truncated or damaged|is damaged/, 'join', flipped),
+      refused(2, /the token expired at .* Create a new one/, 'join', tokenUntil(good, Date.now() - 1_000)),
       refused(1, /is not valid: expected one that this cluster made/, 'join', crossed),
       refused(2, /--timeout: invalid duration "soon"/, 'join', good, '--timeout', 'soon'),
       refused(2, /--timeout must be greater than 0/, 'join', good, '--timeout', '0'),
@@ -154,11 +154,11 @@ describe('bad input: membership and lab', () => {
   test('a host that is a member already', { timeout: 120_000 }, async () => {
     for (const name of members)
       await unchanged(name, [
-        init(1, /is a member of cluster lab already/),
-        refused(1, /is a member of cluster lab already/, 'join', 'whatever'),
+        init(1, /is already a member of cluster lab/),
+        refused(1, /is already a member of cluster lab/, 'join', 'whatever'),
         refused(
           1,
-          new RegExp(`still knows this host as ${name}\\nTry: skein node remove ${name}`),
+          new RegExp(`this host is still node ${name}\\nTry: skein node remove ${name}`),
           'node',
           'leave',
         ),
@@ -172,8 +172,8 @@ describe('bad input: membership and lab', () => {
     const [other = ''] = members.filter((name) => name !== leader);
     for (const name of members) {
       await unchanged(name, [
-        refused(1, new RegExp(`node ${leader} leads already`), 'raft', 'transfer', leader),
-        refused(1, new RegExp(`node ${other} does not vote`), 'raft', 'transfer', other),
+        refused(1, new RegExp(`node ${leader} is already the leader`), 'raft', 'transfer', leader),
+        refused(1, new RegExp(`node ${other} is not a voter`), 'raft', 'transfer', other),
         refused(1, /no other voter/, 'raft', 'transfer'),
       ]);
       for (const to of [leader, other, undefined])
@@ -202,15 +202,24 @@ describe('bad input: membership and lab', () => {
       await unchanged(name, [
         refused(
           1,
-          /no console of runs on n2: .*\nTry: skein instance info runs/,
+          /cannot open the console of runs on n2: .*\nTry: skein instance info runs/,
           'instance',
           'console',
           'runs',
         ),
-        refused(1, /no console of runs on n2/, 'instance', 'console', 'runs', '--follow', '--seconds', '5'),
         refused(
           1,
-          /no console of idle on n2: .*\nTry: skein instance startup idle/,
+          /cannot open the console of runs on n2/,
+          'instance',
+          'console',
+          'runs',
+          '--follow',
+          '--seconds',
+          '5',
+        ),
+        refused(
+          1,
+          /cannot open the console of idle on n2: .*\nTry: skein instance startup idle/,
           'instance',
           'console',
           'idle',

@@ -45,7 +45,7 @@ test('a cluster is destroyed while a removed host is cut off; all may begin anew
   await assertOutside(lab, 'n1', 'destroyed');
   const after = await cli(lab, 'n1', ['node', 'list']);
   assert.equal(after.code, 5);
-  assert.match(after.stderr, /this host is in no cluster\nTry: skein cluster init/);
+  assert.match(after.stderr, /this host is not in a cluster\nTry: skein cluster init/);
 
   // Nobody could tell it: it waits for a leader that will not come, and says what an operator can do.
   await labHeal(lab, 'n3');

@@ -113,7 +113,7 @@ describe('a host is emptied and filled again', { timeout: 900_000 }, () => {
     assert.equal((await rowOf(lab, via, 'instance', 'local1')).admin_state, 'up');
     assert.match(
       await cliOk(lab, via, ['instance', 'why', 'local1']),
-      /was shut down in order: it is started when/,
+      /was shut down cleanly: the instance starts when/,
     );
     await labPowerOn(lab, node);
     assert.equal((await runsOnce(lab, via, 'local1')).node, node);

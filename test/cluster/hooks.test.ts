@@ -74,7 +74,10 @@ test('hooks: asked before, told afterwards, and no repair waits for one', { time
   const { token } = await lab
     .node(leader)
     .call('token.create', { expires_s: 600, master_capable: true, vm_capable: true });
-  assert.match((await cli(lab, other, ['join', token, '--name', 'bad2'])).stderr, /hooks .* did not agree/);
+  assert.match(
+    (await cli(lab, other, ['join', token, '--name', 'bad2'])).stderr,
+    /node-add hook rejected this host/,
+  );
   await cliOk(lab, other, ['join', token]);
   await waitForVoters(lab, 3);
   await waitUntil(areKnown, 'the log to know its hooks again');

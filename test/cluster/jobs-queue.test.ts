@@ -376,7 +376,7 @@ describe('jobs, on any node', () => {
       }, 'the removal in skein watch');
       const own = events.filter((event) => event.name === 'seen').map((event) => event.text);
       assert.equal(own[0], 'created on n3');
-      assert.ok(own.includes('admin state up'), own.join(', '));
+      assert.ok(own.includes('admin state set to up'), own.join(', '));
       const indices = events.map((event) => event.index);
       assert.deepEqual(
         indices,

@@ -107,7 +107,7 @@ describe('membership', { timeout: 400_000 }, () => {
     );
     const outside = await cli(lab, 'n4', ['node', 'list']);
     assert.equal(outside.code, 5);
-    assert.match(outside.stderr, /this host is in no cluster\nTry: .*skein join/);
+    assert.match(outside.stderr, /this host is not in a cluster\nTry: .*skein join/);
     assert.deepEqual(
       (await rows(lab, 'n1', 'node')).map((row) => row.name),
       members,
@@ -117,7 +117,7 @@ describe('membership', { timeout: 400_000 }, () => {
     // Its old token is of no use any more.
     const stale = await cli(lab, 'n4', ['join', first.token]);
     assert.notEqual(stale.code, 0);
-    assert.match(stale.stderr, /used by a node that was removed since|does not let this host join now/);
+    assert.match(stale.stderr, /used by a node that was removed since|does not accept new hosts now/);
     const second = await newToken(lab);
     await cliOk(lab, 'n4', ['join', second.token]);
     const again = (await statusOf(lab, 'n4'))?.member ?? 0;
@@ -148,7 +148,7 @@ describe('membership', { timeout: 400_000 }, () => {
     if (early.code !== 0) {
       assert.match(
         early.stderr,
-        /cluster lab refused: node n4 is not proven lost .*skein node remove n4\nTry: on a member: skein node list/,
+        /cluster lab refused: node n4 is not proven lost .*skein node remove n4\nTry: on a cluster node: skein node list/,
       );
       await waitUntil(
         async () => (await rowOf(lab, 'n1', 'node', 'n4')).health === 'lost',
@@ -207,9 +207,9 @@ describe('membership', { timeout: 400_000 }, () => {
       ['expired, by a host with a slow clock', withExpiry(short.token, Date.now() + far_ms), /has expired/],
       ['revoked', revoked.token, /is not valid: expected one that this cluster made/],
       ['of another cluster', crossed, /is not valid: expected one that this cluster made/],
-      ['for another peer', wrong_peer, /no member of lab let this host in/],
-      ['cut short', late, /cut short or damaged/],
-      ['no token', 'hello', /a join token begins with "skein-join-1:"/],
+      ['for another peer', wrong_peer, /cannot join cluster lab through any of its nodes/],
+      ['cut short', late, /truncated or damaged/],
+      ['no token', 'hello', /invalid join token: it must begin with "skein-join-1:"/],
     ];
     for (const [what, token, expected] of cases) {
       const refused = await cli(lab, 'n4', ['join', token, '--timeout', '20s']);
@@ -251,7 +251,7 @@ describe('membership', { timeout: 400_000 }, () => {
     // Named as what it is, unless the connection falls with the stranger's others, before or after it has asked.
     assert.match(
       outcome.join ?? '',
-      /^(invalid: .*bad join request|refused: .*does not let this host join|broken: the connection ended)/s,
+      /^(invalid: .*invalid join request|refused: .*does not accept new hosts|broken: the connection ended)/s,
     );
     assert.equal(await contentOf(lab), before);
     assert.equal((await statusOf(lab, leader))?.in_cluster, true);

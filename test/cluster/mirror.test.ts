@@ -137,7 +137,7 @@ describe('mirrored disks', { timeout: 600_000 }, () => {
     const why = await cliOk(lab, leader, ['instance', 'why', instance]);
     assert.match(
       why,
-      /repair gave it another second copy with job \d+: the node of its secondary replica is lost/,
+      /automatic repair replaced its secondary replica in job \d+: the node of its secondary replica is lost/,
     );
     await labPowerOn(lab, second);
     await waitUntil(() => readdirSync(lab.node(second).disk_dir!).length === 0, 'the former copy removed');

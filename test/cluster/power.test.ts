@@ -92,7 +92,7 @@ describe('power', { timeout: 480_000 }, () => {
     await cliOk(lab, leader, ['tag', 'remove', 'instance', 'bare1', suspend]);
     const { pid, node } = await runsOnce(lab, leader, 'bare1');
     assert.equal(node, target);
-    assert.match(await cliOk(lab, leader, ['instance', 'why', 'bare1']), /not guarded/);
+    assert.match(await cliOk(lab, leader, ['instance', 'why', 'bare1']), /not HA-managed/);
     await cliOk(lab, leader, ['cluster', 'modify', '--ha', 'power_off=yes']);
     const watch = new GuestWatch(lab, 'bare1');
     t.after(async () => watch.stop());
@@ -149,7 +149,10 @@ describe('power', { timeout: 480_000 }, () => {
       'it to be taken for lost',
     );
     const waits = await cliOk(lab, leader, ['instance', 'why', 'bare1']);
-    assert.match(waits, /not guarded.*if the host is off for certain: skein node vouch-off n\d/);
+    assert.match(
+      waits,
+      /not HA-managed.*If you are sure that the node is powered off: skein node vouch-off n\d/,
+    );
     const unasked = await cli(lab, other, ['node', 'vouch-off', home]);
     assert.equal(unasked.code, 13);
     assert.match(unasked.stderr, /started elsewhere: bare1\./);

@@ -104,7 +104,10 @@ test('the remote API of a real cluster', { timeout: 400_000 }, async (t) => {
       const path = join(dir, 'given.pem');
       const give = ['cluster', 'renew-crypto', '--rapi-certificate', path];
       writeFileSync(path, cert + signer.key);
-      assert.match((await cli(lab, 'n3', give)).stderr, /the key is not that of the first certificate/);
+      assert.match(
+        (await cli(lab, 'n3', give)).stderr,
+        /the private key does not match the first certificate/,
+      );
       writeFileSync(path, cert + key);
       await cliOk(lab, 'n3', give);
       rmSync(path);

@@ -99,7 +99,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
     assert.match(asked.stderr, new RegExp(`gone on ${lost[0]}`));
     assert.match(asked.stderr, /no terminal to ask for confirmation/);
     const wrong = await recover(sure, 'other');
-    assert.match(wrong.stderr, /this is cluster lab, not other/);
+    assert.match(wrong.stderr, /the name of this cluster is lab, not other/);
     assert.equal((await statusOf(lab, survivor))?.role === 'leader', false);
 
     const done = JSON.parse((await recoverOk()).stdout) as { generation: number; copy: string };
@@ -192,7 +192,7 @@ describe('three of five voters lost', { timeout: 300_000 }, () => {
           timeout_ms: 120_000,
         });
         if (code === 0) return name;
-        assert.match(stderr, /not done: .*(leads|hears a leader|has more of the log)/);
+        assert.match(stderr, /not done: .*(is the leader|can reach the leader|has a newer Raft log)/);
       }
       return null;
     }, 'one of the two to be recovered');

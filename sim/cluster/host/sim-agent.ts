@@ -306,7 +306,7 @@ export class SimAgent {
       marks.hit('new leader');
       watcher.leading(name, 'leads');
     } else if (message === 'transferring leadership') watcher.leading(name, 'hands-over');
-    else if (message === 'the cluster is recovered here: a new generation begins')
+    else if (message === 'recovered the cluster on this host: starting a new generation')
       marks.hit('cluster recovered');
     else if (message === 'installed a Raft snapshot') marks.hit('snapshot installed');
     else if (message.startsWith('the Raft log is damaged')) marks.hit('storage found damaged');

@@ -56,7 +56,8 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
     }
   }
   const time_only = timeOnlyReason(member?.state.get('nodes', member.node_uuid) ?? {});
-  if (time_only !== '') warnings.push(`guests on this host are protected by time only: ${time_only}`);
+  if (time_only !== '')
+    warnings.push(`this host has no working watchdog, so fencing relies on lease expiry only: ${time_only}`);
   return {
     version: deps.version,
     node_version: process.version,
@@ -125,7 +126,7 @@ export async function startStatusPage(
       },
     );
   } catch (error) {
-    env.log('warn', 'no status page', { port: who_port, error: (error as Error).message });
+    env.log('warn', 'cannot start the status page', { port: who_port, error: (error as Error).message });
     return null;
   }
 }
@@ -135,5 +136,5 @@ export function haNotice(member: Member): string {
   const disarmed = member.state.get('meta', meta_key)?.disarmed;
   if (disarmed === undefined) return member.repairHeld();
   const minutes = Math.ceil(disarmedLeft_s(disarmed, member.env.wall_s()) / 60);
-  return `high availability is disarmed for another ${minutes} min: no guest of a lost host is started elsewhere (skein ha arm)`;
+  return `high availability is disarmed for another ${minutes} min: instances on a failed node do not fail over (to re-enable it: skein ha arm)`;
 }

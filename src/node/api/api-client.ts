@@ -73,9 +73,9 @@ export function connectApi(socket_path: string, timeout_ms = 5_000): Promise<Api
     const fail = (why: string, hint = agent_hint): void => {
       clearTimeout(timer);
       socket.destroy();
-      reject(new ApiCallError('unavailable', `no agent answers on ${socket_path}: ${why}`, hint));
+      reject(new ApiCallError('unavailable', `cannot connect to the agent at ${socket_path}: ${why}`, hint));
     };
-    const timer = setTimeout(() => fail(`no connection within ${timeout_ms} ms`), timeout_ms);
+    const timer = setTimeout(() => fail(`timed out after ${timeout_ms / 1000} s`), timeout_ms);
     const onError = ({ code, message }: NodeJS.ErrnoException): void =>
       code === 'EACCES' ? fail('permission denied', 'the same command as root') : fail(code ?? message);
     socket.once('error', onError);
@@ -107,7 +107,7 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
     ended = why;
     raw?.finish();
     for (const id of [...pending.keys()]) {
-      const text = `the connection to the agent on ${socket_path} ended before the answer (${why})`;
+      const text = `the connection to the agent at ${socket_path} closed before the agent answered (${why})`;
       settle(id)?.reject(new ApiCallError('unknown-outcome', text, 'the same command again'));
     }
     socket.destroy();
@@ -164,7 +164,7 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
   const send = (method: string, params: unknown, options: CallOptions, is_raw: boolean): Promise<unknown> =>
     new Promise((resolve, reject) => {
       if (ended !== null || raw !== null) {
-        reject(new ApiCallError('unavailable', `the connection to ${socket_path} has ended`, agent_hint));
+        reject(new ApiCallError('unavailable', `the connection to ${socket_path} is closed`, agent_hint));
         return;
       }
       const id = next_id++;
@@ -181,7 +181,7 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
         timeout_ms === null
           ? null
           : setTimeout(() => {
-              const text = `no answer to ${method} from the agent on ${socket_path} within ${timeout_ms} ms`;
+              const text = `the agent at ${socket_path} did not answer within ${timeout_ms / 1000} s (request: ${method})`;
               settle(id)?.reject(new ApiCallError('timeout', text, 'skein status'));
             }, timeout_ms);
       pending.set(id, { resolve, reject, onEvent: options.onEvent, timer, raw: is_raw });
@@ -210,7 +210,7 @@ function createClient(socket: Socket, socket_path: string): ApiClient {
       return { result, stream };
     },
     notice: () => notice,
-    close: () => end('closed by this side'),
+    close: () => end('closed by the client'),
   };
 }
 

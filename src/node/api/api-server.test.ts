@@ -82,12 +82,12 @@ test('garbage costs its connection, no other; each kind is named', async (t) => 
   const open = await serve(t, { echo });
   const other = await open();
   const cases: readonly (readonly [string, RegExp])[] = [
-    ['no json\n', /not a request/],
-    ['[1]\n', /a request is an object/],
-    ['{"method":"echo"}\n', /has an id/],
-    ['{"id":1}\n', /has a method/],
-    ['{"id":1,"method":"echo","params":[]}\n', /params is an object/],
-    ['x'.repeat(1024 * 1024 + 10), /1048576 bytes at most/],
+    ['no json\n', /invalid request/],
+    ['[1]\n', /expected a JSON object/],
+    ['{"method":"echo"}\n', /"id" must be/],
+    ['{"id":1}\n', /"method" must be/],
+    ['{"id":1,"method":"echo","params":[]}\n', /"params" must be an object/],
+    ['x'.repeat(1024 * 1024 + 10), /the limit is 1048576 bytes/],
   ];
   for (const [line, message] of cases) {
     const client = await open();
@@ -284,6 +284,6 @@ test('a stream whose client has gone, or whose call failed, is closed', async (t
 test('a path too long for a socket is refused by name', async () => {
   await assert.rejects(
     startApiServer(`/tmp/${'x'.repeat(120)}`, new Map(), env),
-    /125 bytes long, 107 are possible/,
+    /125 bytes, the limit is 107/,
   );
 });

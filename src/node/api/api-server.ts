@@ -13,7 +13,7 @@ import type { ApiError } from './api-types.ts';
 
 /** One request line at most. */
 const max_line_bytes = input_limits.request;
-const too_long = `a request line may have ${max_line_bytes} bytes at most`;
+const too_long = `the request is too long: the limit is ${max_line_bytes} bytes`;
 const max_connections = 512;
 const max_calls_per_connection = 64;
 /** A client that does not read is dropped when this much waits for it. */
@@ -57,7 +57,7 @@ export function toApiError(error: unknown): ApiError {
       return {
         code: 'no-quorum',
         message,
-        next: 'skein status to see who is missing, or a list with --stale for what this node has',
+        next: 'skein status to see which nodes are unreachable; list commands with --stale show local data without a quorum',
       };
     case 'unknown-outcome':
     case 'lost':
@@ -97,13 +97,12 @@ interface Request {
 function parseRequest(line: string): Request {
   const value: unknown = JSON.parse(line);
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new Error('a request is an object');
+    throw new Error('expected a JSON object');
   const { id, method, params } = value as Record<string, unknown>;
-  if (typeof id !== 'number' && typeof id !== 'string')
-    throw new Error('a request has an id, a number or a string');
-  if (typeof method !== 'string') throw new Error('a request has a method, a string');
+  if (typeof id !== 'number' && typeof id !== 'string') throw new Error('"id" must be a number or a string');
+  if (typeof method !== 'string') throw new Error('"method" must be a string');
   if (params !== undefined && (typeof params !== 'object' || params === null || Array.isArray(params))) {
-    throw new Error('params is an object');
+    throw new Error('"params" must be an object');
   }
   return { id, method, params: (params ?? {}) as Record<string, unknown> };
 }
@@ -161,7 +160,7 @@ function serveConnection(
       if (abort.signal.aborted) return;
       const api_error = toApiError(error);
       if (api_error.code === 'internal') {
-        env.log('warn', 'an API call failed', {
+        env.log('warn', 'API call failed', {
           method: request.method,
           error: error instanceof Error ? error.stack : String(error),
         });
@@ -200,7 +199,7 @@ function serveConnection(
       try {
         request = parseRequest(line);
       } catch (error) {
-        return hangUp(`not a request: ${(error as Error).message}`);
+        return hangUp(`invalid request: ${(error as Error).message}`);
       }
       void serve(request);
     }
@@ -209,7 +208,7 @@ function serveConnection(
   socket.on('close', () => {
     for (const abort of calls.values()) abort.abort();
   });
-  socket.on('error', (error) => env.log('debug', 'API connection', { error: error.message }));
+  socket.on('error', (error) => env.log('debug', 'API connection error', { error: error.message }));
 }
 
 /** Listens at `path`, replacing a socket that a former agent left. Refuses a path that is too long for a socket. */
@@ -222,7 +221,7 @@ export async function startApiServer(
 ): Promise<ApiServer> {
   if (Buffer.byteLength(path) > max_socket_path_bytes) {
     throw new Error(
-      `the API socket's path is ${Buffer.byteLength(path)} bytes long, ${max_socket_path_bytes} are possible: ${path}`,
+      `the path of the API socket is too long (${Buffer.byteLength(path)} bytes, the limit is ${max_socket_path_bytes}): ${path}`,
     );
   }
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -239,7 +238,7 @@ export async function startApiServer(
     server.listen(path, resolve);
   });
   // Later errors (no descriptors left, say) cost the connection concerned, not the agent.
-  server.on('error', (error) => env.log('error', 'the API socket', { error: error.message }));
+  server.on('error', (error) => env.log('error', 'API socket error', { error: error.message }));
   await chmod(path, 0o600);
   return {
     async close() {

@@ -19,51 +19,49 @@ export interface EventLog {
 
 function describeNode(node: Node, before: Node | undefined): string | null {
   if (!before) return `joined as member ${node.member}`;
-  if (before.member !== node.member) return `begins anew as member ${node.member}, was ${before.member}`;
+  if (before.member !== node.member) return `rejoined as member ${node.member} (was member ${before.member})`;
   if (before.health !== node.health) return `${node.health}: ${node.health_reason}`;
   if (node.word !== undefined && node.word !== before.word) return wordText(node.word);
   if (node.word === undefined && before.word?.boot === node.boot)
-    return 'is heard: the word that it is off is dropped';
+    return 'is reachable again; its manual fence confirmation is canceled';
   if (node.ailing?.text !== before.ailing?.text)
-    return node.ailing === undefined ? 'is well again' : `is ailing: ${node.ailing.text}`;
+    return node.ailing === undefined ? 'is healthy again' : `is degraded: ${node.ailing.text}`;
   if (node.disarmed !== before.disarmed)
-    return node.disarmed === undefined ? 'guards its guests again' : 'is disarmed';
+    return node.disarmed === undefined ? 'self-fencing is armed again' : 'self-fencing is disarmed';
   const tested = node.watchdog?.test;
   if (tested !== undefined && tested.boot !== before.watchdog?.test?.boot) return watchdogTestText(tested);
   const attempt = node.power_off;
   if (attempt !== undefined && attempt !== before.power_off && attempt.state !== before.power_off?.state)
     return powerOffText(attempt);
-  if (before.boot !== node.boot) return `is in boot ${node.boot}`;
+  if (before.boot !== node.boot) return `rebooted (boot ${node.boot})`;
   if (node.returns !== before.returns && (node.returns !== undefined || node.drained))
-    return node.returns === undefined
-      ? 'is back, and stays drained'
-      : 'is to go down, and is drained meanwhile';
+    return node.returns === undefined ? 'is back and remains drained' : 'is drained for a planned shutdown';
   for (const flag of ['offline', 'drained', 'master_capable', 'vm_capable'] as const) {
     if (before[flag] !== node[flag]) return `${flag} is ${node[flag]}`;
   }
   return null;
 }
 
-/** In words, an operator's word on a node. */
+/** Describes a manual fence confirmation. */
 export function wordText({ by, boot, text }: Word): string {
-  return `is off in boot ${boot}, ${by} said${text === '' ? '' : `: ${text}`}`;
+  return `was confirmed powered off by ${by} (boot ${boot})${text === '' ? '' : `: ${text}`}`;
 }
 
-/** In words, how the watchdog proved itself. */
+/** Describes a successful watchdog test. */
 export function watchdogTestText({ identity, boot, lived_ms, timeout_ms }: WatchdogTest): string {
-  return `was reset by its watchdog (${identity}): boot ${boot} ended ${(lived_ms / 1000).toFixed(1)} s after the last pet, W is ${timeout_ms / 1000} s`;
+  return `was reset by its watchdog (${identity}): boot ${boot} ended ${(lived_ms / 1000).toFixed(1)} s after the last keepalive (watchdog timeout: ${timeout_ms / 1000} s)`;
 }
 
-/** In words, what a leader did to a silent node's power. */
+/** Describes the leader's attempt to power off an unreachable node. */
 export function powerOffText({ state, tries, reason, result }: PowerOff): string {
   const attempt = tries > 1 ? `attempt ${tries}, ` : '';
   switch (state) {
     case 'begun':
-      return `is to be switched off: ${attempt}${reason}`;
+      return `is being powered off: ${attempt}${reason}`;
     case 'done':
-      return `was switched off: ${attempt}${result}; why: ${reason}`;
+      return `was powered off: ${attempt}${result}; reason: ${reason}`;
     case 'failed':
-      return `was not switched off: ${attempt}${result}; why it was to be: ${reason}`;
+      return `could not be powered off: ${attempt}${result}; reason for the attempt: ${reason}`;
   }
 }
 
@@ -75,9 +73,9 @@ function describeInstance(
   if (!before) return `created on ${nodeName(instance.owner.node)}`;
   if (before.owner.epoch !== instance.owner.epoch) {
     const evidence = instance.owner_log.at(-1)?.evidence;
-    return `given to ${nodeName(instance.owner.node)}, epoch ${instance.owner.epoch} (${evidence?.kind}: ${evidence?.text})`;
+    return `assigned to ${nodeName(instance.owner.node)}, epoch ${instance.owner.epoch} (${evidence?.kind}: ${evidence?.text})`;
   }
-  if (before.admin_state !== instance.admin_state) return `admin state ${instance.admin_state}`;
+  if (before.admin_state !== instance.admin_state) return `admin state set to ${instance.admin_state}`;
   return null;
 }
 
@@ -90,17 +88,16 @@ function describeCopies(
   const { mirror, iv_name } = disk;
   const was = before?.mirror;
   if (mirror === undefined || was === undefined) return null;
-  if (mirror.own_failed && !was.own_failed)
-    return `${iv_name} has answered an error on the instance's own node`;
+  if (mirror.own_failed && !was.own_failed) return `${iv_name} returned an I/O error on the primary node`;
   if (mirror.in_sync.join() === was.in_sync.join() && mirror.nodes.join() === was.nodes.join()) return null;
   const behind = mirror.nodes.filter((node) => !mirror.in_sync.includes(node)).map(nodeName);
-  if (mirror.nodes.length < 2) return `${iv_name} has no second copy any more`;
+  if (mirror.nodes.length < 2) return `${iv_name} no longer has a secondary replica`;
   const [given_up] = was.nodes.filter((node) => !mirror.nodes.includes(node)).map(nodeName);
   if (given_up !== undefined)
-    return `${iv_name} gets a second copy on ${behind.join()}, the one on ${given_up} is given up (epoch ${mirror.epoch})`;
+    return `${iv_name} gets a new secondary replica on ${behind.join()}, replacing the one on ${given_up} (epoch ${mirror.epoch})`;
   return behind.length === 0
     ? `${iv_name} is in sync on ${mirror.nodes.map(nodeName).join(' and ')}`
-    : `${iv_name} is behind on ${behind.join(' and ')}: only the copy on ${mirror.in_sync.map(nodeName).join(' and ')} counts (epoch ${mirror.epoch})`;
+    : `${iv_name} is out of sync on ${behind.join(' and ')}: only the replica on ${mirror.in_sync.map(nodeName).join(' and ')} is up to date (epoch ${mirror.epoch})`;
 }
 
 /** Parameters that tell what an opcode is about, the first that it has. */

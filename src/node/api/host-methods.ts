@@ -41,7 +41,7 @@ export function hostCheckMethod(
   async function kvmProblem(): Promise<string> {
     const found = await drivers.hypervisors.get('kvm')?.capabilities();
     if (found?.details['accel'] === 'kvm') return '';
-    return String(found?.details['accel_reason'] || found?.reason || 'no reason is known');
+    return String(found?.details['accel_reason'] || found?.reason || 'reason unknown');
   }
   return async (params) => {
     const given = settings_schema.safeParse(params);

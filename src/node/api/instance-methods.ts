@@ -53,7 +53,7 @@ export function instanceMethods(member: Member): ReadonlyMap<string, ApiHandler>
         const next = instance.admin_state === 'up' ? 'info' : 'startup';
         throw new ApiFailure(
           'unavailable',
-          `no console of ${instance.name} on ${node.name}: ${(error as Error).message}`,
+          `cannot open the console of ${instance.name} on ${node.name}: ${(error as Error).message}`,
           `skein instance ${next} ${instance.name}`,
         );
       }
@@ -94,7 +94,11 @@ async function withOwner(member: Member, name: string): Promise<{ instance: Inst
   if (!instance)
     throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
   const node = state.get('nodes', instance.owner.node);
-  if (!node) throw new ApiFailure('internal', `instance ${instance.name} belongs to no known node`);
+  if (!node)
+    throw new ApiFailure(
+      'internal',
+      `the primary node of instance ${instance.name} is not in the configuration`,
+    );
   return { instance, node };
 }
 
@@ -115,7 +119,7 @@ async function askOwner<M extends 'console.log' | 'instance.dry-start'>(
   } catch (error) {
     throw new ApiFailure(
       'unavailable',
-      `node ${node.name} did not answer for ${instance.name}: ${(error as Error).message}`,
+      `the request to node ${node.name} about ${instance.name} failed: ${(error as Error).message}`,
       'skein node list; the node must be up and run this version of Skein',
     );
   }

@@ -26,7 +26,7 @@ import { copyPatienceMs } from '../ha/secondary-replicas.ts';
 import { powerOffText, wordText } from './events.ts';
 
 const not_guarded =
-  'not guarded: when its node falls silent it waits for it; what decides is how things stood when it was started (skein instance reboot starts it anew)';
+  'not HA-managed: there is no automatic failover if its node becomes unreachable. This is decided when the instance starts; after a change of settings, run skein instance reboot';
 
 const most_named = 8;
 
@@ -35,27 +35,29 @@ export function whyLines(state: StateView, instance: Instance, time: number): re
   const { owner } = instance;
   const node = state.get('nodes', owner.node);
   const lines = [
-    `${instance.name}: admin state ${instance.admin_state}, owned by ${node?.name ?? owner.node} (boot ${owner.boot}, epoch ${owner.epoch})`,
+    `${instance.name}: admin state ${instance.admin_state}, primary node ${node?.name ?? owner.node} (boot ${owner.boot}, epoch ${owner.epoch})`,
   ];
   if (node) lines.push(...ofNode(state, node));
   if (isWatcherPaused(state.get('cluster', cluster_key)?.tags ?? [], time))
-    lines.push('the watcher is paused: nothing is started by itself (gnt-cluster watcher continue)');
+    lines.push(
+      'the watcher is paused: instances are not restarted automatically (to resume: gnt-cluster watcher continue)',
+    );
   if (!instance.guarded) {
     const away = node !== undefined && node.health === 'lost' && node.word === undefined;
     lines.push(
       away
-        ? `${not_guarded}; if the host is off for certain: skein node vouch-off ${node.name}`
+        ? `${not_guarded}. If you are sure that the node is powered off: skein node vouch-off ${node.name}`
         : not_guarded,
     );
   }
   const home = instance.home === undefined ? undefined : state.get('nodes', instance.home);
   if (home !== undefined && home !== node)
     lines.push(
-      `it left node ${home.name} when that was drained: skein node undrain ${home.name} brings it back`,
+      `it was moved off node ${home.name} when that node was drained; to move it back: skein node undrain ${home.name}`,
     );
   if (node !== undefined && waitsForHost(instance, node))
     lines.push(
-      `node ${node.name} was shut down in order: it is started when that is back; to start it elsewhere now: skein instance failover ${instance.name}`,
+      `node ${node.name} was shut down cleanly: the instance starts when the node is back; to start it elsewhere now: skein instance failover ${instance.name}`,
     );
   if (instance.released !== undefined) lines.push(`released: ${instance.released.text}`);
   return [...lines, ...staying(state, instance, node, time)];
@@ -68,23 +70,23 @@ function ofNode(state: StateView, node: Node): readonly string[] {
     ...(health === 'member' ? [] : [`node ${name} is ${health}: ${health_reason}`]),
     ...(word === false && node.word === undefined
       ? [
-          `node ${name} was not seen since the cluster was recovered: nothing of it is started elsewhere until it follows or is off (skein cluster recover --off ${name})`,
+          `node ${name} has not been seen since the cluster was recovered: its instances do not fail over until it rejoins or you confirm that it is powered off (skein cluster recover --off ${name})`,
         ]
       : []),
     ...(node.word === undefined
       ? []
       : [
-          `node ${name} ${wordText(node.word)}; it counts once the node has been silent for T, and is dropped when it is heard`,
+          `node ${name} ${wordText(node.word)}; the confirmation takes effect after the failover timeout, and is canceled if the node sends a heartbeat`,
         ]),
-    ...(node.ailing === undefined ? [] : [`node ${name} is ailing: ${node.ailing.text}`]),
+    ...(node.ailing === undefined ? [] : [`node ${name} is degraded: ${node.ailing.text}`]),
     ...(node.power_off?.boot === node.boot ? [`node ${name} ${powerOffText(node.power_off)}`] : []),
     ...(node.disarmed === undefined
       ? []
       : [
-          `node ${name} is disarmed, or was and has not said since that it guards its guests: its silence proves nothing (skein ha status)`,
+          `node ${name} is disarmed, or has not yet confirmed that it is armed again: its instances may still run while it is unreachable (skein ha status)`,
         ]),
-    ...(node.offline ? [`node ${name} is marked offline: repair starts nothing there`] : []),
-    ...(node.vm_capable ? [] : [`node ${name} is not vm_capable: repair starts nothing there`]),
+    ...(node.offline ? [`node ${name} is marked offline: HA starts no instances on it`] : []),
+    ...(node.vm_capable ? [] : [`node ${name} is not vm_capable: HA starts no instances on it`]),
   ];
 }
 
@@ -98,10 +100,12 @@ function staying(
   const lines: string[] = [];
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   if (!outlivesItsHost(instance, disks))
-    lines.push(`its disks (${instance.disk_template}) are on its node alone: it is started nowhere else`);
+    lines.push(
+      `its disks (${instance.disk_template}) exist only on its primary node, so it cannot start on another node`,
+    );
   else if (instance.admin_state === 'down' && node !== undefined && node.health !== 'member')
     lines.push(
-      `it is to be down, so repair lets it be; to have it run elsewhere: skein instance failover ${instance.name}, then skein instance startup ${instance.name}`,
+      `its admin state is down, so it does not fail over automatically; to run it on another node: skein instance failover ${instance.name}, then skein instance startup ${instance.name}`,
     );
   lines.push(...behind(state, instance, disks));
   const cluster = state.get('cluster', 'cluster');
@@ -113,7 +117,7 @@ function staying(
     lines.push(...remaking(state, instance, cluster, time));
   if (policy !== null && !permitsFailover(policy))
     lines.push(
-      'repair may not start it elsewhere: the autorepair policy, of a tag or of the cluster, permits no failover',
+      'automatic failover is not allowed by the autorepair policy (set by a tag or for the cluster)',
     );
   if (node !== undefined && node.health !== 'member' && instance.admin_state === 'up')
     lines.push(...nowhereToGo(state, node));
@@ -131,7 +135,7 @@ function nowhereToGo(state: StateView, node: Node): readonly string[] {
   if (problems.length < others.length) return [];
   const more = problems.length > most_named ? `; and ${problems.length - most_named} more` : '';
   return [
-    `there is no node to start it on: ${problems.slice(0, most_named).join('; ') || 'there are no others'}${more}`,
+    `there is no node to start it on: ${problems.slice(0, most_named).join('; ') || 'the cluster has no other nodes'}${more}`,
   ];
 }
 
@@ -140,7 +144,7 @@ function remaking(state: StateView, instance: Instance, cluster: Cluster, time: 
   if (isReachableEverywhere(instance, [])) return [];
   const problem = remakeProblem(remakeView(cluster, state), instance, time);
   return [
-    problem === null ? 'its data is given up: it is made anew from its OS definition' : `it ${problem}`,
+    problem === null ? 'its data is lost: it will be reinstalled from its OS definition' : `it ${problem}`,
   ];
 }
 
@@ -153,15 +157,17 @@ function behind(state: StateView, instance: Instance, disks: readonly Disk[]): r
   const doubted = doubtedCopy(disks);
   if (doubted !== null)
     return [
-      `its copy on ${name(doubted)} may lack what was written last before the cluster was recovered; to go on from it, and give that up: skein instance failover --ignore-consistency ${instance.name}`,
+      `its replica on ${name(doubted)} may be missing the last writes before the cluster was recovered; to use it anyway and lose those writes: skein instance failover --ignore-consistency ${instance.name}`,
     ];
   return disks.flatMap(({ iv_name, mirror }) => {
     if (mirror === undefined || mirror.in_sync.length > 1) return [];
     if (mirror.nodes.length < 2)
-      return [`${iv_name} has no second copy: skein instance replace-disks ${instance.name}`];
+      return [
+        `${iv_name} has no secondary replica; to create one: skein instance replace-disks ${instance.name}`,
+      ];
     const others = mirror.nodes.filter((uuid) => !mirror.in_sync.includes(uuid)).map(name);
     return [
-      `${iv_name} is not up to date on ${others.join(' and ')}: ${instance.name} is started there only once it is`,
+      `${iv_name} is out of sync on ${others.join(' and ')}: ${instance.name} cannot start there until the disk is in sync`,
     ];
   });
 }
@@ -177,15 +183,16 @@ function lostCopy(
   const second = disks[0]?.mirror?.nodes.find((uuid) => uuid !== instance.owner.node);
   const node = second === undefined ? undefined : state.get('nodes', second);
   if (node?.health !== 'lost' && node?.health !== 'fenced') return [];
-  const lost = `node ${node.name}, which has its second copy, is ${node.health}`;
+  const lost = `node ${node.name}, which has its secondary replica, is ${node.health}`;
   if (!permitsFixStorage(policy))
     return [
-      `${lost}; the autorepair policy does not permit fix-storage: skein instance replace-disks ${instance.name}`,
+      `${lost}; the autorepair policy does not allow fix-storage; to replace the replica: skein instance replace-disks ${instance.name}`,
     ];
-  if (instance.admin_state !== 'up') return [`${lost}; it gets another one when it is up again`];
+  if (instance.admin_state !== 'up')
+    return [`${lost}; the replica is replaced when the instance is started again`];
   const patience_s = Math.round(copyPatienceMs(cluster.ha) / 1000);
   return [
-    `${lost}; after ${patience_s} s of silence another is made elsewhere (at once: skein instance replace-disks ${instance.name})`,
+    `${lost}; the replica is re-created on another node after ${patience_s} s without a heartbeat (to do it now: skein instance replace-disks ${instance.name})`,
   ];
 }
 
@@ -211,13 +218,15 @@ function lastRepair(state: StateView, { name }: Instance): readonly string[] {
   const { repair, somebody } = last;
   const latest = (somebody?.job.id ?? 0) > (repair?.job.id ?? 0) ? somebody : repair;
   if (latest?.op.status === 'success' && latest.op.input.OP_ID === 'OP_INSTANCE_REPLACE_DISKS')
-    return [`repair gave it another second copy with job ${latest.job.id}: ${latest.job.reason.at(-1)?.[1]}`];
+    return [
+      `automatic repair replaced its secondary replica in job ${latest.job.id}: ${latest.job.reason.at(-1)?.[1]}`,
+    ];
   if (latest?.op.status !== 'error') return [];
   const failed = (who: string, { job, op }: Tried) =>
-    `${who} tried it last with job ${job.id}, which failed: ${errorText(op.result)}`;
+    `the last ${who} (job ${job.id}) failed: ${errorText(op.result)}`;
   return [
-    ...(repair?.op.status === 'error' ? [failed('repair', repair)] : []),
-    ...(latest === somebody ? [failed('somebody', latest)] : []),
+    ...(repair?.op.status === 'error' ? [failed('automatic repair', repair)] : []),
+    ...(latest === somebody ? [failed('manual start', latest)] : []),
   ];
 }
 

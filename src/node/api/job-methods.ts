@@ -82,14 +82,14 @@ export function jobMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     await readState(member, false);
     const before = jobOf(member, job);
     if (before.end_timestamp !== null)
-      return { canceled: false, message: `job ${job} has ended already (${before.status})` };
+      return { canceled: false, message: `job ${job} has already finished (${before.status})` };
     // Whether it has begun is for the log to say: it may do so before this entry.
     const only = unless_begun ? { unless_begun } : {};
     const { value } = await propose(member, { type: 'job-cancel', time: env.wall_s(), job, ...only });
     if (value === 'running')
       return {
         canceled: false,
-        message: `job ${job} is no longer waiting in the queue; to stop and undo it: skein job cancel ${job}`,
+        message: `job ${job} is no longer waiting in the queue; to stop it and roll it back: skein job cancel ${job}`,
       };
     return { canceled: true, message: `job ${job} is ${value === 'canceled' ? '' : 'being '}canceled` };
   });
@@ -104,7 +104,11 @@ export function jobMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   on('job.hold', hold_schema, async ({ job, why }) => {
     await readState(member, false);
     if (!jobOf(member, job).ops.some(({ input }) => input.OP_ID === maintenance_id))
-      throw new ApiFailure('invalid', `job ${job} is no maintenance: others do not wait`, 'skein job list');
+      throw new ApiFailure(
+        'invalid',
+        `job ${job} is not a maintenance job; only maintenance jobs can be paused`,
+        'skein job list',
+      );
     await propose(member, { type: 'job-hold', time: env.wall_s(), job, why });
     return null;
   });
@@ -136,9 +140,12 @@ function prepareJobs(
   const known = new Set(member.opcodeNames);
   for (const op of jobs.flatMap((job) => job.ops)) {
     const why_not = no_jobs.get(op.OP_ID);
-    if (why_not) throw new ApiFailure('invalid', `${op.OP_ID} is not used here: ${why_not}`);
+    if (why_not) throw new ApiFailure('invalid', `${op.OP_ID} is not supported: ${why_not}`);
     if (!known.has(op.OP_ID))
-      throw new ApiFailure('invalid', `opcode ${op.OP_ID} is not known; known: ${[...known].join(', ')}`);
+      throw new ApiFailure(
+        'invalid',
+        `unknown opcode ${op.OP_ID}; expected one of: ${[...known].join(', ')}`,
+      );
   }
   const full = jobs.map((job) => ({
     ops: job.ops,
@@ -152,13 +159,9 @@ function prepareJobs(
       env.after,
       member.measures.lookUpName(name, false),
       Math.max(0, until_ms - env.now_ms()),
-      'the resolver',
+      'the name lookup',
     ).catch((error: Error) => {
-      throw new ApiFailure(
-        'invalid',
-        `${name} cannot be looked up: ${error.message}`,
-        `getent ahosts ${name}`,
-      );
+      throw new ApiFailure('invalid', `cannot resolve ${name}: ${error.message}`, `getent ahosts ${name}`);
     }),
   );
 }

@@ -45,12 +45,12 @@ export async function watchJob(
       )
       // Answered: that leader leads no more.
       .then(
-        () => 'the lead has changed',
+        () => 'the leader changed',
         (error: Error) => error.message,
       )
       .then((reason) => {
         if (progress.signal.aborted) return;
-        member.env.log('debug', 'progress of a job', { job: id, reason });
+        member.env.log('debug', 'job progress stream ended', { job: id, reason });
         member.env.after(progress_retry_ms, follow);
       });
   };
@@ -79,7 +79,7 @@ export async function watchJob(
       const stop = member.onApplied(check);
       signal.addEventListener('abort', () => {
         stop();
-        reject(new Error('the client went away'));
+        reject(new Error('the client disconnected'));
       });
       check();
       if (shown && (shown as Job).end_timestamp === null) follow();

@@ -1,7 +1,7 @@
 /** What a job that runs is at: the answer to `it hangs`. Pure. */
 import type { StateView } from '../../config/api.ts';
 
-/** `runs: "start" on node n3`; null: none of its steps is open. */
+/** `running: "start" on node n3`; null: none of its steps is open. */
 export function stepsUnderWay(state: StateView, job: number): string | null {
   const open = state.list('steps').filter((step) => step.job === job && step.status === 'open');
   if (open.length === 0) return null;
@@ -11,5 +11,5 @@ export function stepsUnderWay(state: StateView, job: number): string | null {
     const health = where === undefined || where.health === 'member' ? '' : `, which is ${where.health}`;
     return `"${name}" on node ${where?.name ?? node}${health}`;
   });
-  return `runs: ${shown.join('; ')}`;
+  return `running: ${shown.join('; ')}`;
 }

@@ -24,7 +24,7 @@ function parseRequest(params: unknown): z.infer<typeof request_schema> {
 /** Also answers the peer call `log.read`. */
 export async function readOwnLog(host: Pick<Host, 'readLog'>, params: unknown): Promise<LogPage> {
   const { cursor = null, lines } = parseRequest(params);
-  if (host.readLog === undefined) throw new ApiFailure('not-found', 'this host keeps no log file');
+  if (host.readLog === undefined) throw new ApiFailure('not-found', 'this host has no log file');
   return host.readLog(cursor, lines);
 }
 
@@ -36,7 +36,7 @@ export function logMethod(host: Host, own_name: string, current: () => Member | 
     if (name === undefined || (here === null && name === own_name)) return readOwnLog(host, request);
     const node = findNamed(here?.state.list('nodes') ?? [], name);
     if (!here || !node)
-      throw new ApiFailure('not-found', `there is no node ${JSON.stringify(name)}`, 'skein node list');
+      throw new ApiFailure('not-found', `node ${JSON.stringify(name)} does not exist`, 'skein node list');
     if (node.uuid === here.node_uuid) return readOwnLog(host, request);
     try {
       await awaitLink(here, node.member);

@@ -48,7 +48,10 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
       await removeMemberFile(host.membership);
       // What it had opened already is closed by a new start.
       env.after(100, () => deps.exit(1));
-      throw new ApiFailure('unavailable', `this agent cannot start as a member: ${(error as Error).message}`);
+      throw new ApiFailure(
+        'unavailable',
+        `the agent cannot start as a cluster member: ${(error as Error).message}`,
+      );
     }
   }
 
@@ -56,12 +59,12 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
     const { force } = parseLeave(params);
     const [member, stood] = [deps.member(), deps.stood()];
     const file = member?.file ?? stood;
-    if (!file) throw new ApiFailure('no-cluster', 'this host is in no cluster', 'skein status');
+    if (!file) throw new ApiFailure('no-cluster', 'this host is not in a cluster', 'skein status');
     const { cluster_name, node_name } = file;
     if (!force && member) await refuseWhileKnown(member);
     if (!force && stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
     await deps
-      .leave(`asked for on this host${force ? ', by force' : ''}`, leave_tries)
+      .leave(`requested on this host${force ? ' with --force' : ''}`, leave_tries)
       .catch((error: Error) => {
         // It was put out of action before: a new start makes a whole member of it again.
         env.after(100, () => deps.exit(1));
@@ -79,7 +82,7 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
     if (member)
       throw new ApiFailure(
         'exists',
-        `this host is a member of cluster ${member.file.cluster_name} already`,
+        `this host is already a member of cluster ${member.file.cluster_name}`,
         'skein status; if it was removed from that cluster while it was down: skein node leave --force',
       );
     if (stood) throw new ApiFailure('exists', supersededText(stood), superseded_next);
@@ -98,7 +101,7 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
       const file = await found({ options, env, host, boot: keeper.boot }, params);
       const started = await beginNew(file);
       const founded = () => started.state.get('cluster', 'cluster') !== undefined;
-      await until(started, init_timeout_ms, founded, 'the cluster to be founded');
+      await until(started, init_timeout_ms, founded, 'the cluster to be created');
       return { uuid: file.cluster_uuid, primary_ip: started.state.get('nodes', file.node_uuid)?.primary_ip };
     });
 
@@ -110,7 +113,7 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
       life = env.uuid();
       const started = await beginNew(file);
       const arrived = () => started.state.get('nodes', file.node_uuid) !== undefined;
-      await until(started, joining.timeout_ms ?? join_timeout_ms, arrived, 'the configuration to arrive');
+      await until(started, joining.timeout_ms ?? join_timeout_ms, arrived, 'the cluster configuration');
       return { name: file.node_name, member: file.member, cluster_name: file.cluster_name };
     });
 
@@ -132,7 +135,13 @@ function until(started: Member, timeout_ms: number, reached: () => boolean, what
     const off = started.onApplied(check);
     const cancel = started.env.after(timeout_ms, () => {
       off();
-      reject(new ApiFailure('timeout', `waited ${timeout_ms / 1000} s for ${what}`, 'skein status'));
+      reject(
+        new ApiFailure(
+          'timeout',
+          `timed out after ${timeout_ms / 1000} s waiting for ${what}`,
+          'skein status',
+        ),
+      );
     });
     check();
   });
@@ -180,7 +189,7 @@ export function withoutCluster(superseded: () => MemberFile | null): ReadonlyMap
     if (stood) throw new ApiFailure('refused', supersededText(stood), superseded_next);
     throw new ApiFailure(
       'no-cluster',
-      'this host is in no cluster',
+      'this host is not in a cluster',
       'skein cluster init --help, or skein join TOKEN',
     );
   };

@@ -49,6 +49,7 @@ function checkNewLeader(member: Member, node: Node): void {
   const refuse = (why: string) => {
     throw new ApiFailure('refused', `node ${node.name} ${why}`, 'skein node list -o name,role,voter');
   };
-  if (node.member === leader) refuse('leads already');
-  if (!configuration.voters.includes(node.member)) refuse('does not vote: expected one that does');
+  if (node.member === leader) refuse('is already the leader');
+  if (!configuration.voters.includes(node.member))
+    refuse('is not a voter, and only a voter can become the leader');
 }

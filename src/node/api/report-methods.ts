@@ -58,7 +58,7 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     try {
       return await member.placement.report(viewNow(), ask);
     } catch (error) {
-      throw new ApiFailure('unavailable', `no report: ${(error as Error).message}`);
+      throw new ApiFailure('unavailable', `cannot compute the report: ${(error as Error).message}`);
     }
   }
 

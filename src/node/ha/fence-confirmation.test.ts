@@ -164,7 +164,9 @@ test('what it would mean is told before, and that it was given after', () => {
   accept(state, vouch(1));
   const lines = whyLines(state, db, 6);
   assert.ok(
-    lines.some((line) => line.startsWith('node node1 is off in boot 1, ann said: burnt; it counts once')),
+    lines.some((line) =>
+      line.startsWith('node node1 was confirmed powered off by ann (boot 1): burnt; the confirmation'),
+    ),
     lines.join('\n'),
   );
 });
@@ -180,7 +182,7 @@ test('an instance that is to be down on a lost node: why says how to have it els
     reason: 'silent',
     if_boot: 1,
   });
-  assert.doesNotMatch(why('web'), /failover/, 'repair takes it elsewhere');
+  assert.doesNotMatch(why('web'), /instance failover/, 'repair takes it elsewhere');
   for (const name of ['web', 'db'])
     accept(state, {
       type: 'instance-set',
@@ -190,8 +192,8 @@ test('an instance that is to be down on a lost node: why says how to have it els
       changes: { admin_state: 'down' },
     });
   assert.match(why('web'), /skein instance failover web, then skein instance startup web/);
-  assert.match(why('db'), /its disks \(file\) are on its node alone/);
-  assert.doesNotMatch(why('db'), /failover/);
+  assert.match(why('db'), /its disks \(file\) exist only on its primary node/);
+  assert.doesNotMatch(why('db'), /instance failover/);
 });
 
 test('data that is given up with a node is named before', () => {
@@ -213,7 +215,7 @@ test('data that is given up with a node is named before', () => {
   assert.match(why(), /once its data is given up: that is when node1 is vouched off .* and marked offline/);
   accept(state, vouch(1));
   accept(state, { type: 'node-set', time: 5, uuid: 'node-1', changes: { offline: true } });
-  assert.match(why(), /its data is given up: it is made anew from its OS definition/);
+  assert.match(why(), /its data is lost: it will be reinstalled from its OS definition/);
 });
 
 test('a start that failed: why says with what, and what repair met with before somebody tried', () => {
@@ -233,8 +235,8 @@ test('a start that failed: why says with what, and what repair met with before s
   fails(2, { OP_ID: 'OP_INSTANCE_STARTUP' }, 'node node1 is lost');
   const lines = whyLines(state, state.get('instances', 'instance-web')!, 6);
   assert.deepEqual(lines.slice(-2), [
-    'repair tried it last with job 1, which failed: no node has room',
-    'somebody tried it last with job 2, which failed: node node1 is lost',
+    'the last automatic repair (job 1) failed: no node has room',
+    'the last manual start (job 2) failed: node node1 is lost',
   ]);
 });
 

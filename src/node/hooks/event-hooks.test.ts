@@ -39,7 +39,7 @@ test('an address that goes is told of after it came, also when a hook fails', as
   release();
   await turn();
   assert.deepEqual(told, ['master-ip-turnup post 192.0.2.1 n1', 'master-ip-turndown post 192.0.2.1 n1']);
-  assert.deepEqual(warnings, ['hooks did not run', 'a hook failed']);
+  assert.deepEqual(warnings, ['cannot run hooks', 'hook failed']);
 });
 
 test('a node that joined: a job for those with a script and for itself, always under the same id', async () => {

@@ -50,9 +50,9 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
   async function run(hook: string, phase: 'pre' | 'post', told: Environment): Promise<void> {
     try {
       for (const { script, problem } of await driver.run(hook, phase, told, never))
-        if (problem !== '') env.log('warn', 'a hook failed', { hook, phase, script, problem });
+        if (problem !== '') env.log('warn', 'hook failed', { hook, phase, script, problem });
     } catch (error) {
-      env.log('warn', 'hooks did not run', { hook, phase, error: (error as Error).message });
+      env.log('warn', 'cannot run hooks', { hook, phase, error: (error as Error).message });
     }
   }
 
@@ -114,7 +114,7 @@ export function createEventHooks({ env, state, driver, leader, ...deps }: EventH
     },
     joined(answer) {
       submitJoined(answer).catch((error: Error) =>
-        env.log('warn', 'hooks for a new node did not run', { error: error.message }),
+        env.log('warn', 'cannot run the node-add hooks', { error: error.message }),
       );
     },
   };

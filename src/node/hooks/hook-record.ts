@@ -34,7 +34,7 @@ export function createHookRecord({ env, state, driver, node_uuid, ...deps }: Hoo
     if (env.now_ms() < next_ms || !deps.isCurrent()) return;
     next_ms = env.now_ms() + look_every_ms;
     look().catch((error: Error) =>
-      env.log('info', 'the hooks of this host are not recorded yet', { error: error.message }),
+      env.log('info', 'cannot record the hooks of this host yet', { error: error.message }),
     );
   };
 }

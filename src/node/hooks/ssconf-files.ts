@@ -66,7 +66,7 @@ export function keepSsconf(member: Member): () => void {
       .then(
         () => pause_ms,
         (error: Error) => {
-          env.log('warn', 'the ssconf files are not up to date', { dir, error: error.message });
+          env.log('warn', 'cannot update the ssconf files', { dir, error: error.message });
           changed = true;
           return retry_ms;
         },

@@ -22,9 +22,9 @@ export function createWatcherHooks(
     const hook = 'watcher';
     try {
       for (const { script, problem } of await driver.run(hook, null, {}, never))
-        if (problem !== '') env.log('warn', 'a hook failed', { hook, script, problem });
+        if (problem !== '') env.log('warn', 'hook failed', { hook, script, problem });
     } catch (error) {
-      env.log('warn', 'hooks did not run', { hook, error: (error as Error).message });
+      env.log('warn', 'cannot run hooks', { hook, error: (error as Error).message });
     }
     next_ms = env.now_ms() + pause_ms;
   }

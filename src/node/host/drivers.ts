@@ -38,7 +38,7 @@ export function hypervisorOf(drivers: Drivers, name: string): HypervisorDriver {
   if (driver) return driver;
   throw new DriverError(
     'unsupported',
-    `hypervisor "${name}" is not known here`,
+    `hypervisor "${name}" is not available on this node`,
     `known: ${[...drivers.hypervisors.keys()].join(', ')}`,
   );
 }
@@ -48,7 +48,7 @@ export function storageOf(drivers: Pick<Drivers, 'storage'>, template: string): 
   if (driver) return driver;
   throw new DriverError(
     'unsupported',
-    `disk template "${template}" is not known here`,
+    `disk template "${template}" is not available on this node`,
     `known: ${[...drivers.storage.keys()].join(', ')}`,
   );
 }

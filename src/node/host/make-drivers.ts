@@ -52,7 +52,7 @@ export function createDrivers(
 ): HostDrivers {
   let state: StateView | null = null;
   const warm = new Set<string>();
-  let refusal: (tag: string) => string | null = () => 'this host is in no cluster';
+  let refusal: (tag: string) => string | null = () => 'this host is not in a cluster';
   const cluster = () => state?.get('cluster', 'cluster');
   const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
   const network = new Map<string, NetworkDriver>(
@@ -92,7 +92,7 @@ export function createDrivers(
     os: createOsDriver({ paths: [...options.os_paths, ...default_os_paths], log_dir: options.log_dir }),
     master_ip: createMasterIpDriver({
       timeout_ms: master_script_timeout_ms,
-      onWarning: (text) => env.log('warn', 'master IP script', { text }),
+      onWarning: (text) => env.log('warn', 'master IP script warning', { text }),
     }),
     power: createPowerDriver({
       reboot_program: options.reboot_program,
@@ -101,7 +101,7 @@ export function createDrivers(
     health: createHealthDriver({
       program: options.health_program,
       program_timeout_ms: health_program_timeout_ms,
-      onWarning: (text) => env.log('warn', 'the health of this host', { text }),
+      onWarning: (text) => env.log('warn', 'host health check warning', { text }),
       now_ms: env.now_ms,
     }),
     commands: createCommandDriver({ restricted_dir: options.restricted_dir }),

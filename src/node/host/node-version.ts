@@ -17,7 +17,7 @@ export function nodeVersionWarning(version: string): string | null {
   const wanted = security_releases.map((release) => release.join('.')).join(' or ');
   if (major > Math.max(...security_releases.map(([line]) => line))) return null;
   const release = security_releases.find(([line]) => line === major);
-  if (!release) return `Node.js ${version} is no supported line: expected at least ${wanted}`;
+  if (!release) return `Node.js ${version} is not a supported release: expected at least ${wanted}`;
   const behind = minor < release[1] || (minor === release[1] && patch < release[2]);
-  return behind ? `Node.js ${version} has known security holes: expected at least ${wanted}` : null;
+  return behind ? `Node.js ${version} has known security vulnerabilities: expected at least ${wanted}` : null;
 }

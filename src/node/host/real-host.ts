@@ -95,7 +95,7 @@ export function createRealMeasures(
         // lose its guests because a mount of it is stale.
         const { code = '', message } = error as NodeJS.ErrnoException;
         if (code !== 'ENOENT' && told.get(directory) !== code)
-          warn('a storage directory cannot be looked at', { directory, error: message });
+          warn('cannot read a storage directory', { directory, error: message });
         told.set(directory, code);
         return { total: 0, free: 0 };
       }

@@ -12,7 +12,11 @@ export function within<T>(
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = after(timeout_ms, () =>
-      reject(new Error(`${what} took more than ${Math.round(timeout_ms)} ms`)),
+      reject(
+        new Error(
+          `${what} took more than ${timeout_ms < 1000 ? `${Math.round(timeout_ms)} ms` : `${Math.round(timeout_ms / 100) / 10} s`}`,
+        ),
+      ),
     );
     act.then(resolve, reject).finally(cancel);
   });

@@ -67,7 +67,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     if (duties && (!leads || duties.term !== status.term)) {
       duties.stop();
       duties = null;
-      env.log('info', 'leader no more', { term: status.term, leader: status.leader });
+      env.log('info', 'no longer the leader', { term: status.term, leader: status.leader });
     }
     master.wake();
     if (leads && !duties) {
@@ -94,7 +94,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
       master.wake();
       env.log('info', 'leader', { term: status.term });
       proposePendingInit().catch((error: Error) =>
-        env.log('error', 'the cluster could not be founded', { error: error.message }),
+        env.log('error', 'cannot create the cluster', { error: error.message }),
       );
     }
   }
@@ -104,7 +104,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
     reconcile();
     if (leading !== last_leader && leading !== 0) {
       const name = state.list('nodes').find((node) => node.member === leading)?.name ?? `member ${leading}`;
-      events.note(state.index, env.wall_s(), 'leader', name, `leads in term ${term}`);
+      events.note(state.index, env.wall_s(), 'leader', name, `elected leader in term ${term}`);
     }
     last_leader = leading;
   });
@@ -145,7 +145,7 @@ function startMasterRole(deps: LeadershipDeps, deadline: () => number | null): M
     beforeStart: event_hooks.beforeTurnup,
     beforeStop: event_hooks.beforeTurndown,
     onChange(held) {
-      const text = held ? 'holds the master IP' : 'let go of the master IP';
+      const text = held ? 'acquired the master IP' : 'released the master IP';
       const name = state.get('nodes', file.node_uuid)?.name ?? file.node_uuid;
       events.note(state.index, env.wall_s(), 'master-ip', name, text);
       if (held) held_address = masterParams();

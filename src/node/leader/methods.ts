@@ -36,7 +36,7 @@ class NotLeader extends Error {
 
 function dutiesOf({ duties, name }: LeaderMethodsDeps): LeaderDuties {
   const current = duties();
-  if (!current) throw new NotLeader(`${name} does not lead`);
+  if (!current) throw new NotLeader(`${name} is not the leader`);
   return current;
 }
 
@@ -65,7 +65,7 @@ export function serveLeaderMethods(deps: LeaderMethodsDeps): void {
   mesh.handle('relay.renew', (from, params) => {
     const status = replica.status();
     if (status.leader === 0 || status.leader === from)
-      throw new NotLeader('this relay knows no other leader');
+      throw new NotLeader('cannot forward the lease renewal: no other leader is known');
     return mesh.call(status.leader, 'lead.renew', params, { timeout_ms: haParams(state).lease_ms });
   });
   mesh.handle('lead.why', async (_from, { job }) => {
@@ -102,7 +102,9 @@ async function submit(
   const is_known = state.get('requests', request_id) !== undefined;
   const is_pause = jobs.every(({ ops }) => ops.every(isPauseOp));
   if (state.get('meta', meta_key)?.queue_drained === true && !is_known && !is_pause)
-    throw Object.assign(new Error('the job queue is drained: it takes no new jobs'), { code: 'denied' });
+    throw Object.assign(new Error('the job queue is drained and does not accept new jobs'), {
+      code: 'denied',
+    });
   const { value } = await dutiesOf(deps).propose({
     type: 'job-submit',
     time: env.wall_s(),

@@ -19,7 +19,7 @@ async function endOnce({ env, hypervisors }: EndGuestsDeps): Promise<readonly st
   for (const driver of hypervisors.values()) {
     try {
       for (const guest of await driver.list()) {
-        env.log('warn', 'ending a guest: this host leaves the cluster', { guest: guest.name });
+        env.log('warn', 'stopping a guest because this host is leaving the cluster', { guest: guest.name });
         await driver.stop(guest.name, 0);
         await driver.cleanup(guest.name);
       }
@@ -38,8 +38,8 @@ export async function endGuests(deps: EndGuestsDeps, tries: number): Promise<voi
   for (let attempt = 1; ; attempt += 1) {
     const left = await endOnce(deps);
     if (left.length === 0) return;
-    deps.env.log('error', 'guests could not be ended', { left });
-    if (attempt >= tries) throw new Error(`not ended: ${left.join('; ')}`);
+    deps.env.log('error', 'cannot stop all guests', { left });
+    if (attempt >= tries) throw new Error(`cannot stop these guests: ${left.join('; ')}`);
     const pause_ms = Math.min(last_pause_ms, first_pause_ms * 2 ** Math.min(attempt, 8));
     await new Promise<void>((resolve) => {
       deps.env.after(pause_ms, resolve);

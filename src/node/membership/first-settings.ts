@@ -34,7 +34,8 @@ function reading<T>(command: string, read: () => T): T {
 export function foundedWith(settings: Settings, cluster: Cluster): Cluster {
   return reading('cluster init', () => {
     const later = not_at_founding.find((key) => key in settings);
-    if (later !== undefined) throw wrongInput(`setting ${later}: expected it once the cluster is founded`);
+    if (later !== undefined)
+      throw wrongInput(`setting ${later} can only be changed after the cluster is created`);
     const given = clusterSetParams.parse({ ...settings, OP_ID: clusterSetParams.id });
     return { ...cluster, ...changesOf(cluster, given), ha: cluster.ha };
   });

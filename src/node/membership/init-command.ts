@@ -32,7 +32,7 @@ function refuse(message: string): never {
 }
 
 function known(what: string, values: readonly string[], allowed: readonly string[]): void {
-  if (values.length === 0) refuse(`${what} is empty; expected some of: ${allowed.join(', ')}`);
+  if (values.length === 0) refuse(`${what} is empty; expected one or more of: ${allowed.join(', ')}`);
   for (const value of values)
     if (!allowed.includes(value)) refuse(`${what}: "${value}" is not one of: ${allowed.join(', ')}`);
 }
@@ -51,7 +51,7 @@ export function haParams(wanted: Readonly<Record<string, string | number>>): HaP
   const merged: Record<string, string | number> = { ...base };
   for (const [key, value] of Object.entries(values)) {
     if (!Object.hasOwn(base, key))
-      refuse(`ha parameter "${key}" is not known; known: ${Object.keys(base).join(', ')}`);
+      refuse(`unknown ha parameter "${key}"; expected one of: ${Object.keys(base).join(', ')}`);
     if (typeof value !== typeof base[key as keyof HaParams])
       refuse(`ha parameter ${key}: ${JSON.stringify(value)} has the wrong type`);
     if (typeof value === 'number' && !(value > 0) && !(value === 0 && key === 'drain_after_losses'))
@@ -136,7 +136,7 @@ export function initCommand(params: InitParams, facts: InitFacts): Command {
       boot: facts.boot,
       health: 'member',
       health_since: facts.time,
-      health_reason: 'founded the cluster',
+      health_reason: 'created the cluster',
     },
   };
 }

@@ -69,10 +69,12 @@ export async function askJoinHooks(
   const id = ids[0]!;
   const job = await endOf(deps, id);
   if (job === null)
-    throw Object.assign(new Error(`job ${id}, of the hooks for a new node, has not ended`), { code: 'busy' });
+    throw Object.assign(new Error(`the node-add hooks (job ${id}) have not finished`), { code: 'busy' });
   if (job.status !== 'success')
     throw Object.assign(
-      new Error(`its hooks for a new node did not agree; on a member: skein job info ${id}`),
+      new Error(
+        `a node-add hook rejected this host; for details, run on a cluster node: skein job info ${id}`,
+      ),
       { code: 'denied' },
     );
 }

@@ -126,7 +126,7 @@ test('what is no request is refused before anything is proposed', async () => {
     { ...request, life: '' },
     { ...request, life: undefined },
   ])
-    await assert.rejects(rig.admit('peer-2', bad), { code: 'invalid', message: /bad join request/ });
+    await assert.rejects(rig.admit('peer-2', bad), { code: 'invalid', message: /invalid join request/ });
   assert.equal(rig.proposed(), 0);
 });
 

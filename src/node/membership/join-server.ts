@@ -64,7 +64,9 @@ export async function admitJoiner(
 ): Promise<JoinAnswer> {
   const parsed = request_schema.safeParse(request);
   if (!parsed.success)
-    throw Object.assign(new Error(`bad join request: ${z.prettifyError(parsed.error)}`), { code: 'invalid' });
+    throw Object.assign(new Error(`invalid join request: ${z.prettifyError(parsed.error)}`), {
+      code: 'invalid',
+    });
   const { token_id, secret, name, addresses, primary_ip, boot, life, levels } = parsed.data;
   // Before its token is used up.
   try {

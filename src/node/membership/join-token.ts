@@ -83,7 +83,7 @@ export function createJoinToken(input: NewJoinToken): { text: string; secret_has
   if (text.length > max_token_chars) {
     throw new JoinTokenError(
       'malformed',
-      `the token has ${text.length} characters, at most ${max_token_chars}: name fewer peers`,
+      `the token has ${text.length} characters, the limit is ${max_token_chars}: include fewer peers`,
     );
   }
   return { text, secret_hash: hashJoinSecret(secret) };
@@ -96,20 +96,20 @@ export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
     const begin = JSON.stringify(compact.slice(0, join_token_prefix.length));
     throw new JoinTokenError(
       'wrong-prefix',
-      `a join token begins with "${join_token_prefix}", this one with ${begin}`,
+      `invalid join token: it must begin with "${join_token_prefix}", but begins with ${begin}`,
     );
   }
   const body = compact.slice(join_token_prefix.length);
   if (body.length > max_token_chars)
     throw new JoinTokenError(
       'malformed',
-      `the token has ${body.length} characters, at most ${max_token_chars}`,
+      `the token has ${body.length} characters, the limit is ${max_token_chars}`,
     );
   const stray = /[^A-Za-z0-9_-]/.exec(body);
   if (stray !== null)
     throw new JoinTokenError(
       'malformed',
-      `the token has a ${JSON.stringify(stray[0])} in it, which no token has`,
+      `the token contains the invalid character ${JSON.stringify(stray[0])}`,
     );
   const bytes = Buffer.from(body, 'base64url');
   const payload = bytes.subarray(0, Math.max(0, bytes.byteLength - checksum_bytes));
@@ -119,7 +119,7 @@ export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
     if (!whole)
       throw new JoinTokenError(
         'truncated',
-        `the token is cut short or damaged (${compact.length} characters). Copy all of it`,
+        `the token is truncated or damaged (${compact.length} characters). Copy all of it`,
       );
     throw new JoinTokenError('checksum', 'the token is damaged: its checksum does not match. Copy it again');
   }
@@ -132,7 +132,7 @@ export function parseJoinToken(text: string, now_unix_ms: number): JoinToken {
   const token = check(value);
   if (token.expires <= now_unix_ms) {
     const at = new Date(token.expires).toISOString();
-    throw new JoinTokenError('expired', `the token expired at ${at}. Make a new one with "skein node add"`);
+    throw new JoinTokenError('expired', `the token expired at ${at}. Create a new one with "skein node add"`);
   }
   return token;
 }

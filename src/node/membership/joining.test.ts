@@ -120,6 +120,6 @@ test('a member that is busy with other hosts is asked again, ever later; one tha
 
 test('members that stay busy are given up', async () => {
   const { join, asked } = rig(Array(100).fill(busy));
-  await assert.rejects(join(), /let this host in: .*other hosts are joining/);
+  await assert.rejects(join(), /through any of its nodes: .*other hosts are joining/);
   assert.equal(asked.length, 12);
 });

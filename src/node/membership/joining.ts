@@ -20,8 +20,8 @@ import { chooseAddress } from './own-address.ts';
 const request_timeout_ms = 15_000;
 /** Up to twice as long each, so that many hosts do not come back together; fewer than a member allows in a minute. */
 const busy_pauses_ms = [250, 500, 1_000, 2_000, 4_000];
-const new_token = 'make a new token on any member: skein node add';
-const nodes_there = 'on a member: skein node list';
+const new_token = 'create a new token on any cluster node: skein node add';
+const nodes_there = 'on a cluster node: skein node list';
 /** A refusal that any member would give: as what it is passed on, and what to try. */
 const final_codes = {
   denied: { code: 'refused', next: new_token },
@@ -126,7 +126,7 @@ async function askMembers(deps: JoiningDeps, { token, name, primary_ip }: Joinin
   }
   throw new ApiFailure(
     'unavailable',
-    `no member of ${token.cluster_name} let this host in: ${[...failures.values()].join('; ')}`,
+    `cannot join cluster ${token.cluster_name} through any of its nodes: ${[...failures.values()].join('; ')}`,
     'check the network to these addresses, then try again',
   );
 }

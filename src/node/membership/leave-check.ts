@@ -29,14 +29,14 @@ export async function refuseWhileKnown(member: Member): Promise<void> {
   } catch (error) {
     throw new ApiFailure(
       'refused',
-      `cluster ${cluster_name} cannot be asked whether it still knows this host: ${(error as Error).message}`,
-      'if it was removed there: skein node leave --force',
+      `cannot check whether this host is still a node of cluster ${cluster_name}: ${(error as Error).message}`,
+      'if it was already removed from the cluster: skein node leave --force',
     );
   }
   if (member.state.get('nodes', member.node_uuid))
     throw new ApiFailure(
       'refused',
-      `cluster ${cluster_name} still knows this host as ${node_name}`,
+      `this host is still node ${node_name} of cluster ${cluster_name}`,
       `skein node remove ${node_name}`,
     );
 }

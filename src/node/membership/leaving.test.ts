@@ -80,7 +80,7 @@ test('a console is promised only for a guest that runs here', async () => {
   const none = driver({ kind: 'none', path: '', message: 'it is a fake one' }, ['web']);
   await assert.rejects(checkLocalConsole(env, none, 'web'), /it is a fake one/);
   const hangs = { console: () => unix, list: () => new Promise<never>(() => undefined) };
-  const late = assert.rejects(checkLocalConsole(env, hangs, 'web'), /listing guests took more than 5000 ms/);
+  const late = assert.rejects(checkLocalConsole(env, hangs, 'web'), /listing guests took more than 5 s/);
   await env.advance(5_000);
   await late;
   assert.equal(env.timers, 0);

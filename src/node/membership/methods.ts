@@ -25,7 +25,7 @@ export function serveMembership(deps: MembershipDeps): void {
   mesh.handle('member.removed', async (from) => {
     // Only the leader says so, and only after the change was committed.
     if (from !== replica.status().leader && replica.status().leader !== 0)
-      throw new Error('only the leader removes');
+      throw new Error('only the leader can remove a member');
     env.after(50, deps.removed);
     return null;
   });

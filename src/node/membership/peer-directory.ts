@@ -116,7 +116,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     const { id, faulty, leader } = deps.status();
     without_leader = leader === 0 ? without_leader + 1 : 0;
     if (without_leader < looks_without_leader && !faulty.some((of) => of.id === id)) return;
-    ask().catch((error: Error) => env.log('debug', 'who is who', { error: error.message }));
+    ask().catch((error: Error) => env.log('debug', 'cannot fetch the peer list', { error: error.message }));
   }
   let cancel = env.after(ask_every_ms, tick);
   mesh.setPeers(peers());

@@ -175,7 +175,7 @@ test('the log itself tells, too', async () => {
     assert.ok(state.apply(1 + number, { type: 'node-renew', time: 1, uuid: 'node-1', if_member: number }).ok);
   watch.wake();
   await new Promise((resolve) => setImmediate(resolve));
-  assert.deepEqual(restarts, ['member 3 is member 9 now']);
+  assert.deepEqual(restarts, ['the member ID changed from 3 to 9']);
 });
 
 test('the peers of the configuration are kept in member.json, once they are current and until it stops', async () => {

@@ -70,7 +70,7 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   function write(next: MemberFile, then: () => void = () => undefined): void {
     writes = writes
       .then(() => writeMemberFile(deps.host.membership, next))
-      .then(then, (error: Error) => env.fatal(`member.json cannot be written: ${error.message}`, error));
+      .then(then, (error: Error) => env.fatal(`cannot write member.json: ${error.message}`, error));
   }
 
   const peersNow = (own: number) =>
@@ -95,9 +95,9 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
   function take(member: number): void {
     if (over || member <= file.member) return;
     over = true;
-    env.log('warn', 'this host begins anew with an empty log', { member, was: file.member });
+    env.log('warn', 'this host rejoins with an empty Raft log', { member, was: file.member });
     write({ ...file, member, peers: peersNow(member), begin_anew: true }, () =>
-      deps.restart(`member ${file.member} is member ${member} now`),
+      deps.restart(`the member ID changed from ${file.member} to ${member}`),
     );
   }
 

@@ -26,7 +26,7 @@ export async function tellRemoved({ env, mesh }: TellRemovedDeps, member: number
       return;
     } catch (error) {
       if (env.now_ms() >= deadline_ms) {
-        env.log('warn', 'a removed member did not hear of it', { member, error: (error as Error).message });
+        env.log('warn', 'cannot notify a member of its removal', { member, error: (error as Error).message });
         return;
       }
     }

@@ -104,7 +104,7 @@ export class MeshByteStream implements FlowByteStream {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
     this.#cancelLinger = this.#env.after(mesh_limits.linger_ms, () =>
-      this.abort('it did not take the rest in time'),
+      this.abort('the peer did not read the remaining data in time'),
     );
     this.#channel.close();
   }
@@ -152,7 +152,7 @@ export function greetByteStream(
       bytes.abort(error.message);
     };
     const cancel = env.after(timeout_ms, () =>
-      fail(new RpcError('timeout', `stream ${purpose}: no answer in ${timeout_ms} ms`)),
+      fail(new RpcError('timeout', `stream ${purpose}: no answer in ${timeout_ms / 1000} s`)),
     );
     const bytes: MeshByteStream = new MeshByteStream(env, stream, (frame) => {
       const refusal = readAnswer(frame);
@@ -187,11 +187,7 @@ export function acceptByteStream(
     const handler = hello === null ? undefined : handlers.get(hello.purpose);
     if (hello === null || handler === undefined) {
       bytes.control(
-        encodeWire([
-          0,
-          'no-method',
-          `nothing here serves stream ${hello?.purpose.slice(0, 64) ?? '(bad hello)'}`,
-        ]),
+        encodeWire([0, 'no-method', `no handler for stream ${hello?.purpose.slice(0, 64) ?? '(bad hello)'}`]),
       );
       bytes.close();
       return;
@@ -201,7 +197,7 @@ export function acceptByteStream(
       handler(from, hello.hello, bytes);
     } catch (error) {
       env.log('error', 'a stream handler failed', { purpose: hello.purpose, error: errorText(error) });
-      bytes.abort('its handler failed');
+      bytes.abort('the stream handler failed');
     }
   });
   const cancel = env.after(mesh_limits.byte_stream_hello_ms, () => bytes.abort('no hello in time'));

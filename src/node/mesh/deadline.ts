@@ -13,13 +13,13 @@ export interface Deadline {
 
 export function deadlineSignal(env: MeshEnv, timeout_ms: number): Deadline {
   const controller = new AbortController();
-  const clear = env.after(timeout_ms, () => controller.abort('it took too long'));
+  const clear = env.after(timeout_ms, () => controller.abort('timed out'));
   return {
     signal: controller.signal,
     clear,
     abort: () => {
       clear();
-      controller.abort('given up');
+      controller.abort('canceled');
     },
   };
 }

@@ -91,7 +91,7 @@ export class JoinService {
     try {
       const request = decodeWire(frame);
       const late = () =>
-        new RpcError('timeout', `joining took longer than ${mesh_limits.join_timeout_ms} ms`);
+        new RpcError('timeout', `joining took longer than ${mesh_limits.join_timeout_ms / 1000} s`);
       const result = await within(
         this.#env,
         mesh_limits.join_timeout_ms,
@@ -140,7 +140,7 @@ export async function requestJoin(
       `the join request has ${frame.byteLength} bytes, at most ${mesh_limits.join_frame_bytes}`,
     );
   }
-  if (addresses.length === 0) throw new RpcError('invalid', 'no address to join at');
+  if (addresses.length === 0) throw new RpcError('invalid', 'the token contains no address to connect to');
   const end_ms = env.now_ms() + timeout_ms;
   const failures: string[] = [];
   let code = 'unreachable';
@@ -161,10 +161,11 @@ export async function requestJoin(
       failures.push(`${address}: ${error.message}`);
     } finally {
       deadline.clear();
-      connection?.abort('join is over');
+      connection?.abort('the join has finished');
     }
   }
-  if (failures.length === 0) failures.push(`no time to try (${timeout_ms} ms)`);
+  if (failures.length === 0)
+    failures.push(`the timeout of ${timeout_ms / 1000} s expired before the first attempt`);
   throw new RpcError(code, `cannot join through ${peer_id}: ${failures.join('; ')}`);
 }
 
@@ -175,7 +176,7 @@ async function openJoinStream(connection: CarrierConnection, signal: AbortSignal
   } catch (error) {
     throw new DialError(
       signal.aborted ? 'timeout' : 'refused',
-      `it does not let this host join now (${errorText(error)})`,
+      `the node does not accept new hosts now (${errorText(error)})`,
     );
   }
 }
@@ -196,8 +197,7 @@ function exchange(
     const channel = new FrameChannel(stream, {
       max_frame_bytes: mesh_limits.join_frame_bytes,
       queue_bytes: mesh_limits.join_frame_bytes + 64,
-      onBad: (reason) =>
-        end(new RpcError('broken', `the answer to the join request is bad: ${reason}`), null),
+      onBad: (reason) => end(new RpcError('broken', `invalid answer to the join request: ${reason}`), null),
       onFrame: (answer) => {
         const value = readAnswer(answer);
         if (value instanceof RpcError) end(value, null);
@@ -205,7 +205,10 @@ function exchange(
       },
     });
     const cancel = env.after(timeout_ms, () =>
-      end(new RpcError('timeout', `no answer to the join request in ${timeout_ms} ms`), null),
+      end(
+        new RpcError('timeout', `no answer to the join request in ${Math.round(timeout_ms / 100) / 10} s`),
+        null,
+      ),
     );
     stream.onClose(() =>
       end(new RpcError('broken', 'the connection ended before the join request was answered'), null),
@@ -219,7 +222,7 @@ function readAnswer(frame: Uint8Array): RpcError | { readonly result: unknown } 
   try {
     value = decodeWire(frame);
   } catch (error) {
-    return new RpcError('broken', `the answer to the join request is bad: ${errorText(error)}`);
+    return new RpcError('broken', `invalid answer to the join request: ${errorText(error)}`);
   }
   if (Array.isArray(value) && value[0] === 1) return { result: value[1] };
   if (Array.isArray(value) && typeof value[1] === 'string')

@@ -147,7 +147,7 @@ class Libp2pCarrier implements Carrier {
       throw dialError(error, signal);
     }
     if (signal.aborted) {
-      this.#wrap(connection).abort('the dial was given up');
+      this.#wrap(connection).abort('the connection attempt was canceled');
       throw new DialError('timeout', 'gave up connecting');
     }
     const wrapped = this.#wrap(connection);
@@ -183,7 +183,7 @@ class Libp2pCarrier implements Carrier {
     }
     // A dial given up in the very moment it succeeded leaves a connection that nobody owns.
     const cancel = this.#env.after(mesh_limits.dial_timeout_ms, () => {
-      if (!wrapped.claimed) wrapped.abort('nobody waits for it');
+      if (!wrapped.claimed) wrapped.abort('the connection is not needed');
     });
     wrapped.onClose(cancel);
   }
@@ -191,9 +191,12 @@ class Libp2pCarrier implements Carrier {
 
 function dialError(error: unknown, signal: AbortSignal): DialError {
   const text = errorText(error);
-  if (signal.aborted) return new DialError('timeout', 'no connection in time');
+  if (signal.aborted) return new DialError('timeout', 'connection timed out');
   if (/does not match expected remote identity/.test(text)) {
-    return new DialError('wrong-peer', 'another peer than expected answers there');
+    return new DialError(
+      'wrong-peer',
+      'a different host answers at this address (its peer ID does not match)',
+    );
   }
   if (/Remote closed connection during opening|ECONNRESET|UnexpectedEOF|closed before/.test(text)) {
     return new DialError('refused', `the peer closed the connection (${text})`);

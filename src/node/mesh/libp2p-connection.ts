@@ -83,7 +83,7 @@ export class Libp2pStream implements CarrierStream {
     if (this.#stream.writeStatus === 'writable') {
       this.#stream.close({ signal: AbortSignal.timeout(5000) }).catch((error: unknown) => {
         this.#env.log('debug', 'a stream did not end cleanly', { error: errorText(error) });
-        this.#stream.abort(new Error('it did not end cleanly'));
+        this.#stream.abort(new Error('the stream did not end cleanly'));
       });
     }
     this.#onClose?.();

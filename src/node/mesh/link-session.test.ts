@@ -97,7 +97,9 @@ test('a raft stream that takes nothing ends the connection, though the peer answ
   assert.deepEqual(ends, []);
   session.sendRaft(new Uint8Array(9));
   await seconds(1);
-  assert.deepEqual(ends, [`its raft stream took nothing for ${mesh_limits.silence_ms} ms`]);
+  assert.deepEqual(ends, [
+    `the Raft stream to the peer was blocked for ${(mesh_limits.silence_ms / 1000).toFixed(1)} s`,
+  ]);
 });
 
 test('a queue that overflows is not one that moves', async () => {

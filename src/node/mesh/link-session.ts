@@ -56,7 +56,7 @@ export class LinkSession {
       send: (frame) => this.#rpc_channel.send(frame),
       answer: (frame) => {
         const sent = this.#rpc_channel.send(frame, mesh_limits.rpc_hard_queue_bytes);
-        if (!sent && this.#state !== 'ended') this.end('it does not read its answers');
+        if (!sent && this.#state !== 'ended') this.end('the peer does not read its answers');
       },
       onHello: (version, generation, cluster) => this.#greeted(version, generation, cluster),
       onBad,
@@ -123,11 +123,11 @@ export class LinkSession {
       this.#raft_moved = { at_ms: now_ms, writes };
     const stuck_ms = now_ms - this.#raft_moved.at_ms;
     if (stuck_ms >= mesh_limits.silence_ms) {
-      this.end(`its raft stream took nothing for ${Math.round(stuck_ms)} ms`);
+      this.end(`the Raft stream to the peer was blocked for ${(stuck_ms / 1000).toFixed(1)} s`);
       return;
     }
     const silent_ms = now_ms - this.#heard_ms;
-    if (silent_ms >= mesh_limits.silence_ms) this.end(`silent for ${Math.round(silent_ms)} ms`);
+    if (silent_ms >= mesh_limits.silence_ms) this.end(`no heartbeat for ${(silent_ms / 1000).toFixed(1)} s`);
     else if (silent_ms >= mesh_limits.ping_after_ms || own_pause) this.rpc.ping();
   }
 
@@ -144,14 +144,14 @@ export class LinkSession {
 
   #greeted(version: number, generation: number, cluster: ClusterGeneration): void {
     if (version !== mesh_version) {
-      this.end(`it speaks mesh version ${version}, expected ${mesh_version}`);
+      this.end(`the peer uses mesh version ${version}, expected ${mesh_version}`);
       return;
     }
     this.#cancelHello();
     const own = this.#parts.cluster.own().generation;
     if (cluster.generation !== own) {
       this.#state = 'refused';
-      const reason = `it is of generation ${cluster.generation} of the cluster, this host of ${own}`;
+      const reason = `the peer is in cluster generation ${cluster.generation}, this host in generation ${own}`;
       // Held a moment: ending it at once could overtake our own greeting, and the peer must learn of us.
       this.#cancelHello = this.#parts.env.after(mesh_limits.knock_hold_ms, () => this.end(reason));
       this.#parts.cluster.other(this.#parts.member, cluster);

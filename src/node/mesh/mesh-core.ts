@@ -159,8 +159,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
   }
 
   async openStream(member: number, purpose: string, hello: unknown, timeout_ms: number): Promise<ByteStream> {
-    if (member === this.#self_member)
-      throw new RpcError('invalid', 'a stream to this node itself has no use');
+    if (member === this.#self_member) throw new RpcError('invalid', 'cannot open a stream to the local node');
     const session = this.#links.get(member)?.session;
     if (session == null) throw this.#unreachable(member);
     const end_ms = this.#env.now_ms() + timeout_ms;
@@ -228,7 +227,8 @@ export class MeshCore implements RawMesh, CarrierEvents {
     // A member that we are to dial has come by itself: it knocks.
     else link.knocked();
     const cancel = this.#env.after(mesh_limits.visitor_ms, () => {
-      if (this.#by_peer.get(peer_id)?.session?.connection !== connection) connection.abort('it is not used');
+      if (this.#by_peer.get(peer_id)?.session?.connection !== connection)
+        connection.abort('the connection is not used');
     });
     connection.onClose(() => {
       cancel();

@@ -2,7 +2,7 @@
  * The link to one member: gets a connection and keeps it, for ever. Of a pair only the lower peer id dials, so that a
  * simultaneous start cannot make two connections; the other side may *knock*: an authenticated connection that carries
  * nothing and means "dial me now", so that a restarted host does not wait for the end of a back-off.
- * A newer connection replaces the one in use, unless it is of an older life of the peer.
+ * A newer connection replaces the one in use, unless it is of a connection from before the peer restarted.
  */
 
 import { Backoff } from './backoff.ts';
@@ -109,7 +109,7 @@ export class PeerLink {
     const { env } = this.#parts;
     const session = this.#current;
     if (this.dials && session !== null && env.now_ms() - session.opened_ms > mesh_limits.dial_timeout_ms)
-      session.end('the peer has started anew');
+      session.end('the peer has restarted');
     this.dialNow();
   }
 
@@ -176,7 +176,7 @@ export class PeerLink {
     const former = this.#current;
     if (former !== null && session.peer_generation < former.peer_generation) {
       session.end(
-        `an older life of the peer (generation ${session.peer_generation}, now ${former.peer_generation})`,
+        `a connection from before the peer restarted (generation ${session.peer_generation}, now ${former.peer_generation})`,
       );
       return;
     }
@@ -265,7 +265,11 @@ export class PeerLink {
       },
       (error: unknown) => {
         deadline.clear();
-        env.log('debug', 'knock failed', { member: this.member, address, error: errorText(error) });
+        env.log('debug', 'connection request failed', {
+          member: this.member,
+          address,
+          error: errorText(error),
+        });
         this.#knockAgain();
       },
     );

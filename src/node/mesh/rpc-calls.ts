@@ -72,7 +72,11 @@ export class RpcCalls {
       return Promise.reject(new RpcError('busy', `${this.#peer}: the queue of unsent calls is full`));
     return new Promise((resolve, reject) => {
       const cancelTimer = this.#env.after(timeout_ms, () =>
-        this.#abandon(id, 'timeout', `no answer in ${timeout_ms} ms`),
+        this.#abandon(
+          id,
+          'timeout',
+          `no answer in ${timeout_ms < 1000 ? `${Math.round(timeout_ms)} ms` : `${Math.round(timeout_ms / 100) / 10} s`}`,
+        ),
       );
       const onAbort = () => this.#abandon(id, 'canceled', 'canceled by the caller');
       signal?.addEventListener('abort', onAbort, { once: true });

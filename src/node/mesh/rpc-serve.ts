@@ -70,7 +70,7 @@ export class RpcServe {
   /** The caller is gone: handlers are told, their answers dropped. */
   end(): void {
     this.#ended = true;
-    for (const controller of [...this.#running.values()]) controller.abort('the caller is gone');
+    for (const controller of [...this.#running.values()]) controller.abort('the caller disconnected');
   }
 
   async #run(

@@ -32,20 +32,20 @@ const stored: readonly (readonly [name: keyof Cluster, title: string, kind: Fiel
       const kind = name === 'instance_communication_network' ? 'other' : kinds[type.kind];
       return [name, title, kind, help] as const;
     }),
-  ['generation', 'Generation', 'number', 'Generation of the cluster; each cluster recover raises it'],
+  ['generation', 'Generation', 'number', 'Generation of the cluster; incremented by each "cluster recover"'],
   ['feature_level', 'FeatureLevel', 'number', 'Feature level that every node must support'],
 ];
 
 /** What is answered as `/2/info` has it. */
 const of_info = [
-  ['software_version', 'SoftwareVersion', 'text', 'Of the Ganeti whose interfaces these are'],
-  ['protocol_version', 'ProtocolVersion', 'number', 'Of that Ganeti’s protocol'],
-  ['config_version', 'ConfigVersion', 'number', 'Of that Ganeti’s configuration'],
-  ['os_api_version', 'OsApiVersion', 'number', 'Highest that OS definitions may use'],
-  ['export_version', 'ExportVersion', 'number', 'Of that Ganeti’s exports'],
-  ['vcs_version', 'VCSVersion', 'text', 'Skein’s own version'],
-  ['architecture', 'ArchInfo', 'other', 'Word size and machine'],
-  ['volume_group_name', 'VgName', 'text', 'None: there is no LVM'],
+  ['software_version', 'SoftwareVersion', 'text', 'Ganeti version that Skein is compatible with'],
+  ['protocol_version', 'ProtocolVersion', 'number', 'Protocol version of that Ganeti release'],
+  ['config_version', 'ConfigVersion', 'number', 'Configuration version of that Ganeti release'],
+  ['os_api_version', 'OsApiVersion', 'number', 'Highest supported OS API version'],
+  ['export_version', 'ExportVersion', 'number', 'Export format version of that Ganeti release'],
+  ['vcs_version', 'VCSVersion', 'text', 'Skein version'],
+  ['architecture', 'ArchInfo', 'other', 'Word size and CPU architecture'],
+  ['volume_group_name', 'VgName', 'text', 'Volume group name (always empty: LVM is not supported)'],
 ] as const;
 
 const leader = ({ state, leader: member }: QueryContext): Node | undefined =>
@@ -60,8 +60,8 @@ export const cluster_fields: readonly Field<QueryContext>[] = [
   field('ipolicy', 'InstancePolicy', 'other', 'Instance policy limitations (merged)', ({ cluster }) =>
     fillIPolicy(cluster, null),
   ),
-  field('master', 'Master', 'text', 'Name of the node that leads', (context) => leader(context)?.name),
-  field('master_node', 'Master', 'text', 'Name of the node that leads', (context) => leader(context)?.name),
+  field('master', 'Master', 'text', 'Name of the leader node', (context) => leader(context)?.name),
+  field('master_node', 'Master', 'text', 'Name of the leader node', (context) => leader(context)?.name),
   ...of_info.map(([name, title, kind, doc]) =>
     field<QueryContext>(name, title, kind, doc, ({ cluster }) => clusterInfo(cluster, null, version)[name], {
       part: true,
@@ -78,7 +78,7 @@ export const cluster_fields: readonly Field<QueryContext>[] = [
     'watcher_pause',
     'WatcherPause',
     'timestamp',
-    'Until when no guest is started by itself',
+    'Time until which automatic instance restarts are paused',
     ({ cluster, wall_s }) => pausedUntil(cluster.tags, wall_s),
     { part: true },
   ),

@@ -45,5 +45,5 @@ export function unknownLines(heard: Heard, { owner }: Instance): readonly string
   const since_s = node ? silentSince(heard, node) : null;
   if (since_s === null) return [];
   const since = since_s === undefined ? 'this leader was elected' : new Date(since_s * 1000).toISOString();
-  return [`whether it runs is unknown since ${since}: its node is silent`];
+  return [`its state is unknown since ${since}: its node is unreachable`];
 }

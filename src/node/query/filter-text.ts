@@ -39,7 +39,8 @@ export function parseFilter(text: string): QueryFilter {
   };
   const fail = (expected: string, place = skipSpace()): never => {
     const rest = text.slice(place, place + 20);
-    const found = rest === '' ? 'its end' : `${JSON.stringify(rest)}${text.length > place + 20 ? '…' : ''}`;
+    const found =
+      rest === '' ? 'the end of the filter' : `${JSON.stringify(rest)}${text.length > place + 20 ? '…' : ''}`;
     throw new QueryError(`filter, character ${place + 1}: found ${found}, expected ${expected}`);
   };
   /** What comes next, if it has that form. */
@@ -88,7 +89,7 @@ export function parseFilter(text: string): QueryFilter {
         ['|', bar],
       ] as const
     ).find(([, one]) => one !== undefined)!;
-    if (/[^is]/.test(flags)) fail('no flags but i and s behind the regular expression', at - flags.length);
+    if (/[^is]/.test(flags)) fail('only the flags i and s after the regular expression', at - flags.length);
     const whole = `${flags === '' ? '' : `(?${flags})`}${inner.replaceAll(`\\${sign}`, sign)}`;
     try {
       compilePattern(whole);
@@ -102,14 +103,15 @@ export function parseFilter(text: string): QueryFilter {
     const value = takeValue();
     if (value !== null) {
       const negated = takeWord('not');
-      if (!takeWord('in')) fail(`${negated ? '' : '"not in" or '}"in" and a field behind the value`);
-      const contains = ['=[]', takeField() ?? fail('the name of a field'), value];
+      if (!takeWord('in')) fail(`${negated ? '' : '"not in" or '}"in" and a field name after the value`);
+      const contains = ['=[]', takeField() ?? fail('a field name'), value];
       return negated ? not(contains) : contains;
     }
     const field = takeField() ?? fail('a field, a value, "not" or "("');
     const sign = take(operator)?.[0];
     switch (sign) {
       case undefined:
+        if (text[skipSpace()] === '=') fail(`"==" to compare, as in ${field} == "VALUE"`);
         return ['?', field];
       case '=~':
         return ['=~', field, needPattern()];
@@ -117,11 +119,11 @@ export function parseFilter(text: string): QueryFilter {
         return not(['=~', field, needPattern()]);
       case '=*':
       case '!*': {
-        const glob = ['=~', field, globPattern(takeText() ?? fail('a quoted text with * and ?'))];
+        const glob = ['=~', field, globPattern(takeText() ?? fail('a quoted pattern, such as "web*"'))];
         return sign === '=*' ? glob : not(glob);
       }
       default:
-        return [sign, field, takeValue() ?? fail('a quoted text or a whole number')];
+        return [sign, field, takeValue() ?? fail('a quoted string, such as "running", or an integer')];
     }
   };
   const notPart = (): QueryFilter => {
@@ -147,6 +149,6 @@ export function parseFilter(text: string): QueryFilter {
   const expression = (): QueryFilter => joined('|', 'or', () => joined('&', 'and', notPart));
 
   const filter = expression();
-  if (skipSpace() < text.length) fail('"and", "or" or its end');
+  if (skipSpace() < text.length) fail('"and", "or" or the end of the filter');
   return filter;
 }

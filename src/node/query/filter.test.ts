@@ -57,14 +57,18 @@ test('the text form: what it becomes, and which rows pass', () => {
 
 test('a text that is no filter: the error names the place and what belongs there', () => {
   const cases: readonly (readonly [string, RegExp])[] = [
-    ['', /character 1: found its end, expected a field/],
-    ['status == running', /character 11: found "running", expected a quoted text or a whole number/],
-    ['up and', /character 7: found its end, expected a field/],
-    ['(up', /character 4: found its end, expected "\)"/],
-    ['up up', /character 4: found "up", expected "and", "or" or its end/],
+    ['', /character 1: found the end of the filter, expected a field/],
+    [
+      'status == running',
+      /character 11: found "running", expected a quoted string, such as "running", or an integer/,
+    ],
+    ['status=running', /character 7: found "=running", expected "==" to compare, as in status == "VALUE"/],
+    ['up and', /character 7: found the end of the filter, expected a field/],
+    ['(up', /character 4: found the end of the filter, expected "\)"/],
+    ['up up', /character 4: found "up", expected "and", "or" or the end of the filter/],
     ['"web" tags', /character 7: found "tags", expected "not in" or "in"/],
     ['name =~ m/(/', /character 9: found "m\/\(\/", expected a regular expression \(.*missing closing/],
-    ['name =~ m/a/gi', /character 13: found "gi", expected no flags but i and s/],
+    ['name =~ m/a/gi', /character 13: found "gi", expected only the flags i and s/],
     ['be/vcpus > 1.5', /character 12: found "1\.5", expected/],
     ['('.repeat(5_000), /no more than 100 levels/],
     ['x'.repeat(10_001), /10001 characters/],
@@ -78,16 +82,16 @@ test('a wire form that means nothing is refused, before or when it meets a value
   for (let level = 0; level < 101; level += 1) deep = ['!', deep];
   const cases: readonly (readonly [QueryFilter, RegExp])[] = [
     [['bogus', 'x'], /unknown operator "bogus": expected one of & \|/],
-    [[], /\[\] is none/],
-    [['&', 'up'], /"up" is none/],
-    [['?', 'colour'], /there is no field "colour"/],
-    [['?', '__proto__'], /there is no field/],
+    [[], /invalid expression \[\]/],
+    [['&', 'up'], /invalid expression "up"/],
+    [['?', 'colour'], /unknown field "colour"/],
+    [['?', '__proto__'], /unknown field/],
     [['==', 'name'], /expected 2 after "=="/],
     [['==', 'name', true], /compared with true: expected a string or a number/],
     [['==', 'be/vcpus', '2'], /be\/vcpus is 2, which cannot be compared with "2"/],
-    [['=~', 'name', '(?=a)'], /no regular expression/],
-    [['=~', 'tags', 'a'], /which is no text/],
-    [['=[]', 'name', 'a'], /which is no list/],
+    [['=~', 'name', '(?=a)'], /invalid regular expression/],
+    [['=~', 'tags', 'a'], /but only a string/],
+    [['=[]', 'name', 'a'], /but only a list/],
     [['|', ...Array.from({ length: 10_000 }, () => ['?', 'up'])], /10000 parts/],
     [deep, /100 levels/],
   ];

@@ -82,7 +82,7 @@ function match({ name }: Field<never>, pattern: unknown): Test {
   const matches = compilePattern(pattern);
   return (value) => {
     if (typeof value === 'string') return matches(value);
-    throw new QueryError(`filter: ${name} is ${shown(value)}, which is no text to match`);
+    throw new QueryError(`filter: ${name} is ${shown(value)}, but only a string can be matched`);
   };
 }
 
@@ -91,7 +91,7 @@ function member(field: Field<never>, typed: unknown): Test {
   const wanted = spelling(field, typed);
   return (value) => {
     if (Array.isArray(value)) return value.some((each) => spelling(field, each) === wanted);
-    throw new QueryError(`filter: ${name} is ${shown(value)}, which is no list to contain ${shown(wanted)}`);
+    throw new QueryError(`filter: ${name} is ${shown(value)}, but only a list can contain ${shown(wanted)}`);
   };
 }
 
@@ -114,11 +114,13 @@ export function compileFilter<Row>(
   const fieldOf = (name: unknown): Field<Row> => {
     const found = typeof name === 'string' ? fields.get(name) : undefined;
     if (found) return found;
-    throw new QueryError(`filter: there is no field ${shown(name)}`);
+    throw new QueryError(`filter: unknown field ${shown(name)}`);
   };
   const compile = (part: unknown, level: number): Predicate<Row> => {
     if (!Array.isArray(part) || part.length === 0)
-      throw new QueryError(`filter: ${shown(part)} is none: expected a list such as ["==", FIELD, VALUE]`);
+      throw new QueryError(
+        `filter: invalid expression ${shown(part)}: expected a list such as ["==", FIELD, VALUE]`,
+      );
     parts += 1;
     if (level > most_levels || parts > most_parts)
       throw new QueryError(`filter: expected at most ${most_levels} levels and ${most_parts} parts`);

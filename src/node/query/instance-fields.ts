@@ -80,7 +80,7 @@ const identity: readonly Field<InstanceRow>[] = [
     'accelerator',
     'Accelerator',
     'text',
-    'What the guest runs under: kvm, or tcg (emulation)',
+    'Accelerator in use: kvm, or tcg (emulation)',
     (row) => row.ofGuest(({ accel }) => accel ?? null),
     live,
   ),
@@ -213,30 +213,26 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'osparams_private',
     'PrivateOpSysParameters',
     'other',
-    'Names of its private operating system parameters (merged)',
+    'Names of the private operating system parameters (merged)',
     ({ context, instance }) => redactedParams(fillPrivateOsParams(context.cluster, instance)),
   ),
-  field('disk.modes', 'Disk_modes', 'other', 'Of each disk: rw or ro', ({ disks }) =>
+  field('disk.modes', 'Disk_modes', 'other', 'Access mode of each disk: rw or ro', ({ disks }) =>
     disks.map(({ mode }) => mode),
   ),
-  field(
-    'nic.addresses',
-    'NIC_addresses',
-    'other',
-    'Of each network interface: all its IP addresses',
-    ({ instance }) => instance.nics.map((nic) => addressesOf(nic).join('+') || null),
+  field('nic.addresses', 'NIC_addresses', 'other', 'IP addresses of each network interface', ({ instance }) =>
+    instance.nics.map((nic) => addressesOf(nic).join('+') || null),
   ),
-  field('addresses', 'Addresses', 'other', 'All IP addresses of all its network interfaces', ({ instance }) =>
+  field('addresses', 'Addresses', 'other', 'All IP addresses of the instance', ({ instance }) =>
     instance.nics.flatMap(addressesOf),
   ),
-  field('disk.paths', 'Disk_paths', 'other', 'Where its disks are on its node', ({ disks }) =>
+  field('disk.paths', 'Disk_paths', 'other', 'Path of each disk on the primary node', ({ disks }) =>
     disks.map(({ logical_id }) => logical_id[1] ?? null),
   ),
   field(
     'mirror',
     'Mirror',
     'text',
-    'Whether the second copy of its disks is in sync',
+    'Secondary replica: "in sync", "behind on NODE" (out of sync) or "no second copy"',
     (row) => row.mirror,
     live,
   ),
@@ -244,25 +240,25 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     'unknown_since',
     'UnknownSince',
     'timestamp',
-    'Since when its node is silent',
+    'Time since which the primary node is unreachable',
     ({ context, node }) => (node && !context.heard(node) ? silentSince(context, node) : null),
     live,
   ),
-  field('home', 'Home', 'text', 'Drained node that it goes back to', ({ context, instance }) =>
+  field('home', 'Home', 'text', 'Drained node to which the instance will return', ({ context, instance }) =>
     instance.home === undefined ? null : context.state.get('nodes', instance.home)?.name,
   ),
   field(
     'epoch',
     'Epoch',
     'number',
-    'Raised whenever it gets another owner',
+    'Ownership counter, incremented each time the instance is assigned to a node',
     ({ instance }) => instance.owner.epoch,
   ),
   field(
     'owner_boot',
     'OwnerBoot',
     'number',
-    'Boot of its node that owns it',
+    'Boot number of the primary node when the instance was assigned to it',
     ({ instance }) => instance.owner.boot,
   ),
 ];

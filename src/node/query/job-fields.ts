@@ -128,13 +128,19 @@ export const job_fields: readonly Field<JobRow>[] = [
     'cancel_requested',
     'Canceling',
     'bool',
-    'Whether somebody wants it canceled',
+    'Whether cancellation was requested',
     (job) => job.cancel_requested,
   ),
-  field('hold', 'Hold', 'text', 'Why it waits until it is let go on', ({ hold }) => hold ?? null),
-  field('locks', 'Locks', 'other', 'What it holds while it runs', ({ locks }) => locks),
-  field('reason', 'Reason', 'other', 'Who submitted it, and why', ({ reason }) => reason),
-  field('request_id', 'RequestID', 'text', 'What its submission was called', ({ request_id }) => request_id),
+  field('hold', 'Hold', 'text', 'Reason why the job is paused', ({ hold }) => hold ?? null),
+  field('locks', 'Locks', 'other', 'Locks that the job holds while it runs', ({ locks }) => locks),
+  field('reason', 'Reason', 'other', 'Reason trail: who submitted the job, and why', ({ reason }) => reason),
+  field(
+    'request_id',
+    'RequestID',
+    'text',
+    'ID of the request that submitted the job',
+    ({ request_id }) => request_id,
+  ),
 ];
 
 export interface LockRow {

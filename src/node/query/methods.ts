@@ -57,7 +57,7 @@ interface Question {
 /** The query's own errors, as clients are told of them. */
 function failure(error: unknown, what: QueryKind): unknown {
   if (error instanceof QueryError)
-    return new ApiFailure('invalid', error.message, `skein ${what} list-fields for the fields there are`);
+    return new ApiFailure('invalid', error.message, `skein ${what} list-fields to list the available fields`);
   if (error instanceof UnknownNames) return new ApiFailure('not-found', error.message, `skein ${what} list`);
   return error;
 }
@@ -135,7 +135,8 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   on('config.get', no_params, async () => {
     await readState(member, false);
     const cluster = state.get('cluster', cluster_key);
-    if (cluster === undefined) throw new ApiFailure('no-cluster', 'there is no cluster', 'skein status');
+    if (cluster === undefined)
+      throw new ApiFailure('no-cluster', 'this host has no cluster configuration', 'skein status');
     const [groups, nodes] = [state.list('groups'), state.list('nodes')];
     const [instances, disks] = [state.list('instances'), state.list('disks')];
     return {

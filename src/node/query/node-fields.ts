@@ -179,7 +179,7 @@ const reports: readonly Field<NodeRow>[] = [
     'accelerator',
     'Accelerator',
     'text',
-    'What new guests run under: kvm, or tcg (emulation)',
+    'Accelerator for new instances: kvm, or tcg (emulation)',
     ({ accelerator }) => accelerator?.accel ?? null,
   ),
   reported(
@@ -250,20 +250,36 @@ const reports: readonly Field<NodeRow>[] = [
 const ailing = ({ node }: NodeRow) => (node.health === 'member' ? node.ailing : undefined);
 
 const skeins_own: readonly Field<NodeRow>[] = [
-  field('member', 'Member', 'number', 'Its number in the consensus group', ({ node }) => node.member),
-  field('peer_id', 'PeerID', 'text', 'What the mesh knows it by', ({ node }) => node.peer_id),
-  field('addresses', 'Addresses', 'other', 'Where the mesh reaches it', ({ node }) => node.addresses),
-  field('voter', 'Voter', 'bool', 'Whether it votes', ({ context, node }) =>
+  field('member', 'Member', 'number', 'Member ID in the Raft group', ({ node }) => node.member),
+  field(
+    'peer_id',
+    'PeerID',
+    'text',
+    'Peer ID that identifies the node to other nodes',
+    ({ node }) => node.peer_id,
+  ),
+  field(
+    'addresses',
+    'Addresses',
+    'other',
+    'Addresses at which other nodes connect to it',
+    ({ node }) => node.addresses,
+  ),
+  field('voter', 'Voter', 'bool', 'Whether the node is a Raft voter', ({ context, node }) =>
     context.voters.includes(node.member),
   ),
-  field('health', 'Health', 'text', 'member, ailing, lost, fenced or returning', (row) =>
-    ailing(row) ? 'ailing' : row.node.health,
+  field(
+    'health',
+    'Health',
+    'text',
+    'Node health: member (healthy), ailing (degraded), lost (down), fenced or returning',
+    (row) => (ailing(row) ? 'ailing' : row.node.health),
   ),
   field(
     'condition',
     'Condition',
     'text',
-    'Its health, or suspect; besides: repaired, flapping',
+    'Node health, or suspect if heartbeats are late; may be followed by repaired or flapping',
     (row) => nodeCondition(row.context, row.node, ailing(row) ? 'ailing' : row.node.health),
     { live: true },
   ),
@@ -271,7 +287,7 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'flags',
     'Flags',
     'text',
-    'Those that apply of: leader, drained, offline',
+    'Flags that are set: leader, drained, offline',
     ({ context, node }) =>
       Object.entries({ leader: node.member === context.leader, drained: node.drained, offline: node.offline })
         .flatMap(([flag, applies]) => (applies ? [flag] : []))
@@ -281,7 +297,7 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'health_since',
     'HealthSince',
     'timestamp',
-    'Since when',
+    'Time of the last health change',
     (row) => ailing(row)?.since ?? row.node.health_since,
   ),
   field('health_reason', 'HealthReason', 'text', 'Why', (row) => ailing(row)?.text ?? row.node.health_reason),
@@ -289,7 +305,7 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'noted',
     'Noted',
     'text',
-    'The last of suspect, repaired and heard in the log: when, and why',
+    'Last recorded event (suspect, repaired or heard), with its time and reason',
     ({ node: { noted } }) =>
       noted ? `${new Date(noted.time * 1000).toISOString()} ${noted.condition}: ${noted.reason}` : '',
   ),
@@ -297,29 +313,29 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'suspect_cnt',
     'Suspect',
     'number',
-    'How often it was logged as suspect',
+    'Number of times the node was recorded as suspect',
     ({ node }) => node.noted?.suspect_count ?? 0,
   ),
   field(
     'repaired_cnt',
     'Repaired',
     'number',
-    'How often its loss was repaired',
+    'Number of node failures that were repaired',
     ({ node }) => node.noted?.repaired_count ?? 0,
   ),
   field(
     'hooks',
     'Hooks',
     'other',
-    'Operations for which it has hook scripts',
+    'Operations for which the node has hook scripts',
     ({ node }) => node.hooks ?? [],
   ),
-  field('boot', 'Boot', 'number', 'Its highest boot number', ({ node }) => node.boot),
+  field('boot', 'Boot', 'number', 'Latest boot number', ({ node }) => node.boot),
   field(
     'lag',
     'Lag',
     'number',
-    'Committed entries that it lacks',
+    'Number of committed Raft log entries that the node does not have yet',
     ({ context, node }) => context.lags?.get(node.member),
     { live: true },
   ),
@@ -327,20 +343,27 @@ const skeins_own: readonly Field<NodeRow>[] = [
     'heard_ms',
     'Heard',
     'number',
-    'Milliseconds since its last report',
+    'Milliseconds since the last heartbeat',
     ({ context, node }) => {
       const report = context.live.get(node.uuid);
       return report && Math.round(report.age_ms);
     },
     { live: true },
   ),
-  field('os', 'OS', 'other', 'OS definitions that it has', ({ context, node }) => context.heard(node)?.os, {
-    live: true,
-  }),
-  field('word', 'Word', 'text', 'Whose word it is that it is off', ({ node }) =>
+  field(
+    'os',
+    'OS',
+    'other',
+    'OS definitions installed on the node',
+    ({ context, node }) => context.heard(node)?.os,
+    {
+      live: true,
+    },
+  ),
+  field('word', 'Word', 'text', 'Who confirmed manually that the node is powered off', ({ node }) =>
     node.word === undefined ? null : `off, says ${node.word.by}`,
   ),
-  field('watchdog', 'Watchdog', 'text', 'Whether a watchdog resets it when it stands still', ({ node }) => {
+  field('watchdog', 'Watchdog', 'text', 'Whether a watchdog resets the node if it hangs', ({ node }) => {
     const reason = timeOnlyReason(node);
     return reason === '' ? 'watchdog' : `time only: ${reason}`;
   }),

@@ -143,8 +143,8 @@ export const os_fields: readonly Field<OsRow>[] = [
     'osparams_private',
     'PrivateOsParameters',
     'other',
-    'Names of its private parameters',
+    'Names of the private parameters',
     ({ context, name }) => redactedParams(context.cluster.osparams_private_cluster?.[name]),
   ),
-  field('nodes', 'Nodes', 'other', 'Nodes that have it', ({ nodes }) => nodes, live),
+  field('nodes', 'Nodes', 'other', 'Nodes on which the OS is installed', ({ nodes }) => nodes, live),
 ];

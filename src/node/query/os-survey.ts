@@ -19,7 +19,10 @@ export async function surveyOs(
         const found = await mesh.call(member, 'os.list', {}, { timeout_ms: ask_timeout_ms });
         return [[uuid, found] as const];
       } catch (error) {
-        env.log('info', 'a node did not tell its OS definitions', { name, error: (error as Error).message });
+        env.log('info', 'cannot list the OS definitions of a node', {
+          name,
+          error: (error as Error).message,
+        });
         return [];
       }
     }),

@@ -12,41 +12,53 @@ export interface DiskRow {
 export const disk_fields: readonly Field<DiskRow>[] = [
   field('uuid', 'UUID', 'text', 'Disk UUID', ({ disk }) => disk.uuid),
   field('name', 'Name', 'text', 'Disk name', ({ disk }) => disk.name),
-  field('instance', 'InstanceUUID', 'text', 'UUID of its instance', ({ disk }) => disk.instance),
+  field(
+    'instance',
+    'InstanceUUID',
+    'text',
+    'UUID of the instance that uses the disk',
+    ({ disk }) => disk.instance,
+  ),
   field(
     'instance.name',
     'Instance',
     'text',
-    'Its instance',
+    'Instance that uses the disk',
     ({ context, disk }) => context.state.get('instances', disk.instance)?.name,
   ),
   field(
     'detached',
     'Detached',
     'bool',
-    'Whether no instance has it',
+    'Whether the disk is detached',
     ({ disk }) => disk.detached !== undefined,
   ),
   field(
     'node',
     'Node',
     'text',
-    'Node of its instance, or that has it while it is detached',
+    'Primary node of the instance, or the node that stores a detached disk',
     ({ context: { state }, disk }) => {
       const node = disk.detached?.node ?? state.get('instances', disk.instance)?.owner.node;
       return state.get('nodes', node ?? '')?.name;
     },
   ),
-  field('iv_name', 'IvName', 'text', 'Its place in its instance', ({ disk }) => disk.iv_name),
+  field('iv_name', 'IvName', 'text', 'Position in the instance, such as disk/0', ({ disk }) => disk.iv_name),
   field('dev_type', 'Type', 'text', 'Disk template', ({ disk }) => disk.dev_type),
   field('size', 'Size', 'unit', 'Disk size', ({ disk }) => disk.size),
-  field('mode', 'Mode', 'text', 'rw or ro', ({ disk }) => disk.mode),
-  field('logical_id', 'LogicalID', 'other', 'What it is to its storage', ({ disk }) => disk.logical_id),
+  field('mode', 'Mode', 'text', 'Access mode: rw or ro', ({ disk }) => disk.mode),
+  field(
+    'logical_id',
+    'LogicalID',
+    'other',
+    'Identifier of the disk in its storage backend',
+    ({ disk }) => disk.logical_id,
+  ),
   field(
     'mirror',
     'Mirror',
     'other',
-    'Where its copies are, and which of them count',
+    'Nodes that have a replica, and which replicas are in sync',
     ({ disk }) => disk.mirror ?? null,
   ),
   field('ctime', 'CTime', 'timestamp', 'Creation timestamp', ({ disk }) => disk.ctime),
@@ -79,10 +91,16 @@ export function tagRows(state: StateView): readonly TagRow[] {
 }
 
 export const tag_fields: readonly Field<TagRow>[] = [
-  field('tag', 'Tag', 'text', 'The tag', ({ tag }) => tag),
-  field('kind', 'Kind', 'text', 'cluster, nodegroup, node, instance or network', ({ kind }) => kind),
-  field('name', 'Name', 'text', 'What has it', ({ name }) => name),
-  field('path', 'Path', 'text', 'The same, as Ganeti writes it', ({ kind, name }) =>
+  field('tag', 'Tag', 'text', 'Tag', ({ tag }) => tag),
+  field(
+    'kind',
+    'Kind',
+    'text',
+    'Kind of the tagged object: cluster, nodegroup, node, instance or network',
+    ({ kind }) => kind,
+  ),
+  field('name', 'Name', 'text', 'Name of the tagged object', ({ name }) => name),
+  field('path', 'Path', 'text', 'Path of the tagged object, in Ganeti format', ({ kind, name }) =>
     kind === 'cluster' ? '/cluster' : `/${kind}s/${name}`,
   ),
 ];

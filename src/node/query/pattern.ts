@@ -17,7 +17,7 @@ export function compilePattern(pattern: string): Matcher {
     const compiled = RE2JS.compile(pattern);
     return (text) => compiled.matcher(text).find();
   } catch (error) {
-    throw new QueryError(`"${pattern}" is no regular expression: ${(error as Error).message}`);
+    throw new QueryError(`invalid regular expression "${pattern}": ${(error as Error).message}`);
   }
 }
 

@@ -158,13 +158,13 @@ test("an operator's certificate is taken with its own key, and while it is valid
   for (const [pem, expected] of [
     [cert + key, /^$/],
     [key + cert, /^$/],
-    [cert, /no key/],
-    [key, /has none/],
-    [cert + other.export(as_pem), /not that of the first/],
+    [cert, /no private key/],
+    [key, /contains no certificate/],
+    [cert + other.export(as_pem), /does not match the first/],
     [cert + other.export({ ...as_pem, cipher: 'aes-256-cbc', passphrase: 'word' }), /./],
   ] as const)
     assert.match(pemProblem(pem, endOf(cert) - 1), expected);
-  for (const wall_s of [0, endOf(cert)]) assert.match(pemProblem(cert + key, wall_s), /is valid from/);
+  for (const wall_s of [0, endOf(cert)]) assert.match(pemProblem(cert + key, wall_s), /only valid from/);
 });
 
 test("a node's certificate is kept until 60 days before its end, then made anew by the same authority", async (t) => {
@@ -221,7 +221,7 @@ test('a leader without an API of its own makes one authority for those who ask',
     }) as unknown as Member;
   keepAuthority(memberOf(1), join(dir, '1'));
   const others = [2, 3].map((id) => createCertificates(memberOf(id), join(dir, `${id}`), join(dir, 'none')));
-  await Promise.all(others.map((shown) => assert.rejects(shown(), /no authority/)));
+  await Promise.all(others.map((shown) => assert.rejects(shown(), /no CA/)));
   await Promise.all(asked);
   assert.equal(published.length, 1);
   for (const shown of others) assert.ok((await shown()).cert.endsWith(published[0]!));

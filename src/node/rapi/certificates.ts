@@ -84,13 +84,13 @@ export function createCertificates(member: Member, dir: string, operators: strin
       // Other nodes may have no such file, and only a leader makes what they need.
       if (member.replica.status().role === 'leader')
         await authority().catch((error: Error) =>
-          env.log('warn', 'the authority of the remote API', { error: error.message }),
+          env.log('warn', 'cannot load the CA of the remote API', { error: error.message }),
         );
       return given;
     }
     const signer = await authority();
     if (!signer)
-      throw new Error('the cluster has no authority for it yet, or nobody who answers has its key');
+      throw new Error('the cluster has no CA for the remote API yet, or no reachable node has its key');
     const names = namesOf(member);
     const known = (await readJson(node_path)) as NodeCertificate | null;
     const good =
@@ -100,7 +100,7 @@ export function createCertificates(member: Member, dir: string, operators: strin
     if (good) return known;
     const made = await makeNodeCertificate(dir, signer, names);
     await writeDurableJson(node_path, { ...made, names, authority: signer.cert } satisfies NodeCertificate);
-    env.log('info', 'a new certificate for the remote API', { names });
+    env.log('info', 'issued a new certificate for the remote API', { names });
     return made;
   };
 }

@@ -62,7 +62,7 @@ export function toHttpError(error: unknown): HttpError {
   const { code, message } = toApiError(error);
   // What nobody foresaw may say anything, such as paths of this host: its log has it.
   const unforeseen = code === 'internal' && !(error instanceof ApiFailure);
-  if (unforeseen) return new HttpError(status_of[code], 'Internal error: the log of the node says more');
+  if (unforeseen) return new HttpError(status_of[code], 'Internal error: see the agent log on the node');
   // Clients know Ganeti's first words for an opcode that it does not take.
   const of_opcode = code === 'invalid' && /^OP_\w+: /.test(message);
   return new HttpError(status_of[code], of_opcode ? `Invalid body parameters: ${message}` : message);
@@ -78,7 +78,7 @@ export function createClusterApi(
     const handler = methods.get(method);
     if (!handler) throw new HttpError(501, `${method} is not supported by this version`);
     const upgrade = () => {
-      throw new Error(`${method} is no method for the remote API`);
+      throw new Error(`${method} is not available through the remote API`);
     };
     const pass = async (given: object) =>
       handler(given as Record<string, unknown>, { signal, event: onEvent, upgrade });

@@ -53,7 +53,7 @@ async function operatingSystems(request: RapiRequest, cluster: ClusterApi): Prom
 
 const modify = submits('PUT', '/2/modify', {
   opcode: 'OP_CLUSTER_SET_PARAMS',
-  about: 'Changes the cluster',
+  about: 'Modifies cluster parameters',
   body: true,
   fixed: ({ body }) => {
     if (Object.hasOwn(dictBody(body), 'compression_tools'))
@@ -65,11 +65,11 @@ const modify = submits('PUT', '/2/modify', {
 export const cluster_resources: readonly Resource[] = [
   constant('/', 'Nothing', null, { type: 'null' }),
   constant('/2', 'Nothing', null, { type: 'null' }),
-  constant('/version', 'The version of this interface', 2, { type: 'integer' }),
-  constant('/2/features', 'What clients ask for before they use it', features, listOf(text)),
+  constant('/version', 'Remote API version', 2, { type: 'integer' }),
+  constant('/2/features', 'Optional features that this server supports', features, listOf(text)),
   get(
     '/2/info',
-    'The cluster',
+    'Cluster information',
     async (request, cluster) => {
       const found = await clusterOf(request, cluster);
       return clusterInfo(found, found.master, cluster.version);
@@ -82,7 +82,7 @@ export const cluster_resources: readonly Resource[] = [
   }),
   submits('PUT', '/2/redistribute-config', {
     opcode: 'OP_CLUSTER_REDIST_CONF',
-    about: 'Nothing has to be: every node has the configuration',
+    about: 'Does nothing: the configuration is always replicated to every node',
     fixed: () => ({}),
   }),
   modify,

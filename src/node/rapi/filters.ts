@@ -32,7 +32,7 @@ async function setFilter(request: RapiRequest, cluster: ClusterApi) {
   if (unknown !== undefined)
     throw new HttpError(
       400,
-      `Invalid body parameters: ${shortened(unknown)} is not known, expected ${parameters.join(', ')}`,
+      `Invalid body parameters: unknown parameter ${shortened(unknown)}, expected ${parameters.join(', ')}`,
     );
   const { uuid } = await cluster.call(
     'filter.set',
@@ -50,7 +50,7 @@ const set = (method: 'POST' | 'PUT', path: string, about: string): Resource => (
 export const filter_resources: readonly Resource[] = [
   get(
     base,
-    'Rules of the job queue: UUIDs and addresses, or with bulk=1 everything',
+    'Lists job filters: UUIDs and URIs, or all fields with bulk=1',
     async (request, cluster) => {
       const rows = await cluster.rows(request, 'filter', field_sets.filter);
       if (request.query.flag('bulk')) return rows;
@@ -58,13 +58,13 @@ export const filter_resources: readonly Resource[] = [
     },
     { query: ['bulk'], result: () => shortOrBulk({ uuid: text }, result()) },
   ),
-  set('POST', base, 'Makes a rule; answers its UUID'),
-  get(`${base}/{uuid}`, 'One rule', filterOf, { result }),
-  set('PUT', `${base}/{uuid}`, 'Replaces a rule, or makes it; answers its UUID'),
+  set('POST', base, 'Creates a job filter and returns its UUID'),
+  get(`${base}/{uuid}`, 'Returns one job filter', filterOf, { result }),
+  set('PUT', `${base}/{uuid}`, 'Replaces or creates a job filter and returns its UUID'),
   {
     ...get(
       `${base}/{uuid}`,
-      'Removes a rule',
+      'Removes a job filter',
       async ({ path, signal }, cluster) => cluster.call('filter.delete', { uuid: path['uuid']! }, signal),
       { access: 'write', result: () => ({ type: 'null' }) },
     ),

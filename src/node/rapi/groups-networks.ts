@@ -25,12 +25,12 @@ const dry_body: More = { ...dry, body: true };
 export const group_resources: readonly Resource[] = [
   ...listing('/2/groups', 'group', 'name'),
   submits('POST', '/2/groups', {
-    ...{ opcode: 'OP_GROUP_ADD', about: 'Makes a node group', query: ['dry-run'], body: true },
+    ...{ opcode: 'OP_GROUP_ADD', about: 'Creates a node group', query: ['dry-run'], body: true },
     renamed: { name: 'group_name' },
     fixed: () => ({}),
   }),
   group('DELETE', '', 'OP_GROUP_REMOVE', 'Removes an empty group', dry),
-  group('PUT', '/modify', 'OP_GROUP_SET_PARAMS', 'Changes policy and parameters', {
+  group('PUT', '/modify', 'OP_GROUP_SET_PARAMS', 'Modifies the policy and parameters of the group', {
     body: true,
     renamed: {
       custom_ndparams: 'ndparams',
@@ -38,8 +38,8 @@ export const group_resources: readonly Resource[] = [
       custom_diskparams: 'diskparams',
     },
   }),
-  group('PUT', '/rename', 'OP_GROUP_RENAME', 'Another name', dry_body),
-  group('PUT', '/assign-nodes', 'OP_GROUP_ASSIGN_NODES', 'Puts nodes into the group', {
+  group('PUT', '/rename', 'OP_GROUP_RENAME', 'Renames the group', dry_body),
+  group('PUT', '/assign-nodes', 'OP_GROUP_ASSIGN_NODES', 'Assigns nodes to the group', {
     query: ['dry-run', 'force'],
     body: true,
     fixed: ({ query }) => ({ force: query.flag('force') }),
@@ -50,16 +50,22 @@ export const group_resources: readonly Resource[] = [
 export const network_resources: readonly Resource[] = [
   ...listing('/2/networks', 'network', 'name'),
   submits('POST', '/2/networks', {
-    ...{ opcode: 'OP_NETWORK_ADD', about: 'Makes a network', query: ['dry-run'], body: true },
+    ...{ opcode: 'OP_NETWORK_ADD', about: 'Creates a network', query: ['dry-run'], body: true },
     renamed: { name: 'network_name' },
     fixed: () => ({}),
   }),
   network('DELETE', '', 'OP_NETWORK_REMOVE', 'Removes a network that no group uses', dry),
-  network('PUT', '/connect', 'OP_NETWORK_CONNECT', 'Lets a node group use it', dry_body),
-  network('PUT', '/disconnect', 'OP_NETWORK_DISCONNECT', 'The opposite', dry_body),
-  network('PUT', '/modify', 'OP_NETWORK_SET_PARAMS', 'Changes gateway and reserved addresses', {
+  network('PUT', '/connect', 'OP_NETWORK_CONNECT', 'Connects the network to a node group', dry_body),
+  network(
+    'PUT',
+    '/disconnect',
+    'OP_NETWORK_DISCONNECT',
+    'Disconnects the network from a node group',
+    dry_body,
+  ),
+  network('PUT', '/modify', 'OP_NETWORK_SET_PARAMS', 'Modifies the gateway and reserved addresses', {
     body: true,
   }),
-  network('PUT', '/rename', 'OP_NETWORK_RENAME', 'Another name', dry_body),
+  network('PUT', '/rename', 'OP_NETWORK_RENAME', 'Renames the network', dry_body),
   ...tagsOf('/2/networks', 'network'),
 ];

@@ -53,7 +53,7 @@ const create: Resource = {
   method: 'POST',
   path: base,
   access: 'write',
-  about: 'Creates an instance; `__version__` is 1',
+  about: 'Creates an instance; `__version__` must be 1',
   query: ['dry-run', 'reason'],
   opcodes: ['OP_INSTANCE_CREATE'],
   schema() {
@@ -97,7 +97,7 @@ const reinstall: Resource = {
   method: 'POST',
   path: `${base}/{name}/reinstall`,
   access: 'write',
-  about: 'Stops the instance, installs its OS anew and starts it unless `start` is false',
+  about: 'Stops the instance, reinstalls its OS, and starts it unless `start` is false',
   query: ['os', 'nostartup', 'reason'],
   opcodes: ['OP_INSTANCE_SHUTDOWN', 'OP_INSTANCE_REINSTALL', 'OP_INSTANCE_STARTUP'],
   // Ganeti ignores other keys here, and clients send some, such as `clear_osparams`.
@@ -146,7 +146,8 @@ const replaceDisks: Resource = {
   method: 'POST',
   path: `${base}/{name}/replace-disks`,
   access: 'write',
-  about: 'Another second copy for mirrored disks; parameters in the body, or as old clients do in the query',
+  about:
+    'Replaces the secondary replica of mirrored disks; takes parameters in the body or, for old clients, in the query',
   query: ['mode', 'disks', 'remote_node', 'iallocator', 'early_release', 'reason'],
   opcodes: ['OP_INSTANCE_REPLACE_DISKS'],
   schema: () => bodyOf('OP_INSTANCE_REPLACE_DISKS', ['instance_name']),
@@ -168,7 +169,7 @@ const replaceDisks: Resource = {
 
 const growDisk = submits('POST', `${base}/{name}/disk/{#disk}/grow`, {
   opcode: 'OP_INSTANCE_GROW_DISK',
-  about: 'Makes a disk larger by `amount` MiB, or to that with `absolute`',
+  about: 'Grows a disk by `amount` MiB, or to that size with `absolute`',
   body: true,
   fixed: ({ path }) => ({ instance_name: path['name'], disk: Number(path['disk']) }),
 });
@@ -178,7 +179,7 @@ const integer = { type: 'integer' };
 /** How to get to the console of a running instance, or to its screen. */
 const console = get(
   `${base}/{name}/console`,
-  'Where the console is',
+  'Returns how to connect to the console',
   async (request, cluster) => {
     const { oper_state, console } = await findRow(request, cluster, 'instance', ['oper_state', 'console']);
     if (oper_state !== true) throw new HttpError(503, 'Instance console unavailable');
@@ -221,14 +222,14 @@ export const instance_resources: readonly Resource[] = [
   {
     ...submits('GET', `${base}/{name}/info`, {
       opcode: 'OP_INSTANCE_QUERY_DATA',
-      about: 'Everything about the instance, as the result of a job',
+      about: 'Submits a job whose result is detailed information about the instance',
       query: ['static'],
       fixed: ({ path, query }) => ({ instances: [path['name']], static: query.flag('static') }),
     }),
     // Ganeti lets anybody make this job.
     access: 'read',
   },
-  act('POST', '/reboot', 'OP_INSTANCE_REBOOT', 'Reboots: `type` is soft, hard or full', {
+  act('POST', '/reboot', 'OP_INSTANCE_REBOOT', 'Reboots the instance; `type` is soft, hard or full', {
     query: ['type', 'ignore_secondaries', 'dry-run'],
     body: true,
     fixed: ({ query }) => ({
@@ -247,19 +248,19 @@ export const instance_resources: readonly Resource[] = [
   }),
   reinstall,
   replaceDisks,
-  act('PUT', '/activate-disks', 'OP_INSTANCE_ACTIVATE_DISKS', 'Makes its disks usable on its node', {
+  act('PUT', '/activate-disks', 'OP_INSTANCE_ACTIVATE_DISKS', 'Activates the disks on the primary node', {
     query: ['ignore_size'],
     fixed: flags({ ignore_size: 'ignore_size' }),
   }),
-  act('PUT', '/deactivate-disks', 'OP_INSTANCE_DEACTIVATE_DISKS', 'The opposite', {
+  act('PUT', '/deactivate-disks', 'OP_INSTANCE_DEACTIVATE_DISKS', 'Deactivates the disks', {
     query: ['force'],
     fixed: flags({ force: 'force' }),
   }),
-  act('POST', '/recreate-disks', 'OP_INSTANCE_RECREATE_DISKS', 'Makes lost disks anew, empty', {
+  act('POST', '/recreate-disks', 'OP_INSTANCE_RECREATE_DISKS', 'Re-creates missing disks as empty disks', {
     body: true,
   }),
   growDisk,
-  act('PUT', '/prepare-export', 'OP_BACKUP_PREPARE', 'Keys for an export to another cluster', {
+  act('PUT', '/prepare-export', 'OP_BACKUP_PREPARE', 'Creates keys for an export to another cluster', {
     query: ['mode'],
     fixed: ({ query }) => ({ mode: query.text('mode') }),
   }),
@@ -267,11 +268,13 @@ export const instance_resources: readonly Resource[] = [
     body: true,
     renamed: { destination: 'target_node' },
   }),
-  act('DELETE', '/export', 'OP_BACKUP_REMOVE', 'Removes its exports'),
-  act('PUT', '/migrate', 'OP_INSTANCE_MIGRATE', 'Moves the instance while it runs', { body: true }),
-  act('PUT', '/failover', 'OP_INSTANCE_FAILOVER', 'Stops it and starts it elsewhere', { body: true }),
-  act('PUT', '/rename', 'OP_INSTANCE_RENAME', 'Another name', { body: true }),
-  act('PUT', '/modify', 'OP_INSTANCE_SET_PARAMS', 'Changes parameters, NICs and disks', {
+  act('DELETE', '/export', 'OP_BACKUP_REMOVE', 'Removes the exports of the instance'),
+  act('PUT', '/migrate', 'OP_INSTANCE_MIGRATE', 'Live-migrates the instance', { body: true }),
+  act('PUT', '/failover', 'OP_INSTANCE_FAILOVER', 'Stops the instance and starts it on another node', {
+    body: true,
+  }),
+  act('PUT', '/rename', 'OP_INSTANCE_RENAME', 'Renames the instance', { body: true }),
+  act('PUT', '/modify', 'OP_INSTANCE_SET_PARAMS', 'Modifies parameters, NICs and disks', {
     body: true,
     renamed: { custom_beparams: 'beparams', custom_hvparams: 'hvparams' },
   }),

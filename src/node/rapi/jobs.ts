@@ -90,7 +90,7 @@ async function cancelJob(request: RapiRequest, cluster: ClusterApi) {
 export const job_resources: readonly Resource[] = [
   get(
     '/2/jobs',
-    'All jobs: numbers and addresses, or with bulk=1 everything but logs and results',
+    'Lists jobs: IDs and URIs, or all fields except logs and results with bulk=1',
     async (request, cluster) => {
       const bulk = request.query.flag('bulk');
       const rows = await cluster.rows(request, 'job', bulk ? job_fields : ['id']);
@@ -101,14 +101,14 @@ export const job_resources: readonly Resource[] = [
   ),
   get(
     '/2/jobs/{#id}',
-    'One job, with logs and results',
+    'Returns one job, with logs and results',
     (request, cluster) => jobRow(request, cluster, all_fields),
     { result: () => rowOf('job', all_fields) },
   ),
   {
     ...get(
       '/2/jobs/{#id}',
-      'Cancels a job that has not begun; with kill=1 one that runs is undone. Whether it is, and a message',
+      'Cancels a job that has not started; kill=1 also rolls back a running job. Returns a success flag and a message',
       cancelJob,
       {
         access: 'write',
@@ -119,15 +119,10 @@ export const job_resources: readonly Resource[] = [
     method: 'DELETE',
   },
   {
-    ...get(
-      '/2/jobs/{#id}/wait',
-      'Answers when the job has changed, after 10 s at the latest',
-      waitForChange,
-      {
-        access: 'write',
-        result: () => having({ job_info: listOf({}), log_entries: listOf(listOf({})) }),
-      },
-    ),
+    ...get('/2/jobs/{#id}/wait', 'Waits up to 10 s for the job to change', waitForChange, {
+      access: 'write',
+      result: () => having({ job_info: listOf({}), log_entries: listOf(listOf({})) }),
+    }),
     waits: true,
     schema: () =>
       objectOf(

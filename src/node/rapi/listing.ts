@@ -33,7 +33,7 @@ export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly 
   return [
     get(
       path,
-      `All ${kind}s: names and addresses, or with bulk=1 everything`,
+      `Lists ${kind}s: names and URIs, or all fields with bulk=1`,
       async (request, cluster) => {
         if (request.query.flag('bulk'))
           return (await cluster.rows(request, kind, fields)).map((row) => adapted(kind, row));

@@ -22,15 +22,16 @@ export function endOf(cert: string): number {
 
 /** Why a server cannot show an operator's certificate, chain and key, in words that tell nothing of the key; '': it can. */
 export function pemProblem(pem: string, wall_s: number): string {
-  if (!pem.includes('CERTIFICATE-----')) return 'the file has none';
-  if (!pem.includes('PRIVATE KEY-----')) return 'the file has no key';
+  if (!pem.includes('CERTIFICATE-----')) return 'the file contains no certificate';
+  if (!pem.includes('PRIVATE KEY-----')) return 'the file contains no private key';
   try {
     const first = new X509Certificate(pem);
     // A context would take a key of another kind, and fail at each handshake.
-    if (!first.checkPrivateKey(createPrivateKey(pem))) return 'the key is not that of the first certificate';
+    if (!first.checkPrivateKey(createPrivateKey(pem)))
+      return 'the private key does not match the first certificate';
     createSecureContext({ cert: pem, key: pem });
     const is_valid = Date.parse(first.validFrom) / 1000 <= wall_s && wall_s < endOf(pem);
-    return is_valid ? '' : `it is valid from ${first.validFrom} to ${first.validTo}`;
+    return is_valid ? '' : `the certificate is only valid from ${first.validFrom} to ${first.validTo}`;
   } catch (error) {
     return (error as Error).message;
   }

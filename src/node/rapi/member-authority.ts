@@ -69,7 +69,9 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
       member.leader
         .call('rapi.tend', {}, { timeout_ms: ask_timeout_ms, repeat: true })
         .catch((error: Error) =>
-          env.log('info', 'the leader was not asked for an authority', { error: error.message }),
+          env.log('info', 'cannot request the CA of the remote API from the leader', {
+            error: error.message,
+          }),
         );
     return found;
   };

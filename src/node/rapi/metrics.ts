@@ -52,14 +52,18 @@ export async function metrics(request: RapiRequest, cluster: Pick<ClusterApi, 'r
   );
   return [
     family('node_condition', 'Whether the node is in that condition.', in_condition),
-    family('node_leader', 'Whether the node leads.', ofNodes('master')),
-    family('node_voter', 'Whether the node votes.', ofNodes('voter')),
+    family('node_leader', 'Whether the node is the leader.', ofNodes('master')),
+    family('node_voter', 'Whether the node is a Raft voter.', ofNodes('voter')),
     family('node_drained', 'Whether the node is drained.', ofNodes('drained')),
     family('node_offline', 'Whether the node is marked offline.', ofNodes('offline')),
-    family('node_suspect_total', 'How often the node was logged as suspect.', ofNodes('suspect_cnt')),
-    family('node_repaired_total', 'How often its loss was repaired.', ofNodes('repaired_cnt')),
-    family('instance_status', 'Where the instance is, and its status.', statuses),
-    family('instance_in_sync', 'Whether both copies of all its mirrored disks count.', in_sync),
-    family('jobs', 'Jobs that have not ended.', open),
+    family('node_suspect_total', 'Number of times the node was recorded as suspect.', ofNodes('suspect_cnt')),
+    family(
+      'node_repaired_total',
+      'Number of failures of the node that were repaired.',
+      ofNodes('repaired_cnt'),
+    ),
+    family('instance_status', 'Primary node and status of the instance.', statuses),
+    family('instance_in_sync', 'Whether all mirrored disks of the instance are in sync.', in_sync),
+    family('jobs', 'Number of unfinished jobs.', open),
   ].join('');
 }

@@ -52,7 +52,7 @@ const migrate: Resource = {
   method: 'POST',
   path: `${base}/{name}/migrate`,
   access: 'write',
-  about: 'Migrates every instance away; its jobs are the result of the job',
+  about: 'Migrates all instances off the node; the job result lists the migration jobs',
   query: ['live', 'mode', 'reason'],
   opcodes: ['OP_NODE_MIGRATE'],
   schema: () => bodyOf('OP_NODE_MIGRATE', ['node_name']),
@@ -69,7 +69,7 @@ const migrate: Resource = {
 
 const setRole: Resource = {
   schema: () => ({ enum: Object.keys(flags_of_role) }),
-  ...act('PUT', '/role', 'OP_NODE_SET_PARAMS', 'Sets the role: the body is its name', {
+  ...act('PUT', '/role', 'OP_NODE_SET_PARAMS', 'Sets the node role; the body is the name of the role', {
     query: ['force', 'auto-promote'],
     fixed: ({ query, body }) => {
       const flags = typeof body === 'string' ? flags_of_role[body] : undefined;
@@ -87,13 +87,13 @@ const setRole: Resource = {
 
 export const node_resources: readonly Resource[] = [
   ...listing(base, 'node', 'id'),
-  act('POST', '/powercycle', 'OP_NODE_POWERCYCLE', 'Reboots the host at once', {
+  act('POST', '/powercycle', 'OP_NODE_POWERCYCLE', 'Reboots the node immediately', {
     query: ['force'],
     fixed: ({ query }) => ({ force: query.flag('force') }),
   }),
   get(
     `${base}/{name}/role`,
-    'The role, in one word',
+    'Returns the node role',
     async (request, cluster) => {
       const { role } = await findRow(request, cluster, 'node', ['role']);
       return roles[String(role)] ?? null;
@@ -101,16 +101,22 @@ export const node_resources: readonly Resource[] = [
     { result: () => ({ enum: Object.values(roles) }) },
   ),
   setRole,
-  act('POST', '/evacuate', 'OP_NODE_EVACUATE', 'Moves instances away; its jobs are the result of the job', {
-    query: ['dry-run'],
-    body: true,
-  }),
+  act(
+    'POST',
+    '/evacuate',
+    'OP_NODE_EVACUATE',
+    'Evacuates the node; the job result lists the jobs that move the instances',
+    {
+      query: ['dry-run'],
+      body: true,
+    },
+  ),
   migrate,
-  act('POST', '/modify', 'OP_NODE_SET_PARAMS', 'Changes flags and parameters', { body: true }),
+  act('POST', '/modify', 'OP_NODE_SET_PARAMS', 'Modifies node flags and parameters', { body: true }),
   {
     ...submits('GET', `${base}/{name}/storage`, {
       opcode: 'OP_NODE_QUERY_STORAGE',
-      about: 'Its storage units, as the result of a job',
+      about: 'Submits a job whose result lists the storage units of the node',
       query: ['storage_type', 'output_fields'],
       fixed: ({ path, query }) => {
         query.needText('output_fields');
@@ -122,14 +128,20 @@ export const node_resources: readonly Resource[] = [
       },
     }),
   },
-  act('PUT', '/storage/modify', 'OP_NODE_MODIFY_STORAGE', 'Whether a storage unit takes new disks', {
-    query: ['storage_type', 'name', 'allocatable'],
-    fixed: ({ query }) => ({
-      storage_type: query.needText('storage_type'),
-      name: query.needText('name'),
-      changes: query.has('allocatable') ? { allocatable: query.flag('allocatable') } : {},
-    }),
-  }),
+  act(
+    'PUT',
+    '/storage/modify',
+    'OP_NODE_MODIFY_STORAGE',
+    'Sets whether new disks can be allocated on a storage unit',
+    {
+      query: ['storage_type', 'name', 'allocatable'],
+      fixed: ({ query }) => ({
+        storage_type: query.needText('storage_type'),
+        name: query.needText('name'),
+        changes: query.has('allocatable') ? { allocatable: query.flag('allocatable') } : {},
+      }),
+    },
+  ),
   act('PUT', '/storage/repair', 'OP_REPAIR_NODE_STORAGE', 'Repairs a storage unit', {
     query: ['storage_type', 'name'],
     fixed: ({ query }) => ({

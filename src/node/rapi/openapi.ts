@@ -27,18 +27,18 @@ function operationOf(resource: Resource) {
   return {
     summary: about,
     ...(opcodes.length > 0
-      ? { description: `Submits a job of ${opcodes.join(', ')}; answers its number.` }
+      ? { description: `Submits a job with ${opcodes.join(', ')} and returns the job ID.` }
       : {}),
     parameters: parametersOf(resource),
     ...(schema && { requestBody: { content: { 'application/json': { schema: schema() } } } }),
     security: [...(access === 'any' ? [{}] : []), { basic: [] }, { token: [] }],
     responses: {
       200: {
-        description: opcodes.length > 0 ? 'The number of the job' : 'The answer',
+        description: opcodes.length > 0 ? 'Job ID' : 'Success',
         content: { [type]: { schema: result?.() ?? { type: 'integer' } } },
       },
       default: {
-        description: 'What was wrong',
+        description: 'Error',
         content: { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } },
       },
     },
@@ -53,12 +53,16 @@ export function describeApi(resources: readonly Resource[], version: string) {
   }
   return {
     openapi: '3.1.0',
-    info: { title: 'Skein', version, description: "Ganeti's remote API, version 2, and Skein's own." },
+    info: {
+      title: 'Skein',
+      version,
+      description: "Ganeti's remote API, version 2, with Skein's extensions.",
+    },
     paths,
     components: {
       securitySchemes: {
         basic: { type: 'http', scheme: 'basic', description: realm },
-        token: { type: 'http', scheme: 'bearer', description: 'From `skein token add`' },
+        token: { type: 'http', scheme: 'bearer', description: 'Created with `skein token add`' },
       },
       schemas: {
         Error: {

@@ -37,13 +37,16 @@ const result = () =>
   having({ fields: definitions, data: listOf(listOf({ type: 'array', prefixItems: [status, {}] })) });
 
 export const query_resources: readonly Resource[] = [
-  get('/2/query/{name}', 'Fields of all objects of a kind', query, {
+  get('/2/query/{name}', 'Queries fields of all objects of one resource type', query, {
     access: 'read',
     query: ['fields'],
     result,
   }),
   {
-    ...get('/2/query/{name}', 'The same, with a filter in the body', query, { access: 'read', result }),
+    ...get('/2/query/{name}', 'Queries fields of the objects that match the filter in the body', query, {
+      access: 'read',
+      result,
+    }),
     method: 'PUT',
     schema: () =>
       objectOf({
@@ -53,7 +56,7 @@ export const query_resources: readonly Resource[] = [
   },
   get(
     '/2/query/{name}/fields',
-    'What fields objects of a kind have',
+    'Lists the fields of a resource type',
     async (request, cluster) => {
       const fields = request.query.list('fields');
       const params = { what: kindOf(request), ...(fields === null ? {} : { fields }) };

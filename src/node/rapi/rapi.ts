@@ -83,7 +83,7 @@ export function runRapi(
         (error: Error) => {
           // A host that has just joined knows nothing yet.
           const level = retry_ms > quiet_retry_ms ? 'warn' : 'debug';
-          env.log(level, 'the remote API', { error: error.message, again_ms: retry_ms });
+          env.log(level, 'cannot start the remote API', { error: error.message, again_ms: retry_ms });
           again(retry_ms, Math.min(look_ms, 2 * retry_ms));
         },
       );

@@ -23,7 +23,7 @@ export const resources: readonly Resource[] = [
   ...own_resources,
   get(
     '/skein/v1/openapi.json',
-    'This description',
+    'Returns this OpenAPI description',
     async (_request, { version }) => describeApi(resources, version),
     { result: () => ({ type: 'object' }) },
   ),

@@ -127,14 +127,14 @@ export async function serve(
     const { events } = resource;
     if (events) return await stream(deps, (send) => events(request, cluster, send), admit, response);
     if (user && resource.opcodes.length > 0)
-      deps.env.log('info', 'a job over the remote API', { user, method, path, job: answer });
+      deps.env.log('info', 'job submitted through the remote API', { user, method, path, job: answer });
     if (resource.text_type) response.writeHead(200, { 'content-type': resource.text_type }).end(answer);
     else await sendJson(response, 200, answer);
   } catch (error) {
     if (gone.signal.aborted) return;
     const refusal = toHttpError(error);
     if (refusal.status === 500)
-      deps.env.log('error', 'the remote API', { method, url, error: (error as Error).stack });
+      deps.env.log('error', 'remote API request failed', { method, url, error: (error as Error).stack });
     if (response.headersSent) {
       response.destroy();
       return;

@@ -55,7 +55,7 @@ export async function startRapiServer(
   let requests = 0;
   const listener: RequestListener = (request, response) => {
     const failed = (error: Error) => {
-      deps.env.log('debug', 'a connection of the remote API', { error: error.message });
+      deps.env.log('debug', 'remote API connection error', { error: error.message });
       response.destroy();
     };
     response.on('error', failed);
@@ -81,7 +81,7 @@ export async function startRapiServer(
   limitClients(server);
   server.timeout = idle_timeout_ms;
   server.on('tlsClientError', (error: Error) =>
-    deps.env.log('debug', 'remote API handshake', { error: error.message }),
+    deps.env.log('debug', 'remote API TLS handshake failed', { error: error.message }),
   );
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
@@ -89,7 +89,7 @@ export async function startRapiServer(
   });
   server.removeAllListeners('error');
   // Later errors (no descriptors left, say) cost the connection concerned, not the agent.
-  server.on('error', (error) => deps.env.log('error', 'the remote API', { error: error.message }));
+  server.on('error', (error) => deps.env.log('error', 'remote API server error', { error: error.message }));
   const address = server.address();
   return {
     port: typeof address === 'object' && address ? address.port : where.port,

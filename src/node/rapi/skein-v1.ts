@@ -40,7 +40,7 @@ function resumeAt({ last_event_id, query }: RapiRequest): number | null {
 
 export const own_resources: readonly Resource[] = [
   {
-    ...get(`${base}/metrics`, 'Nodes, instances and jobs, for Prometheus', metrics, {
+    ...get(`${base}/metrics`, 'Prometheus metrics for nodes, instances and jobs', metrics, {
       access: 'read',
       result: () => text,
     }),
@@ -49,7 +49,7 @@ export const own_resources: readonly Resource[] = [
   {
     ...get(
       `${base}/events`,
-      'What happens in the cluster, as server-sent events',
+      'Streams cluster events as server-sent events',
       (request, cluster) => cluster.mayFollow().then(() => resumeAt(request)),
       {
         access: 'read',
@@ -70,7 +70,7 @@ export const own_resources: readonly Resource[] = [
   {
     ...get(
       `${base}/jobs/{#id}/events`,
-      'A job and its progress until it ends',
+      'Streams the status and progress of a job until it finishes',
       (request, cluster) => jobRow(request, cluster, ['id']),
       { access: 'read', result: () => streamOf({ anyOf: [having(job_event), having(progress)] }) },
     ),

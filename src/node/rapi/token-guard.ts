@@ -91,7 +91,7 @@ export function tokenGuard(bearer: () => Bearer): Guard {
         break;
       case 'filter.set':
       case 'filter.delete':
-        needAll(who, 'cluster', 'modify', 'rules of the job queue');
+        needAll(who, 'cluster', 'modify', 'job filters');
         break;
       case 'events':
         needEverything(who, 'events');
@@ -99,7 +99,7 @@ export function tokenGuard(bearer: () => Bearer): Guard {
       case 'query.fields':
         break;
       default:
-        throw new HttpError(403, `Forbidden: no token may use ${method}`);
+        throw new HttpError(403, `Forbidden: ${method} is not available to API tokens`);
     }
     return pass(params);
   };

@@ -118,7 +118,7 @@ function pinnedDisks(who: Bearer, op: OpInput): unknown {
         'export',
         `the last instance of disk ${shortened(ref)}, or instance:modify`,
       );
-    if (another) throw new HttpError(400, `several disks are called ${shortened(ref)}: expected a uuid`);
+    if (another) throw new HttpError(400, `several disks are named ${shortened(ref)}: expected a uuid`);
     return [verb, which, { ...fields, uuid: disk.uuid, skein_from: disk.detached?.from }];
   });
 }

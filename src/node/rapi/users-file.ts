@@ -45,8 +45,9 @@ export function openUsersFile(paths: readonly string[], env: Pick<Env, 'log'>): 
       seen = mark;
       users = parsed.users;
       const path = found?.path ?? 'none';
-      env.log('info', 'users of the remote API', { path, users: users.size });
-      for (const error of parsed.problems) env.log('error', 'a user of the remote API', { path, error });
+      env.log('info', 'loaded the remote API users', { path, users: users.size });
+      for (const error of parsed.problems)
+        env.log('error', 'invalid entry in the remote API users file', { path, error });
       return users;
     },
   };

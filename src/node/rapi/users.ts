@@ -40,7 +40,7 @@ export function parseUsers(text: string): Users {
 /** What was expected instead, when it is a text. */
 function parseUser(name: string, password: string | undefined, options: string): User | string {
   // Basic authentication ends the name at the first colon, so such a user could never log in.
-  if (password === undefined || name.includes(':')) return 'NAME PASSWORD [read,write], separated by blanks';
+  if (password === undefined || name.includes(':')) return 'NAME PASSWORD [read,write], separated by spaces';
   if (`${name}${password}`.includes(undecodable)) return 'UTF-8 text';
   const [, braced = 'cleartext', secret = ''] = /^(?:\{([^}]*)\})?([^{].*)$/.exec(password) ?? [];
   const scheme = braced.toLowerCase();

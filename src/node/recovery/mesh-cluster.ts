@@ -23,8 +23,13 @@ export function meshCluster({ env, state, file, superseded }: MeshClusterDeps): 
     other(from, theirs) {
       const later = theirs.generation > file.generation;
       const fields = { member: from, theirs: theirs.generation, own: file.generation };
-      if (later) env.log('error', 'a member of a later generation of the cluster was heard', fields);
-      else env.log('debug', 'a member of an earlier generation of the cluster is not let in', fields);
+      if (later)
+        env.log(
+          'error',
+          'a peer is in a later cluster generation: the cluster was recovered without this host',
+          fields,
+        );
+      else env.log('debug', 'rejected a peer from an earlier cluster generation', fields);
       if (later) superseded?.(theirs);
     },
   };

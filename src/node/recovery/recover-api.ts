@@ -41,11 +41,11 @@ export function supersededText({ cluster_name, superseded }: MemberFile): string
   const { recovered_s = 0, recovered_by = '' } = superseded ?? {};
   const when = recovered_s > 0 ? ` on ${new Date(recovered_s * 1000).toISOString()}` : '';
   const by = recovered_by === '' ? '' : ` by ${recovered_by}`;
-  return `cluster ${cluster_name} was recovered without this host${when}${by}: it takes part in nothing any more`;
+  return `cluster ${cluster_name} was recovered without this host${when}${by}: this host no longer takes part in the cluster`;
 }
 
 export const superseded_next =
-  'to come along and keep the guests: skein cluster recover --follow; or skein node leave --force, then skein join TOKEN';
+  'to rejoin and keep the instances running: skein cluster recover --follow; or skein node leave --force, then skein join TOKEN';
 
 /** After a recovery: who is not back, and what that means. */
 export function unseenWarnings(state: StateView): readonly string[] {
@@ -57,7 +57,7 @@ export function unseenWarnings(state: StateView): readonly string[] {
     .sort()
     .join(', ');
   return [
-    `not seen since the cluster was recovered: ${names}; nothing of theirs is started elsewhere until they follow, or are off: skein cluster recover --off NODE`,
+    `not seen since the cluster was recovered: ${names}; their instances do not fail over until the nodes rejoin or you confirm that they are powered off: skein cluster recover --off NODE`,
   ];
 }
 
@@ -70,7 +70,7 @@ export function onSuperseded(deps: RecoverApiDeps): (theirs: ClusterGeneration) 
     if (begun || member === null) return;
     begun = true;
     standDown(deps, member, theirs).catch((error: Error) =>
-      deps.env.fatal(`this host cannot stand down: ${error.message}`, error),
+      deps.env.fatal(`this host cannot leave the old cluster generation: ${error.message}`, error),
     );
   };
 }
@@ -102,7 +102,11 @@ function parsed<T>(schema: z.ZodType<T>, method: string, params: unknown): T {
 
 function checkName(given: string, name: string): void {
   if (given === name) return;
-  throw new ApiFailure('invalid', `this is cluster ${name}, not ${given}`, 'type the name of the cluster');
+  throw new ApiFailure(
+    'invalid',
+    `the name of this cluster is ${name}, not ${given}`,
+    'type the name of the cluster',
+  );
 }
 
 export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHandler> {
@@ -114,11 +118,12 @@ export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHan
     if (member !== null) return member;
     const stood = deps.stood();
     if (stood !== null) throw new ApiFailure('refused', supersededText(stood), superseded_next);
-    throw new ApiFailure('no-cluster', 'this host is in no cluster', 'skein status');
+    throw new ApiFailure('no-cluster', 'this host is not in a cluster', 'skein status');
   }
 
   async function exclusively<T>(act: () => Promise<T>): Promise<T> {
-    if (changing) throw new ApiFailure('refused', 'a recovery is under way on this host', 'skein status');
+    if (changing)
+      throw new ApiFailure('refused', 'a recovery is already running on this host', 'skein status');
     changing = true;
     try {
       return await act();
@@ -136,7 +141,7 @@ export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHan
     } catch (error) {
       env.after(exit_delay_ms, () => deps.exit(1));
       const { message } = error as Error;
-      throw new ApiFailure('refused', `the recovery was not begun: ${message}`, 'skein status');
+      throw new ApiFailure('refused', `the recovery did not start: ${message}`, 'skein status');
     }
   }
 
@@ -152,7 +157,11 @@ export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHan
         const node = nodes.find((one) => one.name === name);
         const answers = look.nodes.some((one) => one.name === name && one.answers);
         if (node !== undefined && !answers) return node.uuid;
-        throw new ApiFailure('invalid', `${name} ${node ? 'answers' : 'is no node'}: it cannot be off`, '');
+        throw new ApiFailure(
+          'invalid',
+          `node ${name} ${node ? 'is reachable, so it is not powered off' : 'does not exist'}`,
+          '',
+        );
       });
       const time = env.wall_s();
       const before = Math.max(
@@ -165,7 +174,10 @@ export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHan
         await deps.stop();
         const copy = await deps.keepCopy(`before-generation-${generation}`);
         await orderRecovery(host, member.file, { generation, time, words });
-        env.log('warn', 'the cluster is recovered here: a new generation begins', { generation, copy });
+        env.log('warn', 'recovered the cluster on this host: starting a new generation', {
+          generation,
+          copy,
+        });
         return { cluster_name, generation, copy };
       });
     });
@@ -179,8 +191,8 @@ export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHan
         running();
         throw new ApiFailure(
           'refused',
-          'this host has not heard of a recovery of its cluster',
-          'start it while the host that was recovered is up and reachable',
+          'this host has not detected a recovery of its cluster',
+          'start this host while the host on which you ran the recovery is up and reachable',
         );
       }
       checkName(cluster_name, stood.cluster_name);
@@ -195,7 +207,7 @@ export function recoverMethods(deps: RecoverApiDeps): ReadonlyMap<string, ApiHan
     const { node: name } = parsed(word_schema, 'recover.word', params);
     const member = running();
     const node = member.state.list('nodes').find((one) => one.name === name);
-    if (!node) throw new ApiFailure('not-found', `there is no node ${name}`, 'skein node list');
+    if (!node) throw new ApiFailure('not-found', `node ${name} does not exist`, 'skein node list');
     const command = { type: 'node-word', time: env.wall_s(), uuid: node.uuid } as const;
     await member.leader.call('lead.propose', { command }, { timeout_ms: word_timeout_ms, repeat: true });
     return null;

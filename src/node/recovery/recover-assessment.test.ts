@@ -34,7 +34,7 @@ test('one survivor of three may be recovered; a majority that answers may not, h
   assert.equal(refusal(answer(9), [peer(2, null), peer(3, null)]), null);
   assert.match(
     refusal(answer(9), [peer(2, answer(5)), peer(3, null)]) ?? '',
-    /majority .*answers \(n1, n2\)/,
+    /majority .*is reachable \(n1, n2\)/,
   );
   const five = configurationOf([1, 2, 3, 4, 5]);
   const two = [peer(2, answer(9)), peer(3, null), peer(4, null), peer(5, null)];
@@ -57,18 +57,21 @@ test('in a joint configuration both halves must have their majority', () => {
 });
 
 test('a leader known to anyone forbids it, also one that this host does not reach', () => {
-  assert.match(refusal(answer(9, 3, { leader: 1 }), [peer(2, null), peer(3, null)]) ?? '', /^n1 leads$/);
+  assert.match(
+    refusal(answer(9, 3, { leader: 1 }), [peer(2, null), peer(3, null)]) ?? '',
+    /^n1 is the leader$/,
+  );
   assert.match(
     refusal(answer(9), [peer(2, answer(9, 3, { leader: 3 })), peer(3, null)]) ?? '',
-    /^n2 hears a leader, n3$/,
+    /^n2 can reach the leader, n3$/,
   );
 });
 
 test('the survivor that knows most is named; a damaged one never, and never recovered', () => {
   const five = configurationOf([1, 2, 3, 4, 5]);
   const rest = [peer(3, null), peer(4, null), peer(5, null)];
-  assert.match(refusal(answer(9), [peer(2, answer(10)), ...rest], five) ?? '', /^n2 has more of the log/);
-  assert.match(refusal(answer(99), [peer(2, answer(10, 4)), ...rest], five) ?? '', /^n2 has more/);
+  assert.match(refusal(answer(9), [peer(2, answer(10)), ...rest], five) ?? '', /^n2 has a newer Raft log/);
+  assert.match(refusal(answer(99), [peer(2, answer(10, 4)), ...rest], five) ?? '', /^n2 has a newer/);
   assert.equal(refusal(answer(9), [peer(2, answer(10, 3, { faulty: true })), ...rest], five), null);
   assert.match(refusal(answer(9, 3, { faulty: true }), [peer(2, null), peer(3, null)]) ?? '', /damaged/);
   assert.equal(isAhead(answer(9), answer(9)), false);

@@ -39,13 +39,15 @@ export function judgeRecovery({ self, configuration, peers }: RecoverView): Reco
   const known = [{ ...self, silent_since: null }, ...peers];
   const nameOf = (member: number) => known.find((one) => one.member === member)?.name ?? `member ${member}`;
   if (self.answer.faulty)
-    return refused('the storage of this host is damaged: its log may lack anything', 'skein status');
+    return refused('the storage of this host is damaged: its Raft log may be incomplete', 'skein status');
   for (const { name, answer } of known) {
     if (answer === null || answer.leader === 0) continue;
     const of = nameOf(answer.leader);
     return refused(
-      answer.leader === self.member || name === of ? `${of} leads` : `${name} hears a leader, ${of}`,
-      'nothing is lost that has a leader: skein status; if it has just gone, try again in some seconds',
+      answer.leader === self.member || name === of
+        ? `${of} is the leader`
+        : `${name} can reach the leader, ${of}`,
+      'skein status; a cluster with a leader needs no recovery. If the leader has just failed, try again in a few seconds',
     );
   }
   const sound = known.filter(({ answer }) => answer !== null && !answer.faulty);
@@ -53,8 +55,8 @@ export function judgeRecovery({ self, configuration, peers }: RecoverView): Reco
   if (quorumVote(configuration, voteOf) === 'won') {
     const names = sound.map(({ name }) => name).join(', ');
     return refused(
-      `a majority of the voters answers (${names}): it can elect a leader`,
-      'wait some seconds, then skein status',
+      `a majority of the voters is reachable (${names}) and can elect a leader`,
+      'wait a few seconds, then skein status',
     );
   }
   const best = sound.reduce((a, b) => (b.answer && a.answer && isAhead(b.answer, a.answer) ? b : a));
@@ -62,7 +64,7 @@ export function judgeRecovery({ self, configuration, peers }: RecoverView): Reco
     const { last_index, last_term } = best.answer;
     const own = self.answer;
     return refused(
-      `${best.name} has more of the log: to entry ${last_index} of term ${last_term}, this host to ${own.last_index} of ${own.last_term}`,
+      `${best.name} has a newer Raft log (entry ${last_index}, term ${last_term}) than this host (entry ${own.last_index}, term ${own.last_term})`,
       `skein cluster recover on ${best.name}`,
     );
   }

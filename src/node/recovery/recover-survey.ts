@@ -61,7 +61,7 @@ export function serveSurvey(deps: SurveyDeps): () => Promise<RecoverLook> {
       const value = await mesh.call(member, 'recover.ask', {}, { timeout_ms: ask_timeout_ms });
       return { name, member, answer: answer_schema.parse(value), silent_since: null };
     } catch (error) {
-      deps.env.log('info', 'a node does not answer', { name, error: (error as Error).message });
+      deps.env.log('info', 'node is unreachable', { name, error: (error as Error).message });
       // A host whose power went has a connection until its silence is noticed.
       const silent_since = mesh.isUp(member) ? deps.env.wall_s() : silentSince(member);
       return { name, member, answer: null, silent_since };

@@ -78,7 +78,10 @@ test('every node reads what was sealed, and the log never has it in the clear; a
 
   join(3, hosts[2].peer_id);
   const three = keyOf('node-3', hosts[2]);
-  assert.throws(() => three.unseal(sealed.osparams_private.root_pw), /was not given the key/);
+  assert.throws(
+    () => three.unseal(sealed.osparams_private.root_pw),
+    /has not received the cluster encryption key/,
+  );
   two.wake();
   three.wake();
   await new Promise(setImmediate);

@@ -50,14 +50,14 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
   const publicKey = () => state.get('cluster', cluster_key)?.secrets_key;
 
   function needSealer(): Sealer {
-    if (sealer === undefined) throw new Error('this host has no key that anything could be sealed to');
+    if (sealer === undefined) throw new Error('this host has no encryption key');
     return sealer;
   }
 
   function privateKey(): string {
     const sealed = state.get('nodes', node_uuid)?.secrets_key;
     if (sealed === undefined)
-      throw new Error('this host was not given the key of the cluster’s secrets yet: try again');
+      throw new Error('this host has not received the cluster encryption key yet: try again');
     return needSealer().unseal(null, sealed);
   }
 
@@ -126,7 +126,7 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
           wake();
         },
         (error: Error) => {
-          env.log('info', 'a node was not given the key of the cluster’s secrets', { error: error.message });
+          env.log('info', 'cannot send the cluster encryption key to a node', { error: error.message });
           cancel = env.after(retry_ms, () => {
             giving = false;
             wake();

@@ -49,7 +49,7 @@ export async function loadOrCreateIdentity(dir: string): Promise<Identity> {
   }
   await syncDirectory(dir);
   const made = await readIdentity(path);
-  if (made === null) throw new IdentityError(`${path} vanished while it was being made`);
+  if (made === null) throw new IdentityError(`${path} was deleted while it was being created`);
   return made;
 }
 
@@ -67,7 +67,7 @@ async function readIdentity(path: string): Promise<Identity | null> {
     const mode = stat.mode & 0o777;
     if ((mode & 0o077) !== 0) {
       throw new IdentityError(
-        `${path} has mode ${mode.toString(8)}, expected 600: others can read this host's key. Check who did, then chmod 600`,
+        `${path} has mode ${mode.toString(8)}, expected 600: others can read this host's key. Check whether anyone has read it, then run chmod 600`,
       );
     }
     const uid = process.getuid?.();
@@ -75,7 +75,7 @@ async function readIdentity(path: string): Promise<Identity | null> {
       throw new IdentityError(`${path} belongs to uid ${stat.uid}, expected ${uid}`);
     if (stat.size === 0 || stat.size > max_key_bytes) {
       throw new IdentityError(
-        `${path} has ${stat.size} bytes, expected an Ed25519 key of 1 to ${max_key_bytes}. Restore it, or remove it to make this host a new one`,
+        `${path} has ${stat.size} bytes, expected an Ed25519 key of 1 to ${max_key_bytes}. Restore it, or delete it to give this host a new identity`,
       );
     }
     return parseIdentity(path, await file.readFile());
@@ -90,7 +90,7 @@ function parseIdentity(path: string, bytes: Uint8Array): Identity {
     key = privateKeyFromProtobuf(bytes);
   } catch (error) {
     throw new IdentityError(
-      `${path} holds no private key (${String(error)}). Restore it, or remove it to make this host a new one`,
+      `${path} holds no private key (${String(error)}). Restore it, or delete it to give this host a new identity`,
     );
   }
   if (key.type !== 'Ed25519')

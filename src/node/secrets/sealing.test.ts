@@ -14,7 +14,7 @@ test('what is sealed to a PeerId is read with the identity behind it, and with n
     const sealed = seal(to, 'hünter2');
     assert.equal(unseal(own, sealed), 'hünter2');
     assert.notEqual(seal(to, 'hünter2'), sealed);
-    assert.throws(() => unseal(generateKeyPairSync('x25519').privateKey, sealed), /for another key/);
+    assert.throws(() => unseal(generateKeyPairSync('x25519').privateKey, sealed), /with another key/);
   }
 });
 
@@ -22,7 +22,7 @@ test('what was changed, cut short or never sealed is refused, and not repeated',
   const { publicKey, privateKey } = generateKeyPairSync('x25519');
   const sealed = seal(publicKey, 'hunter2');
   const other = sealed.at(-2) === 'A' ? 'B' : 'A';
-  assert.throws(() => unseal(privateKey, sealed.slice(0, -2) + other + sealed.at(-1)), /was changed/);
+  assert.throws(() => unseal(privateKey, sealed.slice(0, -2) + other + sealed.at(-1)), /was modified/);
   for (const wrong of ['hunter2', sealed.slice(0, 40), `x${sealed}`])
     assert.throws(
       () => unseal(privateKey, wrong),

@@ -55,7 +55,7 @@ export const privateKeyOf = (bytes: Uint8Array): KeyObject =>
 /** What a host is sealed to. @throws for a PeerId that has no Ed25519 key in it */
 export function publicKeyOfPeer(peer_id: string): KeyObject {
   const key = peerIdFromString(peer_id).publicKey;
-  if (key?.type !== 'Ed25519') throw new Error(`PeerId ${peer_id}: expected one of an Ed25519 key`);
+  if (key?.type !== 'Ed25519') throw new Error(`PeerId ${peer_id}: expected the ID of an Ed25519 key`);
   // The highest bit is the sign of the other coordinate.
   const y = numberOf(key.raw) & (2n ** 255n - 1n);
   const u = ((1n + y) * power(p + 1n - y, p - 2n)) % p;
@@ -91,7 +91,7 @@ export function seal(to: KeyObject, text: string): string {
 export function unseal(own: KeyObject, sealed: string): string {
   const all = Buffer.from(sealed.slice(prefix.length), 'base64url');
   if (!sealed.startsWith(prefix) || all.length < key_bytes + tag_bytes)
-    throw new Error(`what is to be unsealed does not begin as ${prefix}… does, or is cut short`);
+    throw new Error(`the encrypted value is truncated or does not begin with ${prefix}`);
   const made = all.subarray(0, key_bytes).toString('base64url');
   const { key, nonce } = secretsOf(own, publicKeyOf(made), made, publicText(createPublicKey(own)));
   const decipher = createDecipheriv('aes-256-gcm', key, nonce, { authTagLength: tag_bytes });
@@ -100,7 +100,7 @@ export function unseal(own: KeyObject, sealed: string): string {
     const body = decipher.update(all.subarray(key_bytes + tag_bytes));
     return Buffer.concat([body, decipher.final()]).toString();
   } catch {
-    throw new Error('it is sealed for another key, or was changed');
+    throw new Error('the value was encrypted with another key, or was modified');
   }
 }
 

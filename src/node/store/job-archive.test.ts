@@ -81,7 +81,7 @@ test('much comes from another host in pages, and too much is refused as it is th
   for (const id of [1, 3]) archive.add({ id, ops: [{ result: 'é'.repeat(900_000) }] } as unknown as Job);
   assert.equal((await lacks.read(null, null)).length, 2);
   assert.deepEqual(asked, [1, 3, 3]);
-  await assert.rejects(threeHosts(t, { answer_chars: 10 }).lacks.read(null, null), /expected fewer/);
+  await assert.rejects(threeHosts(t, { answer_chars: 10 }).lacks.read(null, null), /narrower filter/);
 });
 
 test('a torn line costs that job alone, and one that comes twice is there once', async (t) => {
@@ -115,8 +115,8 @@ test('jobs, answers and what waits are bounded', async (t) => {
   });
   add(1, 2, 3);
   await Promise.all([
-    assert.rejects(ids(), /expected fewer at a time/),
-    assert.rejects(ids(), /others wait/),
+    assert.rejects(ids(), /use a narrower filter/),
+    assert.rejects(ids(), /requests are waiting/),
   ]);
   const found = await archive.read([2, 3], () => true);
   assert.deepEqual(

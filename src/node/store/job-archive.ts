@@ -58,7 +58,7 @@ export function openJobArchive(
   function warn({ message }: Error): void {
     if (env.now_ms() < next_warning_ms) return;
     next_warning_ms = env.now_ms() + prune_every_ms;
-    env.log('warn', 'the archive of jobs is not complete', { dir, error: message });
+    env.log('warn', 'the job archive is incomplete', { dir, error: message });
   }
 
   function tend(): void {
@@ -113,7 +113,7 @@ export function openJobArchive(
     const found = new Map<number, Job>();
     let chars = 0;
     for (const file of ids === null ? await files() : new Set(ids.map(fileOf))) {
-      if (env.now_ms() > until_ms) throw new Error('reading the archive of jobs took too long');
+      if (env.now_ms() > until_ms) throw new Error('reading the job archive took too long');
       await eachLine(pathOf(file), (line) => {
         const job = jobOf(line);
         if (job === null) return warn(new Error(`a line of ${pathOf(file)} is damaged`));
@@ -125,7 +125,7 @@ export function openJobArchive(
         if (chars > limits.answer_chars)
           throw new ApiFailure(
             'invalid',
-            `${found.size} archived jobs and more fit: expected fewer at a time`,
+            `too many archived jobs match (at least ${found.size}): use a narrower filter`,
             `skein job list --archived 'id >= ${file + jobs_per_file}'`,
           );
       });
@@ -136,19 +136,22 @@ export function openJobArchive(
   return {
     add(job) {
       if (closed) return;
-      if (unwritten.length >= limits.unwritten_jobs) return warn(new Error('the disk does not keep up'));
+      if (unwritten.length >= limits.unwritten_jobs) return warn(new Error('the disk is too slow'));
       if (unwritten.push(job) === 1) writes = writes.then(write).catch(warn);
     },
     async read(ids, wanted) {
       if (waiting_reads >= limits.waiting_reads)
-        throw new ApiFailure('unavailable', `${waiting_reads} others wait for the archive of jobs`);
+        throw new ApiFailure(
+          'unavailable',
+          `the job archive is busy (${waiting_reads} requests are waiting)`,
+        );
       waiting_reads += 1;
       const until_ms = env.now_ms() + read_timeout_ms;
       const turn = reads.then(() => scan(ids, wanted, until_ms));
       reads = Promise.allSettled([turn]).then(() => {
         waiting_reads -= 1;
       });
-      return within(env.after, turn, read_timeout_ms, 'reading the archive of jobs');
+      return within(env.after, turn, read_timeout_ms, 'reading the job archive');
     },
     async close() {
       await within(env.after, writes, close_timeout_ms, 'writing').catch(warn);

@@ -330,7 +330,7 @@ describe('snapshots', () => {
       ['something else', Buffer.from('GET / HTTP/1.1\r\n\r\n'), meta.index, /record of \d+ bytes/],
       ['a lost record', withoutRecord(all, 2), meta.index, /has \d+ objects: expected \d+/],
       ['something behind the end', Buffer.concat([all, all]), meta.index, /after its end/],
-      ['another index', all, meta.index + 1, /stands for index 6: expected 7/],
+      ['another index', all, meta.index + 1, /is at index 6: expected 7/],
     ];
     for (const [what, bytes, index, message] of bad) {
       await assert.rejects(target.restore({ ...meta, index }, stream([bytes])), message, what);

@@ -82,7 +82,7 @@ class ImageMachine implements Machine {
     return entries.map((entry) => {
       const expected = this.state.index + 1;
       if (entry.index !== expected)
-        throw new Error(`entry ${entry.index} was given to apply: expected ${expected}`);
+        throw new Error(`entry ${entry.index} is out of order: expected ${expected}`);
       const result = this.#applyOne(entry);
       // Before anybody acts on it: what comes next may mean something that this version does not know.
       this.#needKnownLevel();
@@ -126,7 +126,7 @@ class ImageMachine implements Machine {
   async restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { header, objects } = await readSnapshot(chunks);
     if (header.index !== meta.index)
-      throw new Error(`the snapshot stands for index ${header.index}: expected ${meta.index}`);
+      throw new Error(`the snapshot is at index ${header.index}: expected ${meta.index}`);
     const trial = createState();
     trial.load(meta.index, objects);
     if (trial.hash() !== header.hash) {
@@ -134,7 +134,7 @@ class ImageMachine implements Machine {
     }
     if (meta.index < this.state.index) {
       throw new Error(
-        `the snapshot stands for index ${meta.index}, older than what is applied, ${this.state.index}`,
+        `the snapshot is at index ${meta.index}, older than what is applied, ${this.state.index}`,
       );
     }
     for (const { table, value } of objects)
@@ -201,7 +201,7 @@ class ImageMachine implements Machine {
       case 'command': {
         const decoded = (this.#env.decode ?? tryDecodeCommand)(entry.data);
         if (decoded.ok) return this.state.apply(entry.index, decoded.command);
-        this.#env.log('error', 'an entry that is no command was refused', {
+        this.#env.log('error', 'rejected a Raft log entry that is not a valid command', {
           index: entry.index,
           reason: decoded.error.message,
         });

@@ -80,7 +80,7 @@ export function shareArchive(
       if (!(error instanceof RpcError)) throw error;
       if (error.code === 'invalid')
         throw new ApiFailure('invalid', error.message, "skein job list --archived 'id > NUMBER'");
-      env.log('warn', 'the archive of jobs of another host was not read', {
+      env.log('warn', 'cannot read the job archive of another node', {
         member: other,
         error: error.message,
       });

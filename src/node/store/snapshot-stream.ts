@@ -66,7 +66,7 @@ export async function readSnapshot(
   const objects: Change[] = [];
   let ended = false;
   for await (const record of unframed(chunks)) {
-    if (ended) throw new Error('the snapshot goes on after its end');
+    if (ended) throw new Error('the snapshot has data after its end');
     if (header === null) {
       header = headerOf(record);
     } else if (Array.isArray(record) && record.length === 2 && record[0] === 'end') {
@@ -109,8 +109,7 @@ async function* unframed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<unkn
 }
 
 function headerOf(record: unknown): SnapshotHeader {
-  if (!Array.isArray(record) || record[0] !== 'skein-snapshot')
-    throw new Error('these bytes are no snapshot');
+  if (!Array.isArray(record) || record[0] !== 'skein-snapshot') throw new Error('the data is not a snapshot');
   const [, version, index, hash] = record as [string, unknown, unknown, unknown];
   if (version !== snapshot_version)
     throw new Error(`the snapshot has version ${String(version)}: expected ${snapshot_version}`);
@@ -121,7 +120,7 @@ function headerOf(record: unknown): SnapshotHeader {
 
 function objectOf(record: unknown): Change {
   if (!Array.isArray(record) || record.length !== 3)
-    throw new Error('the snapshot has a record that is no object');
+    throw new Error('the snapshot has a record that is not an object');
   const [table, key, value] = record as [unknown, unknown, unknown];
   if (
     !table_names.includes(table as TableName) ||

@@ -121,7 +121,7 @@ test('an image older than the log, or gone, makes a listener of the member', asy
   const host = await member(t, 2);
   await rm(host.image_dir, { recursive: true });
   const { initial } = await found(host.deps);
-  assert.match(initial.fault?.reason ?? '', /ends at index 0, but the log begins after 2/);
+  assert.match(initial.fault?.reason ?? '', /ends at index 0, but the Raft log begins after 2/);
   assert.deepEqual([initial.snapshot.index, host.aside], [0, []]);
 });
 
@@ -149,16 +149,13 @@ test('what a status says', () => {
     );
   assert.deepEqual(of(1, 1), []);
   assert.deepEqual(of(3, 1, 3), [
-    'the storage of this host (n3) is damaged: bit rot. It follows, but neither votes nor counts until it has begun ' +
-      'anew under a new member number, which a leader sees to by itself: skein raft status',
+    'the storage of this host (n3) is damaged: bit rot. The node does not vote or count toward the quorum until it has ' +
+      'rejoined with a new member ID. The leader does this automatically; see skein raft status',
   ]);
-  assert.match(of(1, 1, 3).join(), /^the storage of node n3 is damaged: .*by itself/);
+  assert.match(of(1, 1, 3).join(), /^the storage of node n3 is damaged: .*automatically/);
   assert.match(
     of(1, 0, 3)[1] ?? '',
-    /^no leader is known: of 3 voters 1 have .* 2 of the 2 that are sound must be up/,
+    /^there is no leader: .* 1 of 3 voters, and 2 of the 2 healthy ones must be up/,
   );
-  assert.match(
-    of(1, 0, 2, 3)[2] ?? '',
-    /of 3 voters 2 have .* the 1 that are sound are fewer than the 2 needed/,
-  );
+  assert.match(of(1, 0, 2, 3)[2] ?? '', /2 of 3 voters, which leaves 1 healthy where a quorum needs 2/);
 });

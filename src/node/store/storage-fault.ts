@@ -43,11 +43,11 @@ export async function openStores(
   let log = await open().catch((error: unknown) => {
     if (!(error instanceof LogMissingError)) throw error;
     // A log was begun before this host became a member.
-    return begunAnew({ file: 'log', reason: 'it is gone, and term and vote with it' });
+    return begunAnew({ file: 'log', reason: 'it is missing, including the term and vote' });
   });
   const { index } = log.initial.snapshot;
   if (machine.durable.index < index) {
-    const reason = `it ends at index ${machine.durable.index}, but the log begins after ${index}`;
+    const reason = `it ends at index ${machine.durable.index}, but the Raft log begins after ${index}`;
     await log.close();
     log = await begunAnew({ file: 'state image', reason });
   }
@@ -88,7 +88,7 @@ function isDamaged(error: unknown): error is ImageError {
 }
 
 const what_to_do =
-  'nothing while a leader is there, it has this host begin anew by itself: skein raft status';
+  'no action is needed if the cluster has a leader: this host rejoins automatically (see skein raft status)';
 
 /** What a status has to say of damaged storage, one line a member. */
 export function faultWarnings(
@@ -100,8 +100,8 @@ export function faultWarnings(
     const name = nodeName(of.id);
     const whose = of.id === id ? `the storage of this host (${name})` : `the storage of node ${name}`;
     return (
-      `${whose} is damaged: ${of.reason}. It follows, but neither votes nor counts until it has begun anew under a ` +
-      'new member number, which a leader sees to by itself: skein raft status'
+      `${whose} is damaged: ${of.reason}. The node does not vote or count toward the quorum until it has rejoined with a ` +
+      'new member ID. The leader does this automatically; see skein raft status'
     );
   });
   const { voters } = configuration;
@@ -109,10 +109,10 @@ export function faultWarnings(
   if (faulty.length > 0 && leader === 0) {
     const needed = Math.floor(voters.length / 2) + 1;
     lines.push(
-      `no leader is known: of ${voters.length} voters ${voters.length - sound} have damaged storage, ` +
+      `there is no leader: storage is damaged on ${voters.length - sound} of ${voters.length} voters, ` +
         (sound < needed
-          ? `and the ${sound} that are sound are fewer than the ${needed} needed`
-          : `and ${needed} of the ${sound} that are sound must be up and reach each other`),
+          ? `which leaves ${sound} healthy where a quorum needs ${needed}`
+          : `and ${needed} of the ${sound} healthy ones must be up and reach each other`),
     );
   }
   return lines;

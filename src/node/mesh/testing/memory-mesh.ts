@@ -157,7 +157,7 @@ class Network implements MemoryNetwork {
         signal.removeEventListener('abort', onAbort);
         reject(new DialError(code, message));
       };
-      const onAbort = () => fail('timeout', 'no connection in time');
+      const onAbort = () => fail('timeout', 'connection timed out');
       if (signal.aborted) return onAbort();
       signal.addEventListener('abort', onAbort, { once: true });
       if (from.state !== 'alive') return fail('unreachable', 'this host is dead');
@@ -179,7 +179,11 @@ class Network implements MemoryNetwork {
           });
         };
         if (target.state === 'dead') return refuse('unreachable', `connection refused by ${address}`);
-        if (target.peer_id !== to) return refuse('wrong-peer', 'another peer than expected answers there');
+        if (target.peer_id !== to)
+          return refuse(
+            'wrong-peer',
+            'a different host answers at this address (its peer ID does not match)',
+          );
         if (!target.events.admit(from.peer_id)) return refuse('refused', 'the peer closed the connection');
         const near = new MemoryConnection(to, address, there, (...args) => from.events.stream(...args));
         // Who listens nowhere comes from an address all the same: joiners are counted by it.
@@ -194,7 +198,7 @@ class Network implements MemoryNetwork {
         back.send(() => {
           signal.removeEventListener('abort', onAbort);
           if (signal.aborted || from.state !== 'alive' || !far.open) {
-            near.abort('the dial was given up');
+            near.abort('the connection attempt was canceled');
             if (!signal.aborted) reject(new DialError('refused', 'the peer closed the connection'));
             return;
           }
