@@ -105,7 +105,7 @@ export const mirror_mutants: readonly Mutant[] = [
           'const may_release = (!view.in_sync || gate.waiting_ms >= mirror_patience_ms) && withdrawn <= epoch;',
       },
       {
-        file: 'src/node/mirror/loop.ts',
+        file: 'src/node/mirror/disk-actions.ts',
         find: 'return drivers.mirror.release(uuid, mirror.epoch);',
         replace: 'return drivers.mirror.release(uuid, mirror.epoch + 1);',
       },
@@ -256,7 +256,7 @@ export const mirror_mutants: readonly Mutant[] = [
         find: "if (!view.needs_second) return 'alone';",
         replace: "if (!view.needs_second) return view.in_sync ? 'alone' : 'release';",
       },
-      { file: 'src/node/mirror/loop.ts', find: 'if (deps.mayStart() !== null) return;', replace: '' },
+      { file: 'src/node/mirror/disk-actions.ts', find: 'if (deps.mayStart() !== null) return;', replace: '' },
       {
         file: 'sim/cluster/host/mirror.ts',
         find: 'if (epoch <= promised(disk).withdrawn)',

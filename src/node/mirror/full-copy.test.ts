@@ -5,7 +5,8 @@ import type { Command } from '../../config/commands.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import type { FollowAsk } from '../mesh/methods.ts';
 import { createTestEnv } from '../testing/env.ts';
-import { createMirrorLoop, type MirrorLoopDeps } from './loop.ts';
+import { createMirrorLoop } from './loop.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
 import { writeProblem } from './write-problem.ts';
 
 const disk = 'disk-web1';

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Command } from '../../config/commands.ts';
 import { accept, instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
-import { createMirrorLoop, type MirrorLoopDeps } from './loop.ts';
+import { createMirrorLoop } from './loop.ts';
+import type { MirrorLoopDeps } from './loop-deps.ts';
 
 const disk = 'disk-web1';
 const gone: Command = { type: 'mirror-copy-gone', time: now, disk, node: 'node-2' };

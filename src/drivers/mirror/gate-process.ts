@@ -1,0 +1,102 @@
+/** The one disk gate of this host: a process of the keeper, which is started when it is first needed. */
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { default_path } from '../process/program-path.ts';
+import { createTurns } from '../process/turns.ts';
+import type { ProcessKeeper } from '../process/types.ts';
+import { DriverError } from '../types.ts';
+import { connectGate, type Fields, type GateClient } from './gate-client.ts';
+import { gateKey } from './gate-key.ts';
+
+export interface GateOptions {
+  /** Key and promises: survives reboots. */
+  readonly data_dir: string;
+  /** Sockets. */
+  readonly run_dir: string;
+  readonly log_dir: string;
+  readonly keeper: ProcessKeeper;
+  /** Where other hosts' gates connect; port 0: any. */
+  readonly listen: { readonly host: string; readonly port: number };
+  /** Program and first arguments of the gate. */
+  readonly gate_argv: readonly string[];
+}
+
+export interface GateProcess {
+  isRunning(): Promise<boolean>;
+  /** Opens a control connection for as long as `act` runs. Starts the gate if it is not running. */
+  withGate<T>(act: (gate: GateClient) => Promise<T>): Promise<T>;
+}
+
+const gate_name = 'gate';
+const start_timeout_ms = 10_000;
+const command_timeout_ms = 10_000;
+const poll_ms = 20;
+
+export function createGateProcess(options: GateOptions): GateProcess {
+  const { keeper, run_dir } = options;
+  const control = join(run_dir, 'gate.sock');
+  const turns = createTurns();
+  const isRunning = async (): Promise<boolean> =>
+    (await keeper.list()).some(({ name }) => name === gate_name);
+
+  async function startGate(): Promise<void> {
+    await mkdir(run_dir, { recursive: true, mode: 0o700 });
+    const { cert, key } = await gateKey(options.data_dir);
+    const { host, port } = options.listen;
+    const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+    await keeper.spawn({
+      name: gate_name,
+      tag: '',
+      argv: [
+        ...options.gate_argv,
+        ...['--control', control, '--cert', cert, '--key', key, '--listen', address],
+      ],
+      env: { PATH: default_path, LC_ALL: 'C' },
+      cwd: '/',
+      log_file: join(options.log_dir, 'gate.log'),
+      protected: false,
+      holds_sockets: true,
+    });
+  }
+
+  async function withGate<T>(act: (gate: GateClient) => Promise<T>): Promise<T> {
+    if (!(await isRunning())) await turns.take(gate_name, startGate);
+    const deadline_ms = Date.now() + start_timeout_ms;
+    for (;;) {
+      let gate: GateClient;
+      try {
+        gate = await connectGate(control, command_timeout_ms);
+      } catch (error) {
+        const gone = !(await isRunning());
+        if (!gone && Date.now() < deadline_ms) {
+          await pause(poll_ms);
+          continue;
+        }
+        const why = gone
+          ? `it ended at once: see ${join(options.log_dir, 'gate.log')}`
+          : (error as Error).message;
+        throw new DriverError('failed', `the gate of mirrored disks does not answer: ${why}`);
+      }
+      try {
+        return await act(gate);
+      } finally {
+        gate.close();
+      }
+    }
+  }
+
+  return { isRunning, withGate };
+}
+
+export async function gateDisks(gate: GateClient): Promise<readonly Fields[]> {
+  return (await gate.ask('status'))['disks'] as Fields[];
+}
+
+export async function gateEntry(
+  gate: GateClient,
+  role: 'primary' | 'replica',
+  disk: string,
+): Promise<Fields | undefined> {
+  return (await gateDisks(gate)).find((one) => one['role'] === role && one['disk'] === disk);
+}

@@ -1,0 +1,97 @@
+/**
+ * One qemu-storage-daemon, run by the keeper, for each replica that another host writes. Every export gets a socket path
+ * that was never used before: a new path tells the gate that no request of the previous export can still reach the disk.
+ */
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { default_path, requireProgram } from '../process/program-path.ts';
+import type { ProcessKeeper } from '../process/types.ts';
+import { DriverError } from '../types.ts';
+import type { GateClient } from './gate-client.ts';
+import { gateEntry } from './gate-process.ts';
+import { settleCopy } from './settle.ts';
+import { checkSocketPath } from './socket-path.ts';
+import type { MirrorSpec } from './types.ts';
+
+export interface ExportOptions {
+  readonly run_dir: string;
+  readonly log_dir: string;
+  readonly keeper: ProcessKeeper;
+  /** Never returns the same name twice on this host. */
+  uniqueName(): string;
+}
+
+const start_timeout_ms = 10_000;
+const kill_timeout_ms = 10_000;
+const poll_ms = 20;
+
+const exportTag = ({ size_bytes }: MirrorSpec, socket: string): string => `${size_bytes} ${socket}`;
+const exportSocket = (tag: string): string => tag.slice(tag.indexOf(' ') + 1);
+const exportName = (disk: string): string => `export/${disk}`;
+
+async function runningExport(keeper: ProcessKeeper, disk: string) {
+  return (await keeper.list()).find(({ name }) => name === exportName(disk));
+}
+
+async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<string> {
+  const { keeper, run_dir } = options;
+  const socket = checkSocketPath(join(run_dir, `e-${options.uniqueName()}`));
+  // Copied zeros take no space, as in the primary replica. What the guest discards is not passed on.
+  const sparse = { discard: 'unmap' };
+  const file = { driver: 'file', 'node-name': 'file', filename: spec.path, locking: 'off', ...sparse };
+  const raw = { driver: 'raw', 'node-name': 'disk', file: 'file', ...sparse };
+  await keeper.spawn({
+    name: exportName(spec.disk),
+    tag: exportTag(spec, socket),
+    argv: [
+      await requireProgram('qemu-storage-daemon'),
+      ...['--blockdev', JSON.stringify(file), '--blockdev', JSON.stringify(raw)],
+      ...['--nbd-server', `addr.type=unix,addr.path=${socket.replaceAll(',', ',,')},max-connections=0`],
+      ...['--export', `type=nbd,id=e,node-name=disk,name=${spec.disk},writable=on,writethrough=on`],
+    ],
+    env: { PATH: default_path, LC_ALL: 'C' },
+    cwd: '/',
+    log_file: join(options.log_dir, `export-${spec.disk}.log`),
+    protected: false,
+  });
+  const deadline_ms = Date.now() + start_timeout_ms;
+  while (!existsSync(socket)) {
+    if ((await runningExport(keeper, spec.disk)) === undefined || Date.now() > deadline_ms) {
+      await endExport(keeper, spec.disk);
+      const log = join(options.log_dir, `export-${spec.disk}.log`);
+      throw new DriverError('failed', `the copy ${spec.path} could not be exported: see ${log}`);
+    }
+    await pause(poll_ms);
+  }
+  return socket;
+}
+
+export async function endExport(keeper: ProcessKeeper, disk: string): Promise<void> {
+  const running = await runningExport(keeper, disk);
+  await keeper.kill(exportName(disk), kill_timeout_ms);
+  if (running !== undefined) await rm(exportSocket(running.tag), { force: true });
+}
+
+/** The export that the running gate uses, or a new one. `settled` means that it is new and synced, so its data may be compared. */
+export async function exportFor(
+  options: ExportOptions,
+  gate: GateClient,
+  spec: MirrorSpec,
+  behind: boolean,
+): Promise<{ socket: string; settled: boolean }> {
+  const { keeper } = options;
+  const running = await runningExport(keeper, spec.disk);
+  const socket = exportSocket(running?.tag ?? '');
+  const known = await gateEntry(gate, 'replica', spec.disk);
+  // Only with a new epoch, when nobody is connected who would wait for it.
+  const unfit = behind && known?.['compares'] === false && Number(known['epoch']) < spec.epoch;
+  // An export is as large as its file was when it began.
+  if (running?.tag === exportTag(spec, socket) && known !== undefined && !unfit)
+    return { socket, settled: false };
+  await endExport(keeper, spec.disk);
+  // A replica that is in sync is not flushed here, because its guest would have to wait.
+  if (behind) await settleCopy(spec.path);
+  return { socket: await startExport(options, spec), settled: behind };
+}

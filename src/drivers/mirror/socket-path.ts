@@ -1,0 +1,14 @@
+import { DriverError } from '../types.ts';
+
+const max_socket_path_bytes = 107;
+
+/** Returns `path`, or throws if it is too long for a unix socket. */
+export function checkSocketPath(path: string): string {
+  const length = Buffer.byteLength(path);
+  if (length <= max_socket_path_bytes) return path;
+  throw new DriverError(
+    'invalid',
+    `a socket of mirrored disks, ${path}, has a path of ${length} bytes, expected at most ${max_socket_path_bytes}`,
+    'choose a shorter run directory',
+  );
+}

@@ -1,0 +1,23 @@
+/** What the parts of the mirror loop share. */
+
+import type { StateView } from '../../config/api.ts';
+import type { Command } from '../../config/commands.ts';
+import type { Drivers } from '../host/drivers.ts';
+import type { Env } from '../host/env.ts';
+import type { AskNode } from '../mesh/methods.ts';
+
+export interface MirrorLoopDeps {
+  readonly env: Env;
+  readonly state: StateView;
+  readonly drivers: Pick<Drivers, 'hypervisors' | 'storage' | 'mirror'>;
+  readonly node_uuid: string;
+  readonly boot: number;
+  /** null: a live lease whose index is applied here. */
+  mayStart(): string | null;
+  readonly ask: AskNode;
+  /** Resolves when it is applied here; rejects when it was refused, or its outcome is not known. */
+  propose(command: Command): Promise<void>;
+}
+
+/** Limits one action on one disk. */
+export const act_timeout_ms = 15_000;
