@@ -53,7 +53,7 @@ test('usage errors: status 2, one line what, at most one line what to try, nothi
     ['instance start web1 --priority urgent', /"urgent"/],
     ['instance list --units k', /"k"/],
     ['node modify n1 -D maybe', /"maybe"/],
-    ['node modify n1', /nothing to change/],
+    ['node modify n1', /no changes were given/],
     ['node add --expires soon', /"soon"/],
     ['job watch x', /"x"/],
     ['job cancel', /no job was given/],
@@ -135,7 +135,7 @@ test('node add prints the command for the new host; join and init send what was 
   agent.handle('token.create', () => ({ token: 'skein-TOKEN', id: 't1', expires: 3_600 }));
   const made = await run('node', 'add', 'n4', '--vm-capable', 'no', '--expires', '10m');
   assert.equal(made.out, 'skein join --name n4 skein-TOKEN\n');
-  assert.match(made.err, /1970-01-01 01:00:00 UTC; it works once/);
+  assert.match(made.err, /1970-01-01 01:00:00 UTC\. The token works once/);
   assert.deepEqual(agent.requests[0]?.params, { expires_s: 600, master_capable: true, vm_capable: false });
   agent.handle('cluster.join', () => ({ name: 'n4', member: 4, cluster_name: 'lab' }));
   assert.match((await run('join', '--name', 'n4', 'skein-TOKEN')).out, /^This host is n4 in cluster lab/);
@@ -258,7 +258,7 @@ test('status, raft transfer, why, watch', async () => {
   assert.equal(shown.status, 0);
   for (const part of [
     /leader: {2}n1, term 3, master IP held here/,
-    /good for 9\.5 s/,
+    /valid for 9\.5 s/,
     /1 of 2 up; DOWN: n3/,
     /web1 running, epoch 2/,
     /WARNING: clock/,
@@ -268,7 +268,7 @@ test('status, raft transfer, why, watch', async () => {
   agent.handle('status', () => ({ ...status, in_cluster: false }));
   assert.equal((await run('status')).status, 5);
   agent.handle('raft.transfer', () => null);
-  assert.equal((await run('raft', 'transfer', 'n1')).out, 'n1 leads, term 3\n');
+  assert.equal((await run('raft', 'transfer', 'n1')).out, 'Leader: n1, term 3\n');
   agent.handle('instance.why', () => ({
     lines: ['runs on n1'],
     log: [{ time: 0, epoch: 1, from: '', to: 'n1', evidence: { kind: 'create', text: 'created' } }],
@@ -335,13 +335,13 @@ test('maintenance: plan, run, status, pause, resume', async () => {
   });
   const all = await run('maintenance', 'run');
   assert.equal(all.status, 13);
-  assert.match(all.err, /will reboot all 2 nodes, group after group: n1, n2\./);
+  assert.match(all.err, /will reboot all 2 nodes in turn: n1, n2\./);
   assert.equal((await run('maintenance', 'run', '--force', '--submit')).status, 0);
   const wrong = await run('maintenance', 'run', '--reboot-by', 'magic');
   assert.match(wrong.err, /invalid --reboot-by "magic".*script, oob, manual/s);
 
   agent.handle('query', () => ({ rows: [], stale_ms: null, index: 1 }));
-  assert.match((await run('maintenance', 'status')).err, /no maintenance is under way/);
+  assert.match((await run('maintenance', 'status')).err, /no maintenance is in progress/);
   const input = { OP_ID: 'OP_MAINTENANCE_RUN' };
   const log = [[1, [1_700_000_000, 0], 'message', 'group 1 of 3 (n1) begins']];
   agent.handle('query', () => ({
@@ -351,14 +351,14 @@ test('maintenance: plan, run, status, pause, resume', async () => {
   }));
   assert.equal(
     (await run('maintenance', 'status')).out,
-    'job 7: waits: n2 is lost\n  22:13:20 group 1 of 3 (n1) begins\nto go on: skein maintenance resume 7\n',
+    'job 7: paused: n2 is lost\n  22:13:20 group 1 of 3 (n1) begins\nto resume: skein maintenance resume 7\n',
   );
   agent.handle('job.hold', () => null);
   assert.match(
     (await run('maintenance', 'pause', '--reason', 'lunch')).out,
-    /^job 7 waits after the step at hand/,
+    /^job 7 will pause after the current step/,
   );
   assert.deepEqual(agent.requests.at(-1)?.params, { job: 7, why: 'lunch' });
-  assert.equal((await run('maintenance', 'resume', '7')).out, 'job 7 goes on\n');
+  assert.equal((await run('maintenance', 'resume', '7')).out, 'job 7 resumed\n');
   assert.deepEqual(agent.requests.at(-1)?.params, { job: 7, why: null });
 });

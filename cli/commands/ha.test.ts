@@ -15,7 +15,8 @@ after(() => agent.close());
 test('disarming asks first, and takes a time as people write it', async () => {
   const refused = await runCli(agent.socket, ['ha', 'disarm', '--for', '30m']);
   assert.equal(refused.status, 13);
-  assert.match(refused.err, /For 30m no guest of a lost host is started elsewhere/);
+  assert.match(refused.err, /For 30 min, instances of a failed node will not fail over/);
+  assert.match((await runCli(agent.socket, ['ha', 'disarm', '--for', '30'])).err, /For 30 s, /);
   assert.equal(agent.requests.length, 0);
   assert.equal((await runCli(agent.socket, ['ha', 'disarm', '--for', '30m', '-f'])).status, 0);
   assert.deepEqual(
@@ -31,12 +32,12 @@ test('disarming asks first, and takes a time as people write it', async () => {
 test('the status says what holds, and whose silence proves nothing', () => {
   const time_only = [{ node: 'n3', reason: 'no watchdog' }];
   assert.deepEqual(haLines({ ...free, disarmed: null, unconfirmed: [], time_only }), [
-    'Armed: guests of lost hosts are started elsewhere.',
-    'n3 is protected by time only: no watchdog',
+    'Armed: instances of a failed node are restarted on other nodes.',
+    'n3 is fenced by lease timeout only: no watchdog',
   ]);
   assert.match(
     haLines({ ...free, disarmed: null, unconfirmed: ['n2'], time_only: [] })[1]!,
-    /silence proves nothing: n2/,
+    /since HA was disarmed: n2/,
   );
   assert.match(
     haLines({ ...free, disarmed: { left_s: 61 }, unconfirmed: [], time_only: [] })[0]!,
@@ -55,5 +56,5 @@ test('lifting the storm brake asks first, and says who is lost by it', async () 
   agent.handle('ha.lift-brake', () => ({ lost: answers.shift() ?? null }));
   assert.equal((await runCli(agent.socket, ['ha', 'lift-brake'])).status, 13);
   assert.match((await runCli(agent.socket, ['ha', 'resume-failover', '-f'])).out, /Declared lost: n5, n6/);
-  assert.match((await runCli(agent.socket, ['ha', 'lift-brake', '-f'])).out, /is not on/);
+  assert.match((await runCli(agent.socket, ['ha', 'lift-brake', '-f'])).out, /is not active/);
 });

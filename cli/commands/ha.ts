@@ -1,7 +1,9 @@
 /** `skein ha`: high availability as a whole; for work on the network it can be disarmed for a while. */
+
 import type { HaStatus } from '../../src/node/api/api-types.ts';
 import { parseDuration } from '../options/sizes.ts';
 import { confirm } from '../runtime/confirm.ts';
+import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 
 interface DisarmOptions {
@@ -11,29 +13,36 @@ interface DisarmOptions {
 
 const longest_s = 86_400;
 
+/** `90` as `90 s`, `1800` as `30 min`: the largest unit that loses nothing. */
+function periodText(seconds: number): string {
+  if (seconds === 0 || seconds % 60 !== 0) return `${seconds} s`;
+  return seconds % 3_600 === 0 ? `${seconds / 3_600} h` : `${seconds / 60} min`;
+}
+
 /** Lines for people. */
 export function haLines({ too_few, held, disarmed, unconfirmed, time_only }: HaStatus): readonly string[] {
   const minutes = (s: number) => `${Math.ceil(s / 60)} min`;
   const limits = [held, too_few].filter((text) => text !== '');
-  const armed = limits.length === 0 ? 'Armed: guests of lost hosts are started elsewhere.' : 'Armed, but:';
+  const armed =
+    limits.length === 0 ? 'Armed: instances of a failed node are restarted on other nodes.' : 'Armed, but:';
   return [
     disarmed === null
       ? armed
-      : `Disarmed for another ${minutes(disarmed.left_s)}: nothing is paused, killed, fenced or failed over. To arm it now: skein ha arm`,
+      : `Disarmed for another ${minutes(disarmed.left_s)}: no instance is paused, killed or failed over, and no node is fenced. To arm it now: skein ha arm`,
     ...limits.map((text) => `  ${text}`),
     ...(disarmed === null && unconfirmed.length > 0
       ? [
-          `Not heard since it was disarmed, so that their silence proves nothing: ${unconfirmed.join(', ')}. If one is off: skein node vouch-off NODE`,
+          `No automatic failover for nodes that have not reported since HA was disarmed: ${unconfirmed.join(', ')}. If one is powered off: skein node confirm-off NODE`,
         ]
       : []),
-    ...time_only.map(({ node, reason }) => `${node} is protected by time only: ${reason}`),
+    ...time_only.map(({ node, reason }) => `${node} is fenced by lease timeout only: ${reason}`),
   ];
 }
 
 export const register: Register = (program, wrap) => {
-  const ha = program.command('ha').description('high availability as a whole');
-  ha.command('status')
-    .description('whether it is armed, what holds it back, and which hosts have a watchdog that is proven')
+  const ha = program.command('ha').description('show the state of high availability, or suspend it');
+  addExamples(ha.command('status'), 'skein ha status')
+    .description('show whether HA is armed, what blocks failover, and which nodes lack a tested watchdog')
     .action(
       wrap(async (session) => {
         const status = await session.call('ha.status', {});
@@ -41,44 +50,42 @@ export const register: Register = (program, wrap) => {
         else session.printLines(haLines(status));
       }),
     );
-  ha.command('disarm')
-    .description(
-      'for work on the network: nothing is paused, killed, fenced or failed over; arms again by itself',
-    )
-    .requiredOption('--for <time>', 'at most a day, such as 30m')
-    .option('-f, --force', 'do not ask')
+  addExamples(ha.command('disarm'), 'skein ha disarm --for 30m')
+    .description('turn off fencing and failover for a while, for example during network maintenance')
+    .requiredOption('--for <time>', 'how long, such as 30m (at most 1d); HA then arms itself again')
+    .option('-f, --force', 'do not ask for confirmation')
     .action(
       wrap(async (session, options: DisarmOptions) => {
         const for_s = parseDuration(options.for, '--for');
-        const loss = `For ${options.for} no guest of a lost host is started elsewhere, unless the host is known to be off.`;
+        const loss = `For ${periodText(for_s)}, instances of a failed node will not fail over, unless the node is known to be powered off.`;
         await confirm(session.terminal, loss, options.force === true);
         await session.call('ha.disarm', { for_s: Math.min(for_s, longest_s + 1) });
         if (!session.globals.json)
           session.print(
-            `Disarmed for ${options.for}. Each host follows once it hears of it: skein ha status`,
+            `Disarmed for ${periodText(for_s)}. It takes effect on each node when the change reaches it. To check: skein ha status`,
           );
       }),
     );
-  ha.command('resume-failover')
+  addExamples(ha.command('resume-failover'), 'skein ha resume-failover')
     .alias('lift-brake')
-    .description('lift the storm brake: guests of all hosts that fell silent together are started elsewhere')
-    .option('-f, --force', 'do not ask')
+    .description('override mass-failure protection and fail over the instances of all unreachable nodes')
+    .option('-f, --force', 'do not ask for confirmation')
     .action(
       wrap(async (session, options: { readonly force?: boolean }) => {
         const loss =
-          'Guests of all silent hosts (skein ha status) are started anew elsewhere. If only the network is gone, they would otherwise go on where they were paused.';
+          'This will restart the instances of all unreachable nodes (see skein ha status) on other nodes. If only the network is down, waiting lets them resume where they were paused.';
         await confirm(session.terminal, loss, options.force === true);
         const { lost } = await session.call('ha.lift-brake', {});
         if (session.globals.json) session.printJson({ lost });
-        else if (lost === null) session.print('The storm brake is not on.');
+        else if (lost === null) session.print('Mass-failure protection is not active.');
         else
           session.print(
-            `Lifted. Declared lost: ${lost.join(', ') || 'none'}. What follows: skein repair status`,
+            `Failover resumed. Declared lost: ${lost.join(', ') || 'none'}. To follow the repairs: skein repair status`,
           );
       }),
     );
-  ha.command('arm')
-    .description('end a disarming now')
+  addExamples(ha.command('arm'), 'skein ha arm')
+    .description('turn fencing and failover back on')
     .action(
       wrap(async (session) => {
         await session.call('ha.arm', {});

@@ -1,9 +1,11 @@
 /** `skein maintenance`: hosts rebooted group after group, what runs on them put elsewhere meanwhile. */
+
 import type { Command } from 'commander';
 import type { OpInput, OpLogLine } from '../../src/config/model.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { parseDuration } from '../options/sizes.ts';
 import { confirm } from '../runtime/confirm.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -33,10 +35,13 @@ interface RunOptions extends WhichOptions, SubmitOptions {
 
 function addWhich(command: Command): Command {
   return command
-    .argument('[nodes...]', 'nodes to reboot; none: all')
+    .argument('[nodes...]', 'nodes to reboot (default: all)')
     .option('-g, --node-group <group>', 'only nodes of this group')
-    .option('--parallel, --at-once <n>', 'at most so many hosts at a time (a tenth of the cluster, or one)')
-    .option('--offline', 'stop what runs on them instead of moving it');
+    .option(
+      '--parallel, --at-once <n>',
+      'reboot at most this many hosts at a time (default: a tenth of the cluster, at least 1)',
+    )
+    .option('--offline', 'shut instances down instead of moving them');
 }
 
 /** What is shown of a job. */
@@ -57,13 +62,15 @@ async function theJob(session: Session, text: string | undefined): Promise<JobRo
     const id = parseWhole(text, 'job', 1);
     const [row] = await rowsOf([String(id)]);
     if (row === undefined || !isMaintenance(row))
-      throw usageError(`job ${id} is no maintenance`, 'the id of one: skein job list');
+      throw usageError(`job ${id} is not a maintenance job`, 'skein job list');
     return row;
   }
   const open = (await rowsOf([])).filter((row) => isMaintenance(row) && row.end_ts === null);
   if (open.length === 1) return open[0]!;
   throw new CliError(
-    open.length === 0 ? 'no maintenance is under way' : `${open.length} are under way: name one`,
+    open.length === 0
+      ? 'no maintenance is in progress'
+      : `${open.length} maintenance jobs are in progress: give a job ID`,
     'skein job list',
   );
 }
@@ -76,8 +83,9 @@ async function hold(session: Session, text: string | undefined, why: string | nu
   const { id } = await theJob(session, text);
   await session.call('job.hold', { job: id, why });
   if (session.globals.json) session.printJson({ job: id, hold: why });
-  else if (why === null) session.print(`job ${id} goes on`);
-  else session.print(`job ${id} waits after the step at hand; to go on: skein maintenance resume ${id}`);
+  else if (why === null) session.print(`job ${id} resumed`);
+  else
+    session.print(`job ${id} will pause after the current step; to resume: skein maintenance resume ${id}`);
 }
 
 async function status(session: Session, text: string | undefined): Promise<ExitStatus> {
@@ -86,11 +94,11 @@ async function status(session: Session, text: string | undefined): Promise<ExitS
     session.printJson(job);
     return exit_status.ok;
   }
-  session.print(`job ${job.id}: ${job.hold === null ? job.status : `waits: ${job.hold}`}`);
+  session.print(`job ${job.id}: ${job.hold === null ? job.status : `paused: ${job.hold}`}`);
   const log = job.oplog[0] ?? [];
   for (const [, [seconds], , line] of log.slice(-20))
     session.print(`  ${new Date(seconds * 1000).toISOString().slice(11, 19)} ${String(line)}`);
-  if (job.hold !== null) session.print(`to go on: skein maintenance resume ${job.id}`);
+  if (job.hold !== null) session.print(`to resume: skein maintenance resume ${job.id}`);
   return exit_status.ok;
 }
 
@@ -125,11 +133,9 @@ function runOp(nodes: readonly string[], options: RunOptions): OpInput {
 export const register: Register = (program, wrap) => {
   const maintenance = program
     .command('maintenance')
-    .description('reboot hosts group after group, without losing what runs on them');
-  addWhich(maintenance.command('plan'))
-    .description(
-      'which nodes go together, and every step, with its time and the load meanwhile; changes nothing',
-    )
+    .description('reboot hosts in turn (rolling maintenance)');
+  addWhich(addExamples(maintenance.command('plan'), 'skein maintenance plan -g rack7'))
+    .description('show the reboot order, with the steps, estimated times and load; changes nothing')
     .action(
       wrap(async (session, nodes: string[], options: WhichOptions) => {
         const answer = await session.call('maintenance.plan', {
@@ -142,48 +148,53 @@ export const register: Register = (program, wrap) => {
         else for (const line of answer.lines) session.print(line);
       }),
     );
-  addSubmitOptions(addWhich(maintenance.command('run')))
-    .description(
-      'carry it out as one job: drain, reboot, look, put back; waits by itself when anything is not well',
-    )
+  addSubmitOptions(
+    addWhich(
+      addExamples(maintenance.command('run'), 'skein maintenance run n1 n2 n3', {
+        note: 'Drain two hosts at a time, and reboot them yourself',
+        line: 'skein maintenance run -g rack7 --parallel 2 --reboot-by manual',
+      }),
+    ),
+  )
+    .description('drain, reboot, check and refill each host, as one job that pauses if there is a problem')
     .option(
       '--reboot-by <how>',
       'script: each node runs /etc/skein/reboot-node; oob: power cycle through the node’s oob_program; manual: you reboot each host',
       'script',
     )
-    .option('-f, --force', 'do not ask, when no nodes are named and all are rebooted')
-    .option('--no-move-back', 'what was moved stays where it is')
-    .option('--reboot-timeout <seconds>', 'until a person is asked (1800)')
-    .option('--shutdown-timeout <time>', 'given to a guest to shut down (2m)')
+    .option('-f, --force', 'do not ask for confirmation before rebooting all nodes')
+    .option('--no-move-back', 'do not move instances back afterwards')
+    .option(
+      '--reboot-timeout <seconds>',
+      'pause the job if a host is not back within this time (default: 1800)',
+    )
+    .option('--shutdown-timeout <time>', 'how long to wait for a guest to shut down (default: 2m)')
     .action(
       wrap(async (session, nodes: string[], options: RunOptions) => {
         const op = runOp(nodes, options);
         if (nodes.length === 0 && options.nodeGroup === undefined && !options.force && !options.dryRun) {
           const all = (await session.query('node', [], false, ['name'])).map(({ name }) => name);
-          const loss = `This will reboot all ${all.length} nodes, group after group: ${all.join(', ')}.`;
+          const loss = `This will reboot all ${all.length} nodes in turn: ${all.join(', ')}.`;
           await confirm(session.terminal, loss, false);
         }
         return submitJobs(session, [[op]], options);
       }),
     );
-  maintenance
-    .command('status')
-    .description('how far it is, and what it waits for')
-    .argument('[job]')
+  addExamples(maintenance.command('status'), 'skein maintenance status')
+    .description('show the progress of a maintenance job')
+    .argument('[job]', 'job ID (default: the maintenance in progress)')
     .action(wrap((session, job: string | undefined) => status(session, job)));
-  maintenance
-    .command('pause')
-    .description('have it wait after the step at hand')
-    .argument('[job]')
-    .option('--reason, --why <text>', 'shown to whoever looks', 'paused by an operator')
+  addExamples(maintenance.command('pause'), 'skein maintenance pause --reason "checking n2"')
+    .description('pause a maintenance job after its current step')
+    .argument('[job]', 'job ID (default: the maintenance in progress)')
+    .option('--reason, --why <text>', 'reason to show in the job’s status', 'paused by an operator')
     .action(
       wrap((session, job: string | undefined, options: { readonly why: string }) =>
         hold(session, job, options.why),
       ),
     );
-  maintenance
-    .command('resume')
-    .description('let it go on')
-    .argument('[job]')
+  addExamples(maintenance.command('resume'), 'skein maintenance resume')
+    .description('resume a paused maintenance job')
+    .argument('[job]', 'job ID (default: the maintenance in progress)')
     .action(wrap((session, job: string | undefined) => hold(session, job, null)));
 };

@@ -10,14 +10,14 @@ test('raft status: one line a member, with the reason; what is waited for comes 
     { ...well, member: 12, name: '', silent_for_ms: 61_200, lag: 31, role: 'learner', why: 'stand-by' },
   ] as const;
   assert.deepEqual(raftLines({ leader: 'n1', term: 4, waits_for: '', members }), [
-    'n1 leads, term 4',
-    'Member Node Role    Lag Silent Why',
-    '     1 n1   leader    0      - votes',
-    '     2 n2   voter     -      - FAULTY (a bit was flipped): counts for nothing',
-    '    12 -    learner  31   61 s stand-by',
+    'Leader: n1, term 4',
+    'Member Node Role    Lag Unreachable Status',
+    '     1 n1   leader    0           - votes',
+    '     2 n2   voter     -           - FAULTY (a bit was flipped): counts for nothing',
+    '    12 -    learner  31        61 s stand-by',
   ]);
   assert.equal(
     raftLines({ leader: 'n1', term: 4, waits_for: '2 of 3 vote', members }).at(-1),
-    'The voters: 2 of 3 vote',
+    'Voters: 2 of 3 vote',
   );
 });

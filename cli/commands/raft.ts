@@ -1,6 +1,8 @@
 /** `skein raft`: the consensus group itself; who votes and why, and handing on the lead. */
+
 import type { RaftStatus } from '../../src/node/api/api-types.ts';
 import { formatTable } from '../output/table.ts';
+import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
 
 const columns = [
@@ -8,8 +10,8 @@ const columns = [
   { title: 'Node', align: 'left' },
   { title: 'Role', align: 'left' },
   { title: 'Lag', align: 'right' },
-  { title: 'Silent', align: 'right' },
-  { title: 'Why', align: 'left' },
+  { title: 'Unreachable', align: 'right' },
+  { title: 'Status', align: 'left' },
 ] as const;
 
 /** Lines for people. */
@@ -23,17 +25,16 @@ export function raftLines({ leader, term, waits_for, members }: RaftStatus): rea
     of.fault === '' ? of.why : `FAULTY (${of.fault}): ${of.why}`,
   ]);
   return [
-    `${leader} leads, term ${term}`,
+    `Leader: ${leader}, term ${term}`,
     ...formatTable(columns, rows, { headers: true, separator: null }),
-    ...(waits_for === '' ? [] : [`The voters: ${waits_for}`]),
+    ...(waits_for === '' ? [] : [`Voters: ${waits_for}`]),
   ];
 }
 
 export const register: Register = (program, wrap) => {
-  const raft = program.command('raft').description('the consensus group');
-  raft
-    .command('status')
-    .description('who votes and why, and how far each member is, as the leader sees it')
+  const raft = program.command('raft').description('show the Raft state and transfer leadership');
+  addExamples(raft.command('status'), 'skein raft status')
+    .description('show the role and replication lag of each member, as the leader sees them')
     .action(
       wrap(async (session) => {
         const status = await session.call('raft.status', {});
@@ -41,10 +42,9 @@ export const register: Register = (program, wrap) => {
         else session.printLines(raftLines(status));
       }),
     );
-  raft
-    .command('transfer')
-    .description('hand the lead to another node')
-    .argument('[node]', 'left out: the one that is furthest')
+  addExamples(raft.command('transfer'), 'skein raft transfer n2')
+    .description('transfer leadership to another node')
+    .argument('[node]', 'the new leader (default: the most up-to-date voter)')
     .action(
       wrap(async (session, to: string | undefined) => {
         await session.call('raft.transfer', to === undefined ? {} : { to });
@@ -52,7 +52,9 @@ export const register: Register = (program, wrap) => {
         if (session.globals.json) session.printJson({ leader, term });
         else
           session.print(
-            leader === '' ? 'Handed on; the new leader is not known yet.' : `${leader} leads, term ${term}`,
+            leader === ''
+              ? 'Leadership transferred; the new leader is not known yet.'
+              : `Leader: ${leader}, term ${term}`,
           );
       }),
     );

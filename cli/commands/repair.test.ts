@@ -70,7 +70,7 @@ test('resume takes every suspension off, and says when there was none', async ()
   agent.requests.length = 0;
   const nothing = await repair('resume', 'node', 'n2');
   assert.equal(nothing.status, 0);
-  assert.match(nothing.err, /Nothing suspends the repair of n2 itself/);
+  assert.match(nothing.err, /No repair suspension is set on n2/);
   assert.equal(ops(), undefined);
 });
 
@@ -82,9 +82,9 @@ test('status: suspensions, nodes that are not well, repairs under way', async ()
       .split('\n')
       .map((line) => line.trimEnd()),
     [
-      'What         State',
+      'Object       State',
       'node n1      was suspended until 1970-01-01 00:00:05 UTC',
-      'node n2      ailing: a fan stands still',
+      'node n2      degraded: a fan stands still',
       'instance web suspended until it is resumed',
       'job 7        running INSTANCE_MIGRATE(db): node n2 is ailing',
     ],

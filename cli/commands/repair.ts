@@ -1,8 +1,10 @@
-/** `skein repair`: what the cluster mends by itself, and Ganeti's tags that suspend it (docs/ha.md, "Repair"). */
+/** `skein repair`: automatic repair, and Ganeti's tags that suspend it (docs/ha.md, "Repair"). */
+
 import type { OpInput } from '../../src/config/model.ts';
 import { parseDuration } from '../options/sizes.ts';
 import { formatTime } from '../output/fields.ts';
 import { formatTable } from '../output/table.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
@@ -16,7 +18,7 @@ const pause_prefix = 'ganeti:watcher:pause:until:';
 function wanted(words: readonly string[], verb: string): Target {
   const target = targetOf(words.length === 0 ? ['cluster'] : words);
   if (target.rest.length > 0)
-    throw usageError(`"${target.rest[0]}" is too much`, `skein repair ${verb} node n1`);
+    throw usageError(`unexpected argument "${target.rest[0]}"`, `skein repair ${verb} node n1`);
   return target;
 }
 
@@ -61,12 +63,12 @@ export async function resumeRepair(
   const target = wanted(words, 'resume');
   const tags = withPauses(await tagsOfTarget(session, target));
   if (tags.length > 0) return submitJobs(session, [[tagsOp('OP_TAGS_DEL', target, tags)]], options);
-  session.terminal.err(`Nothing suspends the repair of ${target.name ?? 'the cluster'} itself.\n`);
+  session.terminal.err(`No repair suspension is set on ${target.name ?? 'the cluster'}.\n`);
   return exit_status.ok;
 }
 
 const columns = [
-  { title: 'What', align: 'left' },
+  { title: 'Object', align: 'left' },
   { title: 'State', align: 'left' },
 ] as const;
 
@@ -91,35 +93,41 @@ async function status(session: Session): Promise<void> {
     rows.push([`job ${job.id}`, `${job.status} ${job.summary}: ${reason[1]}`]);
   }
   if (session.globals.json) session.printJson(rows.map(([what, state]) => ({ what, state })));
-  else if (rows.length === 0) session.print('Nothing is being repaired, nothing is suspended.');
-  else session.printLines(formatTable(columns, rows, { headers: true, separator: null }));
+  else if (rows.length === 0) session.print('No repairs are running or suspended.');
+  else {
+    // JSON keeps the value of the node's health field.
+    const shown = rows.map(([what, state]) => [what, state.replace(/^ailing:/, 'degraded:')]);
+    session.printLines(formatTable(columns, shown, { headers: true, separator: null }));
+  }
 }
 
-const what = 'cluster (the default), or group|node|instance and its name';
+const what = 'cluster (the default), group NAME, node NAME or instance NAME';
 
 export const register: Register = (program, wrap) => {
-  const repair = program
-    .command('repair')
-    .description('what the cluster repairs by itself: suspend it, let it go on');
-  addSubmitOptions(repair.command('suspend'))
+  const repair = program.command('repair').description('show, suspend and resume automatic repair');
+  addSubmitOptions(
+    addExamples(repair.command('suspend'), 'skein repair suspend node n3 --for 2h', {
+      note: 'Suspend repair in the whole cluster until it is resumed',
+      line: 'skein repair suspend',
+    }),
+  )
     .description(
-      'start nothing elsewhere and move nothing by itself; what should run is still started where it is',
+      'suspend automatic failover and migration; crashed instances still restart on their own node',
     )
     .argument('[what...]', what)
-    .option('--for <time>', 'it goes on by itself after so long, such as 2h')
+    .option('--for <time>', 'resume automatically after this time, such as 2h')
     .action(
       wrap((session, words: string[], options: SubmitOptions & { readonly for?: string }) =>
         suspendRepair(session, words, options),
       ),
     );
-  addSubmitOptions(repair.command('resume'))
-    .description('end a suspension')
+  addSubmitOptions(addExamples(repair.command('resume'), 'skein repair resume node n3'))
+    .description('resume automatic repair')
     .argument('[what...]', what)
     .action(
       wrap((session, words: string[], options: SubmitOptions) => resumeRepair(session, words, options)),
     );
-  repair
-    .command('status')
-    .description('what is suspended, which nodes are not well, which repairs are under way')
+  addExamples(repair.command('status'), 'skein repair status')
+    .description('show suspensions, unhealthy nodes and running repairs')
     .action(wrap((session) => status(session)));
 };

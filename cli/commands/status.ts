@@ -1,5 +1,7 @@
 /** `skein status`: what this host’s agent knows of itself, with or without a quorum. */
+
 import type { AgentStatus } from '../../src/node/api/api-types.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 
@@ -8,8 +10,8 @@ export function statusLines(status: AgentStatus): readonly string[] {
   const head = `${status.name}: skein ${status.version}, Node ${status.node_version}`;
   const ids = `agent ${status.pid}, keeper ${status.keeper ? status.keeper_pid : 'NONE'}`;
   if (!status.in_cluster)
-    return [head, ids, 'in no cluster', ...status.warnings.map((text) => `WARNING: ${text}`)];
-  const lease = status.lease_valid ? `good for ${(status.lease_left_ms / 1000).toFixed(1)} s` : 'NONE';
+    return [head, ids, 'not in a cluster', ...status.warnings.map((text) => `WARNING: ${text}`)];
+  const lease = status.lease_valid ? `valid for ${(status.lease_left_ms / 1000).toFixed(1)} s` : 'NONE';
   const up = status.peers.filter((peer) => peer.up);
   const down = status.peers.filter((peer) => !peer.up);
   return [
@@ -30,9 +32,8 @@ export function statusLines(status: AgentStatus): readonly string[] {
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('status')
-    .description('this host’s agent: role, leader, lease, guests')
+  addExamples(program.command('status'), 'skein status')
+    .description('show this host’s role, leader, lease and guests')
     .action(
       wrap(async (session): Promise<ExitStatus> => {
         const status = await session.call('status', {});

@@ -1,8 +1,10 @@
 /** `skein watch`: events of the cluster as they happen, over new connections when one breaks. */
+
 import { ApiCallError } from '../../src/node/api/api-client.ts';
 import type { ClusterEvent } from '../../src/node/api/api-types.ts';
 import { parseWhole } from '../options/key-values.ts';
 import { formatTime } from '../output/fields.ts';
+import { addExamples } from '../runtime/examples.ts';
 import { usageError } from '../runtime/exit-status.ts';
 import type { Register } from '../runtime/register.ts';
 import { retry_pauses_ms, type Session } from '../runtime/session.ts';
@@ -36,7 +38,7 @@ async function follow(session: Session, since: number, state: { readonly ended: 
         error instanceof ApiCallError &&
         (error.code === 'unknown-outcome' || (error.code === 'unavailable' && attempt > 0));
       if (!lost || pause_ms === undefined) throw error;
-      session.terminal.err(`skein: ${error.message}; looking again in ${pause_ms / 1000} s\n`);
+      session.terminal.err(`skein: ${error.message}; reconnecting in ${pause_ms / 1000} s\n`);
       await session.disconnect();
       await new Promise((resolve) => setTimeout(resolve, pause_ms));
     }
@@ -44,17 +46,19 @@ async function follow(session: Session, since: number, state: { readonly ended: 
 }
 
 export const register: Register = (program, wrap) => {
-  program
-    .command('watch')
-    .description('events of the cluster as they happen; Ctrl-C ends')
-    .option('--since <index>', 'from this log index on; 0: from now', '0')
-    .option('--seconds <n>', 'end after so many seconds')
+  addExamples(program.command('watch'), 'skein watch', 'skein watch --seconds 60 --json')
+    .description('print cluster events as they happen, until Ctrl-C')
+    .option('--since <index>', 'start at this Raft log index; 0 means now', '0')
+    .option('--seconds <n>', 'stop after this many seconds')
     .action(
       wrap(async (session, options: WatchOptions) => {
         const since = parseWhole(options.since, '--since');
         const seconds = options.seconds === undefined ? null : Number(options.seconds);
         if (seconds !== null && !(seconds > 0))
-          throw usageError(`--seconds: "${options.seconds}" is no time`, '--seconds 5');
+          throw usageError(
+            `invalid --seconds "${options.seconds}": expected a positive number`,
+            '--seconds 5',
+          );
         const state = { ended: false };
         const over = Promise.withResolvers<void>();
         const end = (): void => {

@@ -185,6 +185,6 @@ test('info prints every field, times readable', async () => {
   assert.match(out, /\nctime: 1970-01-01 00:00:00\n/);
   assert.match(out, /\nha:\n {2}lease_ms: 10000\n/);
   assert.match((await run('instance', 'info', 'web1')).out, /^Instance web1\n(.*\n)* {2}Disk 0: +2\.0 GiB\n/);
-  assert.match((await run('node', 'info', 'n2')).out, /tags: rack1/);
+  assert.match((await run('node', 'info', 'n2')).out, /Tags: +rack1/);
   assert.equal((await run('instance', 'info')).status, 2);
 });

@@ -150,7 +150,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
   nodes: [
     ...['info', 'list'].map((verb) => refused(1, /node "nosuch" does not exist/, 'node', verb, 'nosuch')),
     failed(/there is no node "nosuch"/, 'node', 'modify', 'nosuch', '-D', 'yes'),
-    refused(2, /nothing to change on n2/, 'node', 'modify', 'n2'),
+    refused(2, /no changes were given for node n2/, 'node', 'modify', 'n2'),
     refused(2, /"maybe" is neither yes nor no/, 'node', 'modify', 'n2', '-D', 'maybe'),
     refused(
       2,
@@ -268,7 +268,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(1, /os "nosuch" does not exist/, 'os', 'info', 'nosuch'),
     refused(1, /group "nosuch" does not exist/, 'group', 'list', 'nosuch'),
     refused(2, /--since: invalid number "x"/, 'watch', '--since', 'x'),
-    refused(2, /--seconds: "0" is no time/, 'watch', '--seconds', '0'),
+    refused(2, /invalid --seconds "0"/, 'watch', '--seconds', '0'),
     refused(2, /unknown command 'nosuch'/, 'nosuch'),
     refused(2, /unknown command 'nosuch'/, 'instance', 'nosuch'),
     refused(2, /unknown option '--nosuch'/, '--nosuch', 'status'),

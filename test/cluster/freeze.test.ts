@@ -101,7 +101,10 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
     t.after(async () => guests.stop());
 
     assert.match(await cliOk(lab, old, ['node', 'list', '-o', 'watchdog', old]), /time only: no watchdog/);
-    assert.match(await cliOk(lab, old, ['ha', 'status']), new RegExp(`${old} is protected by time only`));
+    assert.match(
+      await cliOk(lab, old, ['ha', 'status']),
+      new RegExp(`${old} is fenced by lease timeout only`),
+    );
 
     labFreeze(lab, old);
     const frozen_ms = Date.now();
@@ -132,7 +135,7 @@ describe('frozen leaders', { timeout: 400_000 }, () => {
       () => guests.runs[0] !== undefined && first.last_ms < Date.now() - 500,
       'the old copy to be gone',
     );
-    // A host without a watchdog that stood still as a whole is protected by time only: the keeper's first look ends it.
+    // A host without a watchdog that stood still as a whole is fenced by lease timeout only: the keeper's first look ends it.
     const overlap_ms = Math.max(0, first.last_running_ms - thawed_ms);
     t.diagnostic(`the old copy could execute for at most ${overlap_ms} ms after the thaw`);
     assert.ok(overlap_ms < 3_000, `${overlap_ms} ms: the keeper must fence at its first look`);

@@ -67,7 +67,7 @@ describe('maintenance', { timeout: 600_000 }, () => {
       async () => (await rowOf(lab, 'n2', 'job', String(id))).hold === 'a look first',
       'the job to be held',
     );
-    assert.match(await cliOk(lab, 'n2', ['maintenance', 'status']), /waits: a look first/);
+    assert.match(await cliOk(lab, 'n2', ['maintenance', 'status']), /paused: a look first/);
     assert.deepEqual(bootIds(lab), before, 'nothing is rebooted while it is held');
     await cliOk(lab, 'n2', ['maintenance', 'resume', String(id)]);
 
@@ -160,7 +160,7 @@ describe('real guests', { timeout: 480_000 }, () => {
     await cliOk(lab, steady, ['instance', 'remove', '--force', 'local1']);
     const plan = await cliOk(lab, other, ['node', 'evacuate', home, '--dry-run']);
     t.diagnostic(plan);
-    assert.match(plan, /^web1 +n\d +is migrated, and runs on/m);
+    assert.match(plan, /^web1 +n\d +live migration/m);
     assert.match(plan, /^idle1 +n\d +stays stopped/m);
     const { local1: _, ...two } = everywhere;
     assert.deepEqual(await owners(), two);
@@ -178,7 +178,7 @@ describe('real guests', { timeout: 480_000 }, () => {
     await cameAlong(lab, steady, node, counted);
     assert.equal((await rowOf(lab, steady, 'node', home)).drained, false);
     const again = await cliOk(lab, other, ['node', 'evacuate', home, '--dry-run']);
-    assert.match(again, /nothing is to be moved/);
+    assert.match(again, /nothing to move/);
   });
 
   test('its host is rebooted: it is elsewhere meanwhile, and back, and has not stood still for it', async (t) => {

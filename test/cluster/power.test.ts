@@ -74,7 +74,7 @@ describe('power', { timeout: 480_000 }, () => {
     assert.match(itself.stderr, /is the leader; first run skein raft transfer, or use --force/);
     const unasked = await cli(lab, leader, ['node', 'powercycle', target]);
     assert.equal(unasked.code, 13);
-    assert.match(unasked.stderr, /n\d \(up\), where nothing is to run/);
+    assert.match(unasked.stderr, /n\d \(up\), which has no running instances/);
     const { boot } = await rowOf(lab, leader, 'node', target);
     await cliOk(lab, leader, ['node', 'powercycle', '--yes', target]);
     const anew = async () => Number((await rowOf(lab, leader, 'node', target)).boot) > Number(boot);

@@ -73,7 +73,7 @@ for (const suite of ['bookworm', 'trixie'])
       await host.sh('ip link set br0 up; ip route add default via 192.0.2.1');
       await install();
       assert.equal(await unit('UnitFileState'), 'enabled');
-      assert.match(await host.sh('skein status || :'), /in no cluster/);
+      assert.match(await host.sh('skein status || :'), /not in a cluster/);
       await host.sh('test -d /srv/skein/file-storage; touch /run/installed');
       assert.match(await host.sh('skein --version; skeind --version'), /^skein \d.*\nskeind \d/);
     });

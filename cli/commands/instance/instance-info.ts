@@ -1,19 +1,17 @@
 /** The text of `skein instance info`: what matters most comes first, and the rest is grouped under headings. */
 
-import { oneLine } from '../../../src/text/escape.ts';
-import { formatSize } from '../../options/sizes.ts';
 import { formatTime, type Row } from '../../output/fields.ts';
-
-/** A fact without a value is left out. */
-type Fact = readonly [label: string, value: unknown];
-
-const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
-const record = (value: unknown): Row => (value ?? {}) as Row;
-const isGiven = (value: unknown): boolean => value !== null && value !== undefined && value !== '';
-const joined = (values: readonly unknown[]): string => values.filter(isGiven).join(', ');
-const labelled = (label: string, value: unknown): string => (isGiven(value) ? `${label} ${value}` : '');
-const size = (mib: unknown): string =>
-  typeof mib === 'number' ? formatSize(mib, 'h').replace(/[MGT]$/, ' $&iB') : '';
+import {
+  type Fact,
+  isGiven,
+  joined,
+  labelled,
+  list,
+  parameters,
+  record,
+  section,
+  size,
+} from '../../output/sections.ts';
 
 /** Ganeti's statuses, which `instance list` shows, in words. */
 const states: Readonly<Record<string, string>> = {
@@ -89,21 +87,6 @@ function nics(row: Row): readonly Fact[] {
       ['  UUID', of('uuids')],
     ];
   });
-}
-
-function parameters(values: unknown): readonly Fact[] {
-  return Object.entries(record(values)).map(([name, value]) => [name, value === '' ? "''" : value]);
-}
-
-function section(heading: string, facts: readonly Fact[]): readonly string[] {
-  const given = facts.filter(([, value]) => isGiven(value));
-  if (given.length === 0) return [];
-  const width = Math.max(15, ...given.map(([label]) => label.length + 1));
-  return [
-    '',
-    heading,
-    ...given.map(([label, value]) => `  ${`${label}:`.padEnd(width)} ${oneLine(String(value))}`),
-  ];
 }
 
 export function instanceInfoLines(row: Row): readonly string[] {

@@ -22,18 +22,18 @@ const given = () => agent.requests.find(({ method }) => method === 'node.vouch')
 test('it says what is started elsewhere, what stays, and what a wrong word costs; without a yes nothing is said', async () => {
   const { status, err } = await vouch();
   assert.equal(status, 13);
-  assert.match(err, /n2 \(boot 3\) has no power, or is gone/);
-  assert.match(err, /started elsewhere: web, db\./);
-  assert.match(err, /This stays, .*: local, ci\./);
-  assert.match(err, /The data of ci is given up once n2 is marked offline, too: they are made anew/);
-  assert.match(err, /If n2 is on after all, they run twice/);
+  assert.match(err, /n2 \(boot 3\) is powered off or destroyed/);
+  assert.match(err, /after the failover timeout: web, db\./);
+  assert.match(err, /Not restarted, .*: local, ci\./);
+  assert.match(err, /The data of ci will be lost once n2 is also marked offline: they will be reinstalled/);
+  assert.match(err, /If n2 is still running, these instances will run twice/);
   assert.equal(given(), undefined);
 });
 
 test('the word is given on the boot that was shown, by whoever types or is named', async () => {
   const { status, out } = await vouch('--yes', '--by', 'ann', '--reason', 'plug pulled');
   assert.equal(status, 0);
-  assert.match(out, /^n2 is taken to be off in boot 3, by the word of ann, .* T \(25\.4 s\)\.\n$/);
+  assert.match(out, /^ann confirmed that n2 is powered off \(boot 3\)\. .* 25\.4 s\.\n$/);
   assert.deepEqual(given(), { node: 'n2', boot: 3, by: 'ann', text: 'plug pulled' });
   agent.requests.length = 0;
   await vouch('-f');

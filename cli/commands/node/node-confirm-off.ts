@@ -12,16 +12,16 @@ export interface ConfirmOffOptions {
   readonly reason?: string;
 }
 
-type Look = ApiMethods['node.vouch-look']['result'];
+type Preview = ApiMethods['node.vouch-look']['result'];
 
 export function describeConfirmOff(command: Command): Command {
   return command
-    .description('give your word that a silent host is off and will not come back with what it ran')
+    .description('confirm that an unreachable host is powered off, so that its instances can fail over')
     .argument('<node>')
-    .option('--yes', 'do not ask')
-    .option('-f, --force', 'the same')
-    .option('--by <name>', 'whose word it is (default: the user who types this)')
-    .option('--reason <text>', 'how you know; kept with the word');
+    .option('--yes', 'do not ask for confirmation')
+    .option('-f, --force', 'same as --yes')
+    .option('--by <name>', 'who confirms it (default: the current user)')
+    .option('--reason <text>', 'how you know; recorded with the confirmation');
 }
 
 /** Who types: behind sudo, the one who became root. */
@@ -30,20 +30,20 @@ function typist({ env }: { readonly env: Readonly<Record<string, string | undefi
   return env.SUDO_USER ?? userInfo().username;
 }
 
-function lossOf({ name, boot, moves, stays, given_up, offline }: Look): string {
-  const list = (names: readonly string[]) => (names.length === 0 ? 'nothing' : names.join(', '));
+function lossOf({ name, boot, moves, stays, given_up, offline }: Preview): string {
+  const list = (names: readonly string[]) => (names.length === 0 ? 'none' : names.join(', '));
   return [
-    `You say that ${name} (boot ${boot}) has no power, or is gone, and will not come back with what it ran.`,
-    `After T of silence this is started elsewhere: ${list(moves)}.`,
+    `You confirm that ${name} (boot ${boot}) is powered off or destroyed, and that its instances cannot resume there.`,
+    `Restarted on other nodes after the failover timeout: ${list(moves)}.`,
     ...(stays.length === 0
       ? []
-      : [`This stays, since its disks or its policy hold it there: ${list(stays)}.`]),
+      : [`Not restarted, because of their disks or repair policy: ${list(stays)}.`]),
     given_up.length === 0
       ? ''
-      : `The data of ${list(given_up)} is given up${offline ? '' : ` once ${name} is marked offline, too`}: they are made anew from their OS definitions (autorepair reinstall).`,
+      : `The data of ${list(given_up)} will be lost${offline ? '' : ` once ${name} is also marked offline`}: they will be reinstalled from their OS definitions (autorepair reinstall).`,
     moves.length === 0
       ? ''
-      : `If ${name} is on after all, they run twice, and what they write to shared disks is lost: pull its plug first.`,
+      : `If ${name} is still running, these instances will run twice and corrupt their shared disks. Cut its power first.`,
   ]
     .filter((line) => line !== '')
     .join('\n');
@@ -54,19 +54,19 @@ export async function confirmOffCommand(
   node: string,
   options: ConfirmOffOptions,
 ): Promise<ExitStatus> {
-  const look = await session.call('node.vouch-look', { node });
-  await confirm(session.terminal, lossOf(look), options.yes === true || options.force === true);
+  const preview = await session.call('node.vouch-look', { node });
+  await confirm(session.terminal, lossOf(preview), options.yes === true || options.force === true);
   const by = options.by ?? typist(session.terminal);
-  const word = await session.call('node.vouch', {
-    node: look.name,
-    boot: look.boot,
+  const { horizon_ms } = await session.call('node.vouch', {
+    node: preview.name,
+    boot: preview.boot,
     by,
     text: options.reason ?? '',
   });
-  if (session.globals.json) session.printJson({ ...look, by });
+  if (session.globals.json) session.printJson({ ...preview, by });
   else
     session.print(
-      `${look.name} is taken to be off in boot ${look.boot}, by the word of ${by}, once it has been silent for T (${(word.horizon_ms / 1000).toFixed(1)} s).`,
+      `${by} confirmed that ${preview.name} is powered off (boot ${preview.boot}). This takes effect once it has been unreachable for ${(horizon_ms / 1000).toFixed(1)} s.`,
     );
   return exit_status.ok;
 }

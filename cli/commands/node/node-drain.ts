@@ -11,12 +11,12 @@ import { type EvacuateOptions, evacuateOp, proposeEvacuation } from './node-evac
 export type DrainOptions = Pick<EvacuateOptions, 'to' | 'allowRestart' | 'force'> & SubmitOptions;
 
 export function describeDrain(command: Command): Command {
-  return addSubmitOptions(command, 'show what would go where, and change nothing')
-    .description('nothing new comes to a node, and every instance leaves it; `undrain` brings them back')
+  return addSubmitOptions(command, 'show the plan and change nothing')
+    .description('move all instances off a node and keep new ones away, until `undrain`')
     .argument('<node>')
-    .option('--to <node>', 'all to this node; without it each goes where placement finds it best')
-    .option('--allow-restart', 'what runs and cannot be migrated may be stopped and started elsewhere')
-    .option('-f, --force', 'do not ask');
+    .option('--to <node>', 'move all instances to this node (default: choose a node for each)')
+    .option('--allow-restart', 'restart instances on another node if they cannot be live-migrated')
+    .option('-f, --force', 'do not ask for confirmation');
 }
 
 export function drainOp(name: string, options: DrainOptions): OpInput {
@@ -34,7 +34,7 @@ export async function drainCommand(
   const status = await submitJobs(session, [[drainOp(name, options)]], submit);
   if (status === exit_status.ok)
     session.terminal.err(
-      `node ${node} is drained; to end that, and bring everything back: skein node undrain ${node}\n`,
+      `node ${node} is drained; to undo this and move its instances back: skein node undrain ${node}\n`,
     );
   return status;
 }
@@ -46,10 +46,15 @@ export interface GoDownOptions extends SubmitOptions {
 
 export function describeGoDown(command: Command): Command {
   return addSubmitOptions(command)
-    .description('a host is about to be shut down: its guests leave it or are stopped, until it is back')
-    .argument('[node]', 'left out: this host')
-    .option('--time-limit <time>', 'guests may leave for so long (the cluster’s host_shutdown_ms)')
-    .option('--shutdown-timeout <time>', 'given to a guest to shut down (2m)');
+    .description(
+      'move or stop the instances of a host that is about to shut down; they return when it is back',
+    )
+    .argument('[node]', 'the node (default: this host)')
+    .option(
+      '--time-limit <time>',
+      'time allowed for moving instances (default: the HA parameter host_shutdown_ms)',
+    )
+    .option('--shutdown-timeout <time>', 'how long to wait for a guest to shut down (default: 2m)');
 }
 
 /** For the service manager, before it stops `skeind`. */
@@ -77,11 +82,11 @@ export interface UndrainOptions extends SubmitOptions {
 
 export function describeUndrain(command: Command): Command {
   return addSubmitOptions(command)
-    .description('new instances may come to a node again, and what `drain` moved away comes back')
+    .description('allow new instances on a node again, and move back those that `drain` moved away')
     .argument('<node>')
-    .option('--return', 'bring back what was moved away (the default)', true)
-    .option('--no-return', 'what was moved stays where it is now')
-    .option('--allow-restart', 'what runs and cannot be migrated may be stopped and started on the node');
+    .option('--return', 'move the instances back', true)
+    .option('--no-return', 'leave the instances where they are now')
+    .option('--allow-restart', 'restart instances on the node if they cannot be live-migrated');
 }
 
 export function undrainCommand(session: Session, name: string, options: UndrainOptions): Promise<ExitStatus> {

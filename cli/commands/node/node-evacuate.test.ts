@@ -53,9 +53,9 @@ test('--dry-run shows the plan as a table and changes nothing', async () => {
     out,
     [
       'Instance      To  How',
-      'web1          n2  is stopped, and started there (the cluster can no longer survive the failure of any one node: so it is)',
+      'web1          n2  shutdown and restart (the cluster can no longer survive the failure of any one node: so it is)',
       'idle-instance n10 stays stopped',
-      'live1         n2  is migrated, and runs on',
+      'live1         n2  live migration',
       '',
     ].join('\n'),
   );
@@ -68,7 +68,7 @@ test('--dry-run shows the plan as a table and changes nothing', async () => {
   });
   assert.deepEqual(JSON.parse((await evacuate('n1', '--dry-run', '--json')).out), answer);
   answer = { plan: { ...plan, moves: [] }, refused: null };
-  assert.equal((await evacuate('n1', '--dry-run')).out, 'node n1: nothing is to be moved\n');
+  assert.equal((await evacuate('n1', '--dry-run')).out, 'node n1: nothing to move\n');
 });
 
 test('second copies that are made anew are shown, and asked about', async () => {
@@ -83,10 +83,13 @@ test('second copies that are made anew are shown, and asked about', async () => 
   const dry = await evacuate('n1', '--dry-run', '-s');
   assert.match(
     dry.out,
-    /^db1 +n3 +gets its second copy there \(it has only one replica until it is started again\)$/m,
+    /^db1 +n3 +new secondary replica \(it has only one replica until it is started again\)$/m,
   );
   const asked_about = await evacuate('n1', '-s');
-  assert.match(asked_about.err, /move no instance off node n1.*anew.*: db1 on n3 \(it has only one replica/);
+  assert.match(
+    asked_about.err,
+    /No instance will move off node n1.*re-create.*: db1 on n3 \(it has only one replica/,
+  );
   assert.equal(submitted(), undefined);
 });
 
@@ -94,7 +97,7 @@ test('what would be refused is shown, and ends as the command would', async () =
   const stuck = [{ instance: { name: 'db1', uuid: 'u-db1' }, reason: 'so it is' }];
   answer = { plan: { ...plan, stuck }, refused: 'Unable to evacuate instances db1 (so it is)' };
   const dry = await evacuate('n1', '--dry-run');
-  assert.match(dry.out, /^db1 +- +cannot go: so it is$/m);
+  assert.match(dry.out, /^db1 +- +cannot move: so it is$/m);
   for (const { status, err } of [dry, await evacuate('n1')]) {
     assert.equal(status, 1);
     assert.match(
@@ -120,7 +123,7 @@ test('it asks first, naming what moves and what is restarted; --force does not',
   assert.equal(silent.status, 13);
   assert.match(
     silent.err,
-    /This will move 3 instances off node n1: web1 to n2, idle-instance to n10, live1 to n2\. Stopped, and started there: web1\./,
+    /This will move 3 instances off node n1: web1 to n2, idle-instance to n10, live1 to n2\. Shut down and restarted: web1\./,
   );
   answer = { plan: { ...plan, moves: plan.moves.slice(1) }, refused: null };
   assert.match((await evacuate('n1')).err, /This will move 2 instances .*\. None of them is stopped\./);
@@ -163,7 +166,7 @@ test('Ganeti’s options; two that exclude each other', async () => {
 test('its last line says that the node is not drained, and how to drain it', async () => {
   const { err, status } = await evacuate('n1', '--force', '--submit');
   assert.equal(status, 0);
-  assert.match(err, /node n1 is not drained by this.*: skein node modify n1 --drained yes\n$/);
+  assert.match(err, /node n1 is not drained.*: skein node modify n1 --drained yes\n$/);
 });
 
 test('drain is an evacuation that is remembered, undrain its end', async () => {

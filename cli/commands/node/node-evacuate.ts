@@ -22,19 +22,16 @@ type Answer = ApiMethods['evacuation.plan']['result'];
 type Plan = Answer['plan'];
 
 export function describeEvacuate(command: Command): Command {
-  return addSubmitOptions(command, 'show what would go where, and change nothing')
-    .description('move every instance off a node; the node stays as it is, drained or not')
+  return addSubmitOptions(command, 'show the plan and change nothing')
+    .description('move all instances off a node, without marking it drained')
     .argument('<node>')
-    .option('-p, --primary-only', 'only instances that run there, or would')
-    .option('-s, --secondary-only', 'only second copies of mirrored disks')
-    .option('-n, --new-secondary <node>', 'only second copies, all to this node: -s --to NODE')
-    .option('--to <node>', 'all to this node; without it each goes where placement finds it best')
-    .option(
-      '--allow-restart',
-      'what runs and cannot be migrated may be stopped and started elsewhere; without it nothing that runs is stopped',
-    )
-    .option('--early-release', 'Ganeti’s; changes nothing: a copy is let go when the next one begins')
-    .option('-f, --force', 'do not ask');
+    .option('-p, --primary-only', 'move only instances whose primary node this is')
+    .option('-s, --secondary-only', 'move only secondary replicas')
+    .option('-n, --new-secondary <node>', 'move only secondary replicas, to this node (same as -s --to NODE)')
+    .option('--to <node>', 'move everything to this node (default: choose a node for each instance)')
+    .option('--allow-restart', 'restart instances on another node if they cannot be live-migrated')
+    .option('--early-release', 'accepted for Ganeti compatibility; the old replica is always released first')
+    .option('-f, --force', 'do not ask for confirmation');
 }
 
 /** What is asked for, as the job and the plan of it take it. */
@@ -49,11 +46,11 @@ function askedBy(options: EvacuateOptions): Asked {
   const secondaryOnly = options.secondaryOnly || newSecondary !== undefined;
   if (primaryOnly && secondaryOnly)
     throw usageError(
-      '--primary-only and --secondary-only or --new-secondary exclude each other',
-      'neither, for both; --to NODE names a node for either',
+      '--primary-only cannot be combined with --secondary-only or --new-secondary',
+      'omit them to move both kinds; use --to NODE to choose the target',
     );
   if (newSecondary !== undefined && to !== undefined && newSecondary !== to)
-    throw usageError('--new-secondary and --to name two nodes', 'one of them');
+    throw usageError('--new-secondary and --to name different nodes', 'give only one of them');
   return {
     mode: primaryOnly ? 'primary-only' : secondaryOnly ? 'secondary-only' : 'all',
     to: to ?? newSecondary,
@@ -85,8 +82,8 @@ export async function evacuateCommand(
   const row = await session.queryOne('node', name);
   const hint =
     row.drained === true
-      ? `node ${node} is drained: nothing new comes there`
-      : `node ${node} is not drained by this, and takes new instances; to change that: skein node modify ${node} --drained yes`;
+      ? `node ${node} is drained and accepts no new instances`
+      : `node ${node} is not drained and still accepts new instances; to drain it: skein node modify ${node} --drained yes`;
   const status = await submitJobs(session, [[op]], submit);
   const takes_nothing = row.offline === true || row.health === 'lost' || row.health === 'fenced';
   if (status === exit_status.ok && !takes_nothing) session.terminal.err(`${hint}\n`);
@@ -127,7 +124,7 @@ async function dryRunOf(session: Session, name: string, options: EvacuateOptions
   const { plan, refused } = await askPlan(session, name, options);
   if (session.globals.json) session.printJson({ plan, refused });
   else if (plan.moves.length + plan.copies.length + plan.stuck.length === 0)
-    session.print(`node ${plan.node.name}: nothing is to be moved`);
+    session.print(`node ${plan.node.name}: nothing to move`);
   else session.printLines(planLines(plan));
   if (refused !== null) throw refusalError(refused, name);
   return exit_status.ok;
@@ -135,14 +132,14 @@ async function dryRunOf(session: Session, name: string, options: EvacuateOptions
 
 function refusalError(refused: string, node: string): CliError {
   const next = refused.includes('cannot be relocated')
-    ? `each by itself, skein instance migrate NAME or, if it is stopped, skein instance move -n NODE NAME; or leave it there: skein node modify -D yes ${node}`
-    : `skein node evacuate ${node} --dry-run, or --help`;
+    ? `skein instance migrate NAME for each running instance, or skein instance move -n NODE NAME for a stopped one; or leave them there: skein node modify -D yes ${node}`
+    : `skein node evacuate ${node} --dry-run`;
   return new CliError(`nothing was done: ${refused}`, next, exit_status.failure);
 }
 
 const told: { readonly [how in Plan['moves'][number]['how']]: string } = {
-  migrates: 'is migrated, and runs on',
-  restarts: 'is stopped, and started there',
+  migrates: 'live migration',
+  restarts: 'shutdown and restart',
   'stays-down': 'stays stopped',
 };
 
@@ -159,9 +156,9 @@ function planLines({ moves, copies, stuck }: Plan): readonly string[] {
     ...copies.map(({ instance, to, warning }) => [
       instance.name,
       to.name,
-      `gets its second copy there${shown(warning)}`,
+      `new secondary replica${shown(warning)}`,
     ]),
-    ...stuck.map(({ instance, reason }) => [instance.name, '-', `cannot go: ${reason}`]),
+    ...stuck.map(({ instance, reason }) => [instance.name, '-', `cannot move: ${reason}`]),
   ];
   return formatTable(columns, rows, { headers: true, separator: null });
 }
@@ -170,16 +167,14 @@ function lossOf({ node, moves, copies }: Plan): string {
   const replaced =
     copies.length === 0
       ? ''
-      : ` Second copies that are made anew, one after the other: ${copies
+      : ` Secondary replicas to re-create, one at a time: ${copies
           .map(({ instance, to, warning }) => `${instance.name} on ${to.name}${shown(warning)}`)
-          .join(', ')}. Until each is up to date its instance has one copy only.`;
-  if (moves.length === 0) return `This will move no instance off node ${node.name}.${replaced}`;
+          .join(', ')}. Each instance has only one replica until the new one is in sync.`;
+  if (moves.length === 0) return `No instance will move off node ${node.name}.${replaced}`;
   const all = moves.map(({ instance, to }) => `${instance.name} to ${to.name}`).join(', ');
   const restarted = moves.filter(({ how }) => how === 'restarts').map(({ instance }) => instance.name);
   const count = moves.length === 1 ? '1 instance' : `${moves.length} instances`;
   const stop =
-    restarted.length === 0
-      ? 'None of them is stopped.'
-      : `Stopped, and started there: ${restarted.join(', ')}.`;
+    restarted.length === 0 ? 'None of them is stopped.' : `Shut down and restarted: ${restarted.join(', ')}.`;
   return `This will move ${count} off node ${node.name}: ${all}. ${stop}${replaced}`;
 }

@@ -11,9 +11,9 @@ export interface FenceTestOptions extends SubmitOptions {
 
 export function describeFenceTest(command: Command): Command {
   return addSubmitOptions(command)
-    .description('prove that the watchdog of a node resets it: the host goes down hard, and must come back')
+    .description('test a node’s watchdog by letting it hard-reset the host')
     .argument('<node>')
-    .option('-f, --force', 'do not ask');
+    .option('-f, --force', 'do not ask for confirmation');
 }
 
 export async function fenceTestCommand(
@@ -22,7 +22,7 @@ export async function fenceTestCommand(
   options: FenceTestOptions,
 ): Promise<ExitStatus> {
   const { name } = await session.queryOne('node', node);
-  const loss = `This will reset ${name} hard, by its watchdog: whatever runs there besides skein ends without warning.`;
+  const loss = `This will hard-reset ${name} through its watchdog. Everything that runs on the host stops without warning.`;
   await confirm(session.terminal, loss, options.force === true);
   return submitJobs(session, [[{ OP_ID: 'OP_NODE_FENCE_TEST', node_name: name }]], options);
 }

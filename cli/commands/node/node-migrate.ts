@@ -13,9 +13,7 @@ import { childJobs, submitJobs } from '../../runtime/submit.ts';
 
 export function describeNodeMigrate(command: Command): Command {
   return addMigrationOptions(command)
-    .description(
-      'migrate what runs on a node, each instance by a job of its own; one plan for all: `node evacuate`',
-    )
+    .description('live-migrate a node’s running instances, one job each; `node evacuate` plans them together')
     .argument('<node>');
 }
 

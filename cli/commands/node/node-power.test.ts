@@ -91,11 +91,11 @@ test('off and cycle name what will be lost and ask; without a terminal nothing i
   assert.equal(status, 13);
   assert.match(
     err,
-    /power off n2 \(up\), which ends at once, unsaved work lost: db2; n3 \(not heard\), which ends .*: web2\. Nothing was changed/,
+    /power off n2 \(up\), killing these instances and losing their unsaved data: db2; n3 \(unreachable\), killing .*: web2\. Nothing was changed/,
   );
   assert.match(
     (await run('power', 'cycle', '--all')).err,
-    /n2 \(up\).*n3 .*n4 \(up\), where nothing is to run/,
+    /n2 \(up\).*n3 .*n4 \(up\), which has no running instances/,
   );
   assert.ok(agent.requests.every(({ method }) => method === 'query'));
   answers([
@@ -113,10 +113,10 @@ test('off and cycle name what will be lost and ask; without a terminal nothing i
 
 test('what makes no sense is refused, and nothing sent', async () => {
   for (const [line, message] of [
-    ['power of n1', /power "of" is not known/],
-    ['power off', /no node was named/],
-    ['power cycle', /no node was named/],
-    ['power on --all n1', /exclude each other/],
+    ['power of n1', /unknown power command "of"/],
+    ['power off', /no node was given/],
+    ['power cycle', /no node was given/],
+    ['power on --all n1', /cannot be combined/],
     ['power on n1 --power-delay soon', /"soon"/],
     ['health --oob-timeout 0', /"0"/],
   ] as const) {

@@ -29,28 +29,28 @@ const words = ['on', 'off', 'cycle', 'status'];
 
 function addCommon(command: Command): Command {
   return addSubmitOptions(command)
-    .option('--oob-timeout <seconds>', 'given to the program for one node (60)')
-    .option('--no-headers', 'no titles')
-    .option('--separator <text>', 'between fields, which are then not aligned');
+    .option('--oob-timeout <seconds>', 'timeout of the out-of-band script for each node (default: 60)')
+    .option('--no-headers', 'omit the column headers')
+    .option('--separator <text>', 'separate fields with this text instead of aligning them');
 }
 
 export function describePower(command: Command): Command {
   return addCommon(command)
     .description(
-      'switch nodes on or off by their out-of-band program (node parameter oob_program), or ask it',
+      'control or query the power of nodes through their out-of-band script (node parameter oob_program)',
     )
-    .argument('<on|off|cycle|status>', 'off and cycle are never done to the node that leads')
-    .argument('[nodes...]', 'on and status: none named means all')
-    .option('-f, --force', 'do not ask before off and cycle')
-    .option('--all', 'every node but the one that leads, for off and cycle')
-    .option('--ignore-status', 'switch off what is not marked offline, too')
-    .option('--power-delay <seconds>', 'between two nodes that are switched on (2)');
+    .argument('<on|off|cycle|status>', 'off and cycle are refused for the leader')
+    .argument('[nodes...]', 'the nodes (default for on and status: all)')
+    .option('-f, --force', 'do not ask for confirmation before off and cycle')
+    .option('--all', 'for off and cycle: all nodes except the leader')
+    .option('--ignore-status', 'also power off nodes that are not marked offline')
+    .option('--power-delay <seconds>', 'delay between powering on two nodes (default: 2)');
 }
 
 export function describeHealth(command: Command): Command {
   return addCommon(command)
-    .description('what the management boards of nodes say of their parts')
-    .argument('[nodes...]', 'none named: all');
+    .description('show the hardware health that the nodes’ BMCs report')
+    .argument('[nodes...]', 'the nodes (default: all)');
 }
 
 function oobOp(command: string, nodes: readonly string[], { oobTimeout }: HealthOptions): OpInput {
@@ -69,12 +69,13 @@ export async function powerCommand(
   nodes: readonly string[],
   options: PowerOptions,
 ): Promise<ExitStatus> {
-  if (!words.includes(word)) throw usageError(`power "${word}" is not known`, `one of ${words.join(', ')}`);
+  if (!words.includes(word))
+    throw usageError(`unknown power command "${word}"`, `one of ${words.join(', ')}`);
   if (options.all && nodes.length > 0)
-    throw usageError('--all and names of nodes exclude each other', 'one of them');
+    throw usageError('--all cannot be combined with node names', 'give only one of them');
   const ends = word === 'off' || word === 'cycle';
   if (ends && nodes.length === 0 && !options.all)
-    throw usageError(`power ${word}: no node was named`, `skein node power ${word} NODE, or --all`);
+    throw usageError(`power ${word}: no node was given`, `skein node power ${word} NODE, or --all`);
   const op: OpInput = {
     ...oobOp(`power-${word}`, nodes, options),
     ...(options.ignoreStatus ? { ignore_status: true } : {}),
@@ -107,10 +108,10 @@ export interface PowercycleOptions extends SubmitOptions {
 
 export function describePowercycle(command: Command): Command {
   return addSubmitOptions(command)
-    .description('have a host reboot itself at once, whatever runs there')
+    .description('hard-reboot a host immediately, without stopping its instances')
     .argument('<node>')
-    .option('-f, --force', 'even the node that leads')
-    .option('--yes', 'do not ask');
+    .option('-f, --force', 'allow it for the leader too')
+    .option('--yes', 'do not ask for confirmation');
 }
 
 export async function powercycleCommand(
@@ -137,7 +138,7 @@ export function healthCommand(
 function parseDelay(text: string): number {
   const value = /^\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
   if (Number.isFinite(value)) return value;
-  throw usageError(`--power-delay: "${text}" is no number of seconds`, '--power-delay 2.5');
+  throw usageError(`invalid --power-delay "${text}": expected a number of seconds`, '--power-delay 2.5');
 }
 
 /** Which nodes, and what runs there or may. */
@@ -149,9 +150,9 @@ async function lossOf(session: Session, what: string, names: readonly string[]):
     const up =
       row.heard_ms !== null && row.heard_ms !== undefined && row.health !== 'lost' && row.health !== 'fenced';
     const lost = instances.filter((one) => one.pnode === row.name && mayRun(one)).map(({ name }) => name);
-    const node = `${row.name} (${up ? 'up' : 'not heard'})`;
-    if (lost.length === 0) return `${node}, where nothing is to run`;
-    return `${node}, which ends at once, unsaved work lost: ${lost.join(', ')}`;
+    const node = `${row.name} (${up ? 'up' : 'unreachable'})`;
+    if (lost.length === 0) return `${node}, which has no running instances`;
+    return `${node}, killing these instances and losing their unsaved data: ${lost.join(', ')}`;
   });
   return `This will ${what} ${lines.join('; ')}.`;
 }

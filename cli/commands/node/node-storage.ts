@@ -1,10 +1,12 @@
 /** `list-storage`, `modify-storage`, `repair-storage` and `volumes` of nodes, as gnt-node's. */
+
 import type { Command } from 'commander';
 import type { FieldDefinition } from '../../../src/node/api/api-types.ts';
 import { parseYesNo } from '../../options/key-values.ts';
 import { formatCell } from '../../output/fields.ts';
 import { parseUnit } from '../../output/list.ts';
 import { type Column, formatTable } from '../../output/table.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -41,10 +43,10 @@ const volume_fields: Titles = [
 function addTableOptions(command: Command): Command {
   return command
     .argument('[nodes...]')
-    .option('-o, --output <fields>', 'columns: a,b instead of the usual ones, +a,b beside them')
-    .option('--no-headers', 'no titles')
-    .option('--separator <text>', 'between fields, which are then not aligned')
-    .option('--units <unit>', 'h (readable), m, g or t');
+    .option('-o, --output <fields>', 'columns to show: a,b replaces the defaults, +a,b adds to them')
+    .option('--no-headers', 'omit the column headers')
+    .option('--separator <text>', 'separate fields with this text instead of aligning them')
+    .option('--units <unit>', 'unit of sizes: h (human-readable), m, g or t');
 }
 
 function chosenFields(known: Titles, output: string | undefined): readonly FieldDefinition[] {
@@ -53,7 +55,7 @@ function chosenFields(known: Titles, output: string | undefined): readonly Field
   const names = output === undefined ? usual : output.startsWith('+') ? [...usual, ...asked] : asked;
   return names.map((wanted) => {
     const found = known.find(([name]) => name === wanted);
-    if (found === undefined) throw usageError(`there is no field "${wanted}"`, usual.join(','));
+    if (found === undefined) throw usageError(`unknown field "${wanted}"`, usual.join(','));
     const [name, title, kind] = found;
     return { name, title, kind, doc: '' };
   });
@@ -84,17 +86,20 @@ function printTable(
 }
 
 export function registerNodeStorage(node: Command, wrap: Wrap): void {
-  addTableOptions(node.command('list-storage'))
-    .description('the directories that disk files are in, and their room')
-    .option('-t, --storage-type <type>', 'file or sharedfile; left out: of the first disk template')
+  addTableOptions(addExamples(node.command('list-storage'), 'skein node list-storage n1'))
+    .description('list the storage directories of nodes and their free space')
+    .option(
+      '-t, --storage-type <type>',
+      'file or sharedfile (default: that of the first enabled disk template)',
+    )
     .action(
       wrap((session, nodes: string[], options: TableOptions) => {
         const op = { OP_ID: 'OP_NODE_QUERY_STORAGE', nodes, storage_type: options.storageType ?? null };
         return printTable(session, op, storage_fields, options);
       }),
     );
-  addTableOptions(node.command('volumes'))
-    .description('logical volumes: there are none')
+  addTableOptions(addExamples(node.command('volumes'), 'skein node volumes n1'))
+    .description('list LVM volumes (for Ganeti compatibility; always empty)')
     .action(
       wrap((session, nodes: string[], options: TableOptions) =>
         printTable(session, { OP_ID: 'OP_NODE_QUERYVOLS', nodes }, volume_fields, options),
@@ -102,9 +107,11 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
     );
   const unit = (name: string) =>
     addSubmitOptions(node.command(name)).argument('<node>').argument('<storage-type>').argument('<name>');
-  unit('modify-storage')
-    .description('close a unit to new disks: only physical volumes can be')
-    .option('--allocatable <yes|no>', 'whether it takes new disks')
+  addExamples(unit('modify-storage'), 'skein node modify-storage --allocatable no n1 lvm-pv /dev/sdb1')
+    .description(
+      'allow or forbid new disks on an LVM physical volume (for Ganeti compatibility; LVM is not supported)',
+    )
+    .option('--allocatable <yes|no>', 'whether it accepts new disks')
     .action(
       wrap(
         async (
@@ -115,7 +122,7 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
           options: SubmitOptions & { readonly allocatable?: string },
         ) => {
           if (options.allocatable === undefined) {
-            session.terminal.err('nothing to change was given\n');
+            session.terminal.err('no changes were given\n');
             return exit_status.ok;
           }
           const changes = { allocatable: parseYesNo(options.allocatable, '--allocatable') };
@@ -124,9 +131,9 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
         },
       ),
     );
-  unit('repair-storage')
-    .description('repair a unit: only volume groups can be')
-    .option('--ignore-consistency', 'accepted for Ganeti’s sake')
+  addExamples(unit('repair-storage'), 'skein node repair-storage n1 lvm-vg xenvg')
+    .description('repair an LVM volume group (for Ganeti compatibility; LVM is not supported)')
+    .option('--ignore-consistency', 'accepted for Ganeti compatibility; has no effect')
     .action(
       wrap((session, node_name: string, storage_type: string, name: string, options: SubmitOptions) =>
         submitJobs(session, [[{ OP_ID: 'OP_REPAIR_NODE_STORAGE', node_name, storage_type, name }]], options),

@@ -1,14 +1,17 @@
 /** `skein node`: members of the cluster. */
+
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
 import { shellWord } from '../../../src/text/escape.ts';
 import { parseKeyValues, parseYesNo } from '../../options/key-values.ts';
 import type { MigrationOptions } from '../../options/migration-options.ts';
 import { parseDuration } from '../../options/sizes.ts';
-import { formatTime } from '../../output/fields.ts';
+import { formatTime, type Row } from '../../output/fields.ts';
 import { printInfo } from '../../output/info.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../../output/list.ts';
+import { list } from '../../output/sections.ts';
 import { confirm } from '../../runtime/confirm.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -28,6 +31,7 @@ import {
 } from './node-drain.ts';
 import { describeEvacuate, type EvacuateOptions, evacuateCommand } from './node-evacuate.ts';
 import { describeFenceTest, type FenceTestOptions, fenceTestCommand } from './node-fence-test.ts';
+import { nodeInfoLines } from './node-info.ts';
 import { describeNodeMigrate, nodeMigrateCommand } from './node-migrate.ts';
 import {
   describeHealth,
@@ -79,7 +83,7 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
     op.ndparams = parseKeyValues(options.nodeParameters, '--node-parameters');
   if (Object.keys(op).length === keys && !options.params) {
     throw usageError(
-      `nothing to change on ${name} was given`,
+      `no changes were given for node ${name}`,
       '-D yes to drain it, -O yes to mark it offline, or --help',
     );
   }
@@ -90,30 +94,41 @@ export function nodeModifyOp(name: string, options: ModifyOptions): OpInput {
 
 /** A host that is back catches up by itself: of Ganeti's `--readd` only the flags are left to do. */
 async function readd(session: Session, name: string | undefined, options: AddOptions): Promise<ExitStatus> {
-  if (name === undefined) throw usageError('--readd: no node was named', '--readd NODE');
+  if (name === undefined) throw usageError('--readd needs a node name', '--readd NODE');
   const { health } = await session.queryOne('node', name);
   if (health === 'lost' || health === 'fenced')
     throw new CliError(
-      `node ${name} is ${health}: expected it to be back`,
-      `start skeind there; if the host was installed anew: skein node remove ${name}, then skein node add ${name}`,
+      `node ${name} is ${health}: it must be reachable before it can be re-added`,
+      `start skeind on it; if the host was reinstalled: skein node remove ${name}, then skein node add ${name}`,
     );
   const { masterCapable: _, vmCapable: __, ...given } = options;
   return submitJobs(session, [[nodeModifyOp(name, { ...given, offline: 'no', drained: 'no' })]], given);
 }
 
+/** Spares the question when the job is certain to refuse. The job makes the full check. */
+function checkRemovable({ name, pinst_list, sinst_list }: Row): void {
+  const [primaries, secondaries] = [list(pinst_list), list(sinst_list)];
+  if (primaries.length + secondaries.length === 0) return;
+  const [role, names] = primaries.length > 0 ? ['primary', primaries] : ['secondary', secondaries];
+  const more = names.length > 5 ? ` and ${names.length - 5} more` : '';
+  throw new CliError(
+    `cannot remove node ${name}: it is the ${role} node of ${names.slice(0, 5).join(', ')}${more}`,
+    `skein node evacuate ${name}`,
+  );
+}
+
 export const register: Register = (program, wrap) => {
-  const node = program.command('node').description('hosts of the cluster');
-  node
-    .command('add')
-    .description('make a one-time token and say what to type on the new host')
-    .argument('[new-name]', 'name of the new node; left out: its host name')
-    .option('-g, --node-group <group>', 'the group it comes into')
-    .option('--master-capable <yes|no>', 'whether it may vote and lead', 'yes')
-    .option('--vm-capable <yes|no>', 'whether it may run instances', 'yes')
-    .option('-s, --secondary-ip <address>', 'address for replication')
-    .option('--node-parameters <params>', 'key=value,…')
-    .option('--expires <time>', 'how long the token is good', '1h')
-    .option('--readd', 'no token: a node that is back is neither offline nor drained any more')
+  const node = program.command('node').description('add, inspect, drain and remove the cluster’s hosts');
+  addExamples(node.command('add'), 'skein node add n4', 'skein node add -g rack7 --expires 10m n4')
+    .description('create a one-time join token and print the command to run on the new host')
+    .argument('[new-name]', 'name of the new node (default: its host name)')
+    .option('-g, --node-group <group>', 'node group to add it to')
+    .option('--master-capable <yes|no>', 'whether the node may vote and become the leader', 'yes')
+    .option('--vm-capable <yes|no>', 'whether the node may run instances', 'yes')
+    .option('-s, --secondary-ip <address>', 'IP address for disk replication')
+    .option('--node-parameters <params>', 'node parameters, as key=value,…')
+    .option('--expires <time>', 'how long the token is valid', '1h')
+    .option('--readd', 'clear the offline and drained flags of a node that is back; creates no token')
     .action(
       wrap(async (session, name: string | undefined, options: AddOptions) => {
         if (options.readd) return readd(session, name, options);
@@ -138,23 +153,24 @@ export const register: Register = (program, wrap) => {
           return exit_status.ok;
         }
         session.terminal.err(
-          `Type this on the new host, before ${formatTime(made.expires)} UTC; it works once:\n\n`,
+          `Run this on the new host before ${formatTime(made.expires)} UTC. The token works once:\n\n`,
         );
         session.print(command);
-        session.terminal.err(`\nTo take it back: skein node revoke-token ${made.id}\n`);
+        session.terminal.err(`\nTo revoke it: skein node revoke-token ${made.id}\n`);
         return exit_status.ok;
       }),
     );
-  node
-    .command('revoke-token')
-    .description('make a token of `node add` worthless')
+  addExamples(node.command('revoke-token'), 'skein node revoke-token TOKEN_ID')
+    .description('revoke a join token from `node add`')
     .argument('<token-id>')
     .action(wrap(async (session, id: string) => void (await session.call('token.revoke', { id }))));
-  addListOptions(node.command('list'))
-    .description('table of nodes; names may have * and ?')
+  addListOptions(
+    addExamples(node.command('list'), 'skein node list', 'skein node list -o +health,health_reason'),
+  )
+    .description('list nodes; names may contain * and ?')
     .argument('[nodes...]')
     .action(
-      wrap((session, names: string[], options: ListOptions, list: Command) =>
+      wrap((session, names: string[], options: ListOptions, command: Command) =>
         // Scripts know the columns of gnt-node.
         printList(
           session,
@@ -162,99 +178,117 @@ export const register: Register = (program, wrap) => {
           names,
           options,
           null,
-          list.parent?.name() === 'node' ? ['condition', 'flags'] : [],
+          command.parent?.name() === 'node' ? ['condition', 'flags'] : [],
         ),
       ),
     );
   addListFields(node, wrap, 'node');
-  node
-    .command('info')
+  addExamples(node.command('info'), 'skein node info n2')
     .alias('show')
-    .description('everything about nodes')
+    .description('show the details of nodes')
     .argument('[nodes...]')
-    .option('--stale', 'answer from this node’s own copy')
+    .option('--stale', 'read this node’s local data, which may be out of date')
     .action(
       wrap((session, names: string[], options: { readonly stale?: boolean }) =>
-        printInfo(session, 'node', names, true, options.stale === true),
+        printInfo(session, 'node', names, true, options.stale === true, nodeInfoLines),
       ),
     );
-  addSubmitOptions(node.command('modify'))
-    .description('change roles, flags and parameters')
+  addSubmitOptions(addExamples(node.command('modify'), 'skein node modify --drained yes n2'))
+    .description('change a node’s role, flags and parameters')
     .argument('<node>')
     .option('-f, --force', 'skip checks')
-    .option('-C, --master-candidate <yes|no>', 'it may vote')
-    .option('-D, --drained <yes|no>', 'it gets no new instances')
-    .option('-O, --offline <yes|no>', 'it is known to be away')
-    .option('--master-capable <yes|no>', 'whether it may vote and lead')
-    .option('--vm-capable <yes|no>', 'whether it may run instances')
-    .option('-s, --secondary-ip <address>', 'address for replication')
-    .option('--node-parameters <params>', 'key=value,…')
-    .option('--node-powered <yes|no>', 'correct the record of its power; switches nothing')
-    .option('--auto-promote', 'if it is the last master candidate, make another node one')
+    .option('-C, --master-candidate <yes|no>', 'whether the node is preferred as a voter')
+    .option('-D, --drained <yes|no>', 'whether to keep new instances off the node')
+    .option('-O, --offline <yes|no>', 'whether the node is marked offline')
+    .option('--master-capable <yes|no>', 'whether the node may vote and become the leader')
+    .option('--vm-capable <yes|no>', 'whether the node may run instances')
+    .option('-s, --secondary-ip <address>', 'IP address for disk replication')
+    .option('--node-parameters <params>', 'node parameters, as key=value,…')
+    .option('--node-powered <yes|no>', 'correct the recorded power state; does not power the node on or off')
+    .option('--auto-promote', 'promote another node if this one is the last master candidate')
     .action(
       wrap((session, name: string, options: ModifyOptions) =>
         submitJobs(session, [[nodeModifyOp(name, options)]], options),
       ),
     );
-  describePowercycle(node.command('powercycle')).action(
+  describePowercycle(addExamples(node.command('powercycle'), 'skein node powercycle n2')).action(
     wrap((session, name: string, options: PowercycleOptions) => powercycleCommand(session, name, options)),
   );
-  describePower(node.command('power')).action(
+  describePower(
+    addExamples(node.command('power'), 'skein node power status', 'skein node power on n2'),
+  ).action(
     wrap((session, word: string, names: string[], options: PowerOptions) =>
       powerCommand(session, word, names, options),
     ),
   );
-  describeHealth(node.command('health')).action(
+  describeHealth(addExamples(node.command('health'), 'skein node health n2')).action(
     wrap((session, names: string[], options: PowerOptions) => healthCommand(session, names, options)),
   );
-  describeConfirmOff(node.command('confirm-off').alias('vouch-off')).action(
+  describeConfirmOff(
+    addExamples(node.command('confirm-off'), 'skein node confirm-off n3 --reason "power cable pulled"').alias(
+      'vouch-off',
+    ),
+  ).action(
     wrap((session, name: string, options: ConfirmOffOptions) => confirmOffCommand(session, name, options)),
   );
-  describeFenceTest(node.command('fence-test')).action(
+  describeFenceTest(addExamples(node.command('fence-test'), 'skein node fence-test n3')).action(
     wrap((session, name: string, options: FenceTestOptions) => fenceTestCommand(session, name, options)),
   );
-  describeEvacuate(node.command('evacuate')).action(
+  describeEvacuate(
+    addExamples(
+      node.command('evacuate'),
+      'skein node evacuate --dry-run n2',
+      'skein node evacuate --secondary-only --to n4 n2',
+    ),
+  ).action(
     wrap((session, name: string, options: EvacuateOptions) => evacuateCommand(session, name, options)),
   );
-  describeDrain(node.command('drain')).action(
+  describeDrain(addExamples(node.command('drain'), 'skein node drain n2')).action(
     wrap((session, name: string, options: DrainOptions) => drainCommand(session, name, options)),
   );
-  describeUndrain(node.command('undrain')).action(
+  describeUndrain(addExamples(node.command('undrain'), 'skein node undrain n2')).action(
     wrap((session, name: string, options: UndrainOptions) => undrainCommand(session, name, options)),
   );
-  describeGoDown(node.command('prepare-shutdown').alias('go-down')).action(
+  describeGoDown(
+    addExamples(node.command('prepare-shutdown'), 'skein node prepare-shutdown --time-limit 5m').alias(
+      'go-down',
+    ),
+  ).action(
     wrap((session, name: string | undefined, options: GoDownOptions) =>
       goDownCommand(session, name, options),
     ),
   );
-  describeNodeMigrate(node.command('migrate')).action(
+  describeNodeMigrate(addExamples(node.command('migrate'), 'skein node migrate n2')).action(
     wrap((session, name: string, options: MigrationOptions) => nodeMigrateCommand(session, name, options)),
   );
-  node
-    .command('leave')
-    .description('make this host forget a cluster that removed it; ends its guests')
-    .option('-f, --force', 'even if the cluster knows this host or cannot be asked; does not ask you either')
+  addExamples(node.command('leave'), 'skein node leave')
+    .description('reset this host after it was removed from its cluster; stops its guests')
+    .option(
+      '-f, --force',
+      'leave even if this host is still a member or the cluster is unreachable, and do not ask',
+    )
     .action(
       wrap(async (session, options: { readonly force?: boolean }) => {
         const { guests, name } = await session.call('status', {});
         const names = guests.map((guest) => guest.name).join(', ') || 'none';
-        const loss = `This will end the guests on this host (${names}), and ${name} will be in no cluster.`;
+        const loss = `This will stop the guests on this host (${names}), and ${name} will leave the cluster.`;
         await confirm(session.terminal, loss, options.force === true || guests.length === 0);
         const left = await session.call('cluster.leave', { force: options.force === true });
         if (session.globals.json) session.printJson(left);
         else session.print(`This host has left cluster ${left.cluster_name}. Next: skein join TOKEN`);
       }),
     );
-  addSubmitOptions(node.command('remove'))
-    .description('take a node that owns no instances out of the cluster')
+  addSubmitOptions(addExamples(node.command('remove'), 'skein node remove n3'))
+    .description('remove a node that has no instances from the cluster')
     .argument('<node>')
-    .option('-f, --force', 'do not ask')
+    .option('-f, --force', 'do not ask for confirmation')
     .action(
       wrap(async (session, name: string, options: SubmitOptions & { readonly force?: boolean }) => {
         // Ganeti's does not ask, and scripts count on that.
         if (!options.force && !session.globals.ganeti) {
           const row = await session.queryOne('node', name);
-          const loss = `This will remove node ${row.name} from the cluster for good; to return it needs a new token.`;
+          checkRemovable(row);
+          const loss = `This will remove node ${row.name} from the cluster. To rejoin, it needs a new join token.`;
           await confirm(session.terminal, loss, false);
         }
         return submitJobs(session, [[{ OP_ID: 'OP_NODE_REMOVE', node_name: name }]], options);

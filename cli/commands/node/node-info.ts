@@ -1,0 +1,78 @@
+/** The text of `skein node info`: what matters most comes first, and the rest is grouped under headings. */
+import { formatTime, type Row } from '../../output/fields.ts';
+import { type Fact, isGiven, joined, list, parameters, section, size } from '../../output/sections.ts';
+
+/** The values of the field `condition`, which `node list` shows, in words. */
+const conditions: Readonly<Record<string, string>> = {
+  member: 'healthy',
+  ailing: 'degraded',
+  suspect: 'unreachable',
+  lost: 'down',
+  fenced: 'down and powered off',
+  returning: 'back, waiting for stable heartbeats',
+  repaired: 'no instance depends on it',
+  flapping: 'drained after repeated failures',
+};
+
+const yesNo = (value: unknown): string => (typeof value === 'boolean' ? (value ? 'yes' : 'no') : '');
+
+const freeOf = (free_mib: unknown, total_mib: unknown): string =>
+  typeof free_mib === 'number' ? `${size(free_mib)} free of ${size(total_mib)}` : '';
+
+function summary(row: Row): readonly Fact[] {
+  const state = String(row.condition ?? row.health ?? '').split(',');
+  const flags = [row.drained === true ? 'drained' : '', row.offline === true ? 'marked offline' : ''];
+  const has_trouble = row.health !== 'member';
+  return [
+    ['State', joined([...state.map((word) => conditions[word] ?? word), ...flags])],
+    ['Reason', has_trouble ? row.health_reason : ''],
+    ['Since', has_trouble && isGiven(row.health_since) ? formatTime(row.health_since) : ''],
+    ['Role', row.master === true ? 'leader' : row.voter === true ? 'voter' : 'non-voting member'],
+    ['Group', row.group],
+    ['Address', row.pip],
+    ['Secondary IP', row.sip === row.pip ? '' : row.sip],
+    ['Tags', joined(list(row.tags))],
+  ];
+}
+
+function availability(row: Row): readonly Fact[] {
+  // These two fields keep their wording for the scripts that read them.
+  const fencing = String(row.watchdog ?? '').replace(/^time only/, 'lease timeout only');
+  const confirmed_by = String(row.word ?? '').replace(/^off, says /, 'by ');
+  return [
+    ['Last heartbeat', typeof row.heard_ms === 'number' ? `${(row.heard_ms / 1000).toFixed(1)} s ago` : ''],
+    ['Fencing', fencing],
+    ['Confirmed off', confirmed_by],
+    ['Powered', yesNo(row.powered)],
+    ['Master capable', yesNo(row.master_capable)],
+    ['VM capable', yesNo(row.vm_capable)],
+  ];
+}
+
+export function nodeInfoLines(row: Row): readonly string[] {
+  const accelerator = isGiven(row.accelerator_reason) ? ` (${row.accelerator_reason})` : '';
+  return [
+    ...section(`Node ${row.name}`, summary(row)),
+    ...section('Instances', [
+      ['Primary', joined(list(row.pinst_list)) || 'none'],
+      ['Secondary', joined(list(row.sinst_list)) || 'none'],
+    ]),
+    ...section('Resources', [
+      ['Memory', freeOf(row.mfree, row.mtotal)],
+      ['Disk', freeOf(row.dfree, row.dtotal)],
+      ['CPUs', row.ctotal],
+      ['Accelerator', isGiven(row.accelerator) ? `${row.accelerator}${accelerator}` : ''],
+      ['OS definitions', joined(list(row.os))],
+      ['Hooks', joined(list(row.hooks))],
+    ]),
+    ...section('High availability', availability(row)),
+    ...section('Node parameters', parameters(row.ndparams)),
+    ...section('Record (--json shows all fields)', [
+      ['UUID', row.uuid],
+      ['Raft member ID', row.member],
+      ['Boot number', row.boot],
+      ['Created', formatTime(row.ctime)],
+      ['Modified', formatTime(row.mtime)],
+    ]),
+  ].slice(1);
+}

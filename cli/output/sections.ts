@@ -1,0 +1,31 @@
+/** The layout of `info` commands: labelled facts under headings. */
+import { oneLine } from '../../src/text/escape.ts';
+import { formatSize } from '../options/sizes.ts';
+import type { Row } from './fields.ts';
+
+/** A fact without a value is left out. */
+export type Fact = readonly [label: string, value: unknown];
+
+export const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+export const record = (value: unknown): Row => (value ?? {}) as Row;
+export const isGiven = (value: unknown): boolean => value !== null && value !== undefined && value !== '';
+export const joined = (values: readonly unknown[]): string => values.filter(isGiven).join(', ');
+export const labelled = (label: string, value: unknown): string =>
+  isGiven(value) ? `${label} ${value}` : '';
+export const size = (mib: unknown): string =>
+  typeof mib === 'number' ? formatSize(mib, 'h').replace(/[MGT]$/, ' $&iB') : '';
+
+export function parameters(values: unknown): readonly Fact[] {
+  return Object.entries(record(values)).map(([name, value]) => [name, value === '' ? "''" : value]);
+}
+
+export function section(heading: string, facts: readonly Fact[]): readonly string[] {
+  const given = facts.filter(([, value]) => isGiven(value));
+  if (given.length === 0) return [];
+  const width = Math.max(15, ...given.map(([label]) => label.length + 1));
+  return [
+    '',
+    heading,
+    ...given.map(([label, value]) => `  ${`${label}:`.padEnd(width)} ${oneLine(String(value))}`),
+  ];
+}
