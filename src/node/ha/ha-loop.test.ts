@@ -5,7 +5,7 @@ import { jobKey } from '../../config/keys.ts';
 import { createState } from '../../config/state.ts';
 import { init, instanceAdd, nodeJoin, tokenAdd } from '../../config/testing/fixtures.ts';
 import type { LiveNode } from '../../ops/types.ts';
-import { CommandRefused } from '../leader/ops-ports.ts';
+import { CommandRefused } from '../leader/command-refused.ts';
 import { createTestEnv, settled } from '../testing/env.ts';
 import { stable_ms } from './attempts.ts';
 import { createHaLoop } from './ha-loop.ts';

@@ -6,7 +6,7 @@
 import type { Command } from '../../config/commands.ts';
 import type { Evidence, Node } from '../../config/model.ts';
 import type { Env } from '../host/env.ts';
-import { CommandRefused } from '../leader/ops-ports.ts';
+import { CommandRefused } from '../leader/command-refused.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
 import type { Machine } from '../store/machine.ts';
 import { createActions } from './actions.ts';

@@ -2,7 +2,7 @@
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Env } from '../host/env.ts';
-import { CommandRefused } from '../leader/ops-ports.ts';
+import { CommandRefused } from '../leader/command-refused.ts';
 
 export interface HaPorts {
   readonly env: Env;

@@ -6,7 +6,7 @@
  */
 import type { Command } from '../../config/commands.ts';
 import { consensusOutcome, isRefusal } from '../../ops/engine/session.ts';
-import { CommandRefused } from '../leader/ops-ports.ts';
+import { CommandRefused } from '../leader/command-refused.ts';
 
 export interface SettleBarDeps {
   after(delay_ms: number, fn: () => void): () => void;

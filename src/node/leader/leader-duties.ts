@@ -30,7 +30,8 @@ import type { Machine } from '../store/machine.ts';
 import { createVoterReconciler } from '../voters/reconciler.ts';
 import type { MemberStanding } from '../voters/standing.ts';
 import { voterNodes } from '../voters/voter-nodes.ts';
-import { CommandRefused, createOpsPorts, proposeCommand } from './ops-ports.ts';
+import { CommandRefused } from './command-refused.ts';
+import { createOpsPorts, proposeCommand } from './ops-ports.ts';
 
 export interface LeaderDuties {
   readonly term: number;

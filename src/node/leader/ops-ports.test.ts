@@ -7,7 +7,8 @@ import type { ReplicaApi } from '../../consensus/api.ts';
 import { direct_placement } from '../../ops/planning/placement-queue.ts';
 import { RpcError } from '../mesh/mesh-types.ts';
 import { createTestEnv } from '../testing/env.ts';
-import { CommandRefused, createOpsPorts, proposeCommand } from './ops-ports.ts';
+import { CommandRefused } from './command-refused.ts';
+import { createOpsPorts, proposeCommand } from './ops-ports.ts';
 
 const key = { job: 1, op: 0, step: 0, undo: false };
 const quiet = () => undefined;

@@ -1,6 +1,7 @@
 /**
  * What the job engine sees of the world, on the leader, for one term.
  */
+
 import type { State } from '../../config/api.ts';
 import { encodeCommand } from '../../config/codec.ts';
 import type { ApplyResult, Command } from '../../config/commands.ts';
@@ -13,16 +14,7 @@ import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { answerJob } from '../query/for-jobs.ts';
 import { surveyOs } from '../query/os-survey.ts';
-
-/** A command that the state machine refused. `code` is the refusal's. */
-export class CommandRefused extends Error {
-  readonly code: string;
-  constructor(code: string, message: string) {
-    super(message);
-    this.name = 'CommandRefused';
-    this.code = code;
-  }
-}
+import { CommandRefused } from './command-refused.ts';
 
 /** Proposes, waits until applied here, and turns a refusal into an error. */
 export async function proposeCommand(

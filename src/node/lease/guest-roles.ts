@@ -30,7 +30,7 @@ export function guestRoles(state: StateView, node_uuid: string, boot: number): G
   };
   /**
    * What stops it waits for its writes, which wait for its replica: the same cut may have taken that away. So it is held as
-   * it is; its disks are safe, since whoever takes it over closes the door of the other copy first.
+   * it is; its disks are safe, since whoever takes it over first blocks its writes to the other replica.
    */
   const isMirrored = (guest: GuestInfo): boolean =>
     usesDiskGate(state.get('instances', guest.uuid)?.disk_template ?? '');

@@ -103,7 +103,7 @@ export class TestGroup {
     const replica = openReplica({ id, timing }, { log, machine: new CountingMachine(), transport, env });
     const member: Member = { id, env, replica, disk, reconciler: null };
     this.members.set(id, member);
-    replica.on('role', () => this.#tendRole(member));
+    replica.on('role', () => this.#followRole(member));
     replica.on('configuration', (configuration) => {
       if (replica.status().role === 'leader') this.configurations.push(configuration);
     });
@@ -133,7 +133,7 @@ export class TestGroup {
     await this.#open(number, disk);
   }
 
-  #tendRole(member: Member): void {
+  #followRole(member: Member): void {
     const { established, term } = member.replica.status();
     if (member.reconciler && (!established || member.reconciler.term !== term)) {
       member.reconciler.reconciler.stop();
