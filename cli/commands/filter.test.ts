@@ -72,7 +72,10 @@ test('the queue is drained, undrained and told of; old jobs are dropped', async 
     agent.requests.map(({ params }) => params),
     [{ drained: true }, { drained: false }],
   );
-  assert.equal((await run('cluster', 'queue', 'info')).out, 'The drain flag is set; 2 jobs run, 3 wait\n');
+  assert.equal(
+    (await run('cluster', 'queue', 'info')).out,
+    'The drain flag is set; jobs: 2 running, 3 waiting\n',
+  );
   assert.equal((await run('job', 'autoarchive', '2h')).out, '4 archived\n');
   assert.deepEqual(agent.requests.at(-1)?.params, { age_s: 7200 });
 });

@@ -59,7 +59,7 @@ test('without --yes it only says what would be', async () => {
   assert.match(out, /^instances +5 +0 +0$/m);
   assert.match(
     out,
-    /^ {2}the cluster: zeroing_image is left out: set it anew, to a raw image that boots from virtio$/m,
+    /^ {2}the cluster: zeroing_image is not imported: set it again, to a raw image that boots from virtio$/m,
   );
   assert.match(err, /Nothing was changed. To import, run the same command with --yes/);
   const both = await run('import', 'ganeti', '--yes', '--dry-run', 'config.data');
@@ -115,7 +115,7 @@ test('a job that fails ends it, and what was entered stays', async () => {
   });
   const { status, err } = await run('import', 'ganeti', '--yes', 'config.data');
   assert.equal(status, 1);
-  assert.match(err, /there is an instance vm1.example.com already/);
+  assert.match(err, /instance vm1.example.com already exists/);
   assert.match(
     err,
     /the import stopped at job \d+ of \d+, "5 instances": the earlier jobs are not rolled back/,
@@ -196,7 +196,7 @@ test('job filters come when they are asked for, in their order, and go out again
   };
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), filters }));
   const { out } = await run('import', 'ganeti', '--yes', file);
-  assert.match(out, /job filter c: left out: it names jobs.*\n.*job filter d: left out: /);
+  assert.match(out, /job filter c: not imported: it refers to job IDs.*\n.*job filter d: not imported: /);
   await run('import', 'ganeti', '--filters', file);
   assert.deepEqual([world.state.count('instances'), world.state.count('filters')], [5, 0]);
   assert.match((await run('import', 'ganeti', '--steps', file)).out, /--yes --filters FILE\n$/);
@@ -235,7 +235,7 @@ test('an instance whose network the imported group lacks: a refusal that says wh
   assert.equal(world.job(id!).status, 'success', JSON.stringify(world.job(id!).ops));
   const { status, err } = await run('import', 'ganeti', 'config.data');
   assert.equal(status, 1);
-  assert.match(err, /nothing was imported: node .* instance vm is in network here.*\nTry: .*NIC/);
+  assert.match(err, /nothing was imported: node .* instance vm uses network here.*\nTry: .*NIC/);
 });
 
 test('config.data is read with a byte order mark and as UTF-16', async () => {

@@ -152,7 +152,7 @@ test('policies are shown, and show-ispecs-cmd prints what sets the same again', 
   });
   assert.match(
     (await run('cluster', 'info')).out,
-    /\nipolicy:\n {2}minmax:\n {4}- min:\n {8}memory-size: 128\n/,
+    /\n {2}ipolicy:\n {4}minmax:\n {6}- min:\n {10}memory-size: 128\n/,
   );
   assert.match((await run('group', 'info', 'web')).out, /\n {2}vcpu-ratio: 4\n/);
   assert.match((await run('group', 'list', '-o', 'name,ipolicy', 'web')).out, /vcpu-ratio=4/);

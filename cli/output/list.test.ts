@@ -181,9 +181,9 @@ test('--stale says how old the answer is', async () => {
 test('info prints every field, times readable', async () => {
   const { out, status } = await run('cluster', 'info');
   assert.equal(status, 0);
-  assert.match(out, /^name: lab\n/);
-  assert.match(out, /\nctime: 1970-01-01 00:00:00\n/);
-  assert.match(out, /\nha:\n {2}lease_ms: 10000\n/);
+  assert.match(out, /^Cluster lab\n {2}Leader: /);
+  assert.match(out, /\n {2}Created: 1970-01-01 00:00:00\n/);
+  assert.match(out, /\nHigh availability\n(.*\n)* {2}ha:\n {4}lease_ms: 10s\n/);
   assert.match((await run('instance', 'info', 'web1')).out, /^Instance web1\n(.*\n)* {2}Disk 0: +2\.0 GiB\n/);
   assert.match((await run('node', 'info', 'n2')).out, /Tags: +rack1/);
   assert.equal((await run('instance', 'info')).status, 2);

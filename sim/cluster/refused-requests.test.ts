@@ -47,20 +47,20 @@ test('requests, archives and tokens of a wrong shape cost no entry', async () =>
     host!.agent!.call('submit', { request_id, jobs: [{ ops: [delay] }] });
   assert.ok(
     (await refused(submit('with a space'))).includes(
-      `invalid: submit: ✖ "with a space" is no id: expected ${ids}`,
+      `invalid: submit: ✖ "with a space" is not a valid ID: expected ${ids}`,
     ),
   );
   assert.match(await refused(submit('x'.repeat(129))), /^invalid: .*expected 1 to 128 characters/);
   assert.match(
     await refused(() => host!.agent!.call('token.revoke', { id: 'no such id' })),
-    /^invalid: token-revoke\.id: "no such id" is no id/,
+    /^invalid: token-revoke\.id: "no such id" is not a valid ID/,
   );
   // Another agent's word, past its own local checks.
   const lead = (method: 'lead.submit' | 'lead.propose', params: unknown) => () =>
     host!.member!.leader.call(method, params as never, { timeout_ms: 5_000, repeat: true });
   assert.match(
     await refused(lead('lead.submit', { request_id: 'a b', jobs: [job] })),
-    /^invalid: job-submit\.request_id: "a b" is no id/,
+    /^invalid: job-submit\.request_id: "a b" is not a valid ID/,
   );
   assert.match(
     await refused(lead('lead.propose', { command: { type: 'job-archive', time: 1, jobs: [0] } })),

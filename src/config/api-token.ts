@@ -28,13 +28,13 @@ function wrongRight(right: string): string | null {
   const [kind, verbs, name, ...more] = right.split(':');
   if (verbs === undefined || more.length > 0) return 'KIND:VERB,… or KIND:VERB,…:NAME';
   const kinds = right_kinds.filter((each) => kind === '*' || kind === each);
-  if (kinds.length === 0) return `a kind of ${right_kinds.join(', ')}, or *`;
+  if (kinds.length === 0) return `one of the kinds ${right_kinds.join(', ')}, or *`;
   const known = new Set<string>(kinds.flatMap((each) => verbs_of[each]));
   if (verbs !== '*' && !verbs.split(',').every((verb) => known.has(verb)))
-    return `verbs of ${[...known].join(', ')}, or *`;
+    return `one or more of the verbs ${[...known].join(', ')}, or *`;
   if (name === undefined) return null;
   if (kinds.includes('cluster') || kind === 'job') return `no name for the kind ${kind}`;
-  return name !== '' && /^[\w.-]*(\*[\w.-]*)?$/.test(name) ? null : 'a name with one * at most';
+  return name !== '' && /^[\w.-]*(\*[\w.-]*)?$/.test(name) ? null : 'a name with at most one *';
 }
 
 /** The names that rights allow a verb for, each with one `*` at most. */
@@ -60,12 +60,12 @@ export function applyApiTokenAdd(draft: Draft, { token }: Of<'api-token-add'>): 
   draft.cluster();
   for (const right of token.rights) {
     const expected = wrongRight(right);
-    if (expected !== null) refuse('invalid', `the right ${shown(right)} means nothing: expected ${expected}`);
+    if (expected !== null) refuse('invalid', `invalid right ${shown(right)}: expected ${expected}`);
   }
   if (draft.get('api_tokens', token.name) !== undefined)
-    refuse('exists', `there is an API token ${token.name} already`);
+    refuse('exists', `API token ${token.name} already exists`);
   if (draft.count('api_tokens') >= limits.tokens)
-    refuse('full', `there are ${limits.tokens} API tokens: remove some first`);
+    refuse('full', `the limit of ${limits.tokens} API tokens is reached; remove some first`);
   draft.put('api_tokens', token.name, token);
   return null;
 }

@@ -574,7 +574,9 @@ export function checkShape(schema: z.ZodType, value: unknown, what: string): voi
   const outcome = schema.safeParse(value, { reportInput: true });
   if (outcome.success) return;
   const issue = outcome.error.issues[0]!;
-  const path = [what, ...issue.path.map(String)].join('.');
+  const keys = issue.path.map(String);
+  // A user who changes a field knows its name, but not the name of the command.
+  const path = (keys[0] === 'changes' && keys.length > 1 ? keys.slice(1) : [what, ...keys]).join('.');
   const got =
     issue.code === 'custom' || issue.code === 'unrecognized_keys' ? '' : ` (got ${shown(issue.input)})`;
   refuse('invalid', `${path}: ${issue.message}${got}`);

@@ -31,9 +31,9 @@ function withNic(name: string, mac: string, ip: string, uuid_too = name): Comman
 test('a name, a MAC address and an address are one instance’s, in a batch as in the state', () => {
   const first = withNic('a', '01', '10.0.0.1');
   const others: readonly (readonly [Command, RegExp])[] = [
-    [withNic('a', '02', '10.0.0.2'), /there is an instance a already/],
-    [withNic('b', '01', '10.0.0.2'), /the MAC address aa:00:00:00:00:01 is taken by instance a/],
-    [withNic('b', '02', '10.0.0.1'), /the address 10.0.0.1 of network lan is taken by instance a/],
+    [withNic('a', '02', '10.0.0.2'), /instance a already exists/],
+    [withNic('b', '01', '10.0.0.2'), /the MAC address aa:00:00:00:00:01 is already used by instance a/],
+    [withNic('b', '02', '10.0.0.1'), /the address 10.0.0.1 of network lan is already used by instance a/],
   ];
   for (const [other, message] of others) {
     const batch = (...commands: readonly Command[]): Command => ({ type: 'batch', time: now, commands });
@@ -78,7 +78,7 @@ test('a network knows who is in it: once with two NICs, and in the command that 
   const disconnect: Command = { type: 'network-disconnect', time: now, uuid: network, group: 'group-1' };
   const state = stateWith(init, ...networks);
   const result = apply(state, { type: 'batch', time: now, commands: [add, disconnect] });
-  assert.match(result.ok ? '' : result.error.message, /instance a is in this network/);
+  assert.match(result.ok ? '' : result.error.message, /instance a uses this network/);
   accept(state, add);
   assert.equal(state.find('instances', `network ${network}`).length, 1);
 });

@@ -124,7 +124,7 @@ describe('soundness', () => {
       [{ std: { ...least, colour: 1 } }, /std has the unknown key "colour": expected memory-size, cpu-count/],
       [{ 'disk-templates': [] }, /disk-templates is \[\]: expected at least one of diskless, file/],
       [{ 'disk-templates': ['tape'] }, /disk-templates has "tape": expected some of diskless, file/],
-      [{ 'disk-templates': ['file', 'file'] }, /has "file" twice/],
+      [{ 'disk-templates': ['file', 'file'] }, /has "file" more than once/],
       [{ 'vcpu-ratio': 0.5 }, /vcpu-ratio is 0\.5: expected a number of 1 or more/],
       [{ 'spindle-ratio': '32' }, /spindle-ratio is "32": expected a number/],
       [{ 'memory-ratio': 0 }, /memory-ratio is 0: expected a number of 1 or more/],
@@ -137,7 +137,7 @@ describe('soundness', () => {
       stateWith(init),
       setGroup({ std: least } as GroupIPolicy),
       'invalid',
-      /expected it on the cluster only/,
+      /can only be set on the cluster/,
     );
   });
 
@@ -147,13 +147,13 @@ describe('soundness', () => {
       stateWith(init),
       set({ minmax: [range, wide] }),
       'invalid',
-      /^ipolicy of the cluster, minmax pair 1: min memory-size is 40000, 7232 more than its max 32768/,
+      /^ipolicy of the cluster, minmax pair 1: min memory-size is 40000: expected at most its max, 32768/,
     );
     refuses(
       stateWith(init),
       set({ std: { ...least, 'cpu-count': 9 } }),
       'invalid',
-      /std fits no minmax pair: cpu-count is 9: expected 1 to 8/,
+      /is outside every minmax pair: cpu-count is 9: expected 1 to 8/,
     );
     refuses(
       stateWith(init),
@@ -196,7 +196,7 @@ describe('soundness', () => {
     const state = stateWith(init);
     const min = { ...range.min, 'memory-size': 1_024 };
     accept(state, setGroup({ minmax: [{ ...range, min }] }));
-    refuses(state, set({ minmax: [{ ...range, min }] }), 'invalid', /std fits no minmax pair/);
+    refuses(state, set({ minmax: [{ ...range, min }] }), 'invalid', /is outside every minmax pair/);
   });
 
   it('whatever is sound in its parts and fits is taken as it is; the state says the same of both ways in', () => {

@@ -139,7 +139,7 @@ export function checkIPolicyParts(given: unknown, of: 'cluster' | 'group'): Verd
   const names = ipolicyNames(of);
   for (const [key, value] of Object.entries(given)) {
     if (key === 'std' && of === 'group')
-      return 'ipolicy has std: expected it on the cluster only, groups have no standard spec of their own';
+      return 'ipolicy std can only be set on the cluster: a node group has no standard spec of its own';
     if (!names.includes(key))
       return `ipolicy has the unknown key ${shown(key)}: expected some of ${names.join(', ')}`;
     const wrong = checkPart(key, value);
@@ -195,8 +195,7 @@ function checkTemplates(value: unknown): Verdict {
   for (const [at, template] of (value as unknown[]).entries()) {
     if (typeof template !== 'string' || !policy_template_names.includes(template))
       return `ipolicy disk-templates has ${shown(template)}: expected some of ${policy_template_names.join(', ')}`;
-    if (value.indexOf(template) !== at)
-      return `ipolicy disk-templates has ${shown(template)} twice: expected each once`;
+    if (value.indexOf(template) !== at) return `ipolicy disk-templates has ${shown(template)} more than once`;
   }
   return null;
 }
@@ -214,12 +213,13 @@ export function checkIPolicy(
   for (const [at, { min, max }] of policy.minmax.entries()) {
     for (const name of spec_names) {
       if (min[name] > max[name])
-        return `ipolicy of ${whose}, minmax pair ${at}: min ${name} is ${min[name]}, ${min[name] - max[name]} more than its max ${max[name]}: expected at most that`;
+        return `ipolicy of ${whose}, minmax pair ${at}: min ${name} is ${min[name]}: expected at most its max, ${max[name]}`;
     }
   }
   if (owner === 'the cluster') {
     const wrong = policy.minmax.map((pair) => outside(policy.std, pair));
-    if (!wrong.includes(null)) return `ipolicy of ${whose}: std fits no minmax pair: ${wrong[0] ?? ''}`;
+    if (!wrong.includes(null))
+      return `ipolicy of ${whose}: the standard spec (std) is outside every minmax pair: ${wrong[0] ?? ''}`;
   }
   const disabled = policy['disk-templates'].find((template) => !enabled_templates.includes(template));
   return disabled === undefined

@@ -57,10 +57,10 @@ for (const [predicates, holds] of table) {
 
 test('what means nothing is refused, with what was expected', () => {
   const bad: readonly [unknown, RegExp][] = [
-    [['job', ['>', 'id', 1]], /one of jobid, opcode, reason in front/],
+    [['job', ['>', 'id', 1]], /one of jobid, opcode, reason as the first element/],
     [['jobid', 'id'], /a list such as/],
     [['jobid', ['>', 'id']], /an operator, a field and a value/],
-    [['jobid', ['~', 'id', 1]], /one of & \| ! \? .* =~ =\[\] in front/],
+    [['jobid', ['~', 'id', 1]], /one of & \| ! \? .* =~ =\[\] as the first element/],
     [['opcode', ['=~', 'OP_ID', '(']], /a regular expression \(/],
     [['opcode', ['=~', 'OP_ID', '(a)\\1']], /a regular expression \(/],
   ];

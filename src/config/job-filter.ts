@@ -89,7 +89,7 @@ export function compileJobFilter({
     const holds =
       typeof operator === 'string' && Object.hasOwn(orders, operator) ? orders[operator] : undefined;
     if (holds === undefined)
-      return invalid(part, `one of & | ! ? ${Object.keys(orders).join(' ')} != =~ =[] in front`);
+      return invalid(part, `one of & | ! ? ${Object.keys(orders).join(' ')} != =~ =[] as the first element`);
     return (fields) => {
       const value = fieldOf(fields);
       if (typeof value !== typeof wanted || value === undefined || value === null || wanted === null)
@@ -102,7 +102,7 @@ export function compileJobFilter({
     const [kind, expression] = predicate;
     const subjectsOf = Object.hasOwn(subjects, kind) ? subjects[kind] : undefined;
     if (subjectsOf === undefined)
-      return invalid(predicate, `one of ${Object.keys(subjects).join(', ')} in front`);
+      return invalid(predicate, `one of ${Object.keys(subjects).join(', ')} as the first element`);
     const test = compile(expression, 0);
     return (job: Subject) => subjectsOf(job).some(test);
   });

@@ -26,7 +26,7 @@ test('what came with a level is refused below it, and the level does not fall wh
   );
   accept(state, toLevel(2));
   accept(state, lan);
-  refuses(state, toLevel(1), 'in-use', /feature level 1 has no networks: remove those that there are/);
+  refuses(state, toLevel(1), 'in-use', /feature level 1 does not support networks; remove them first/);
   accept(state, { type: 'network-remove', time, uuid: 'lan' });
   accept(state, toLevel(1));
 });
@@ -34,11 +34,11 @@ test('what came with a level is refused below it, and the level does not fall wh
 test('an agent takes no part in a cluster whose level it does not know, and says what to install', () => {
   needKnownLevel(undefined);
   needKnownLevel(known_levels.newest);
-  assert.throws(() => needKnownLevel(known_levels.newest + 1), /knows 1 to 3: install a newer version/);
+  assert.throws(() => needKnownLevel(known_levels.newest + 1), /supports 1 to 3; install a newer version/);
   assert.throws(() => needKnownLevel(1, { oldest: 2, newest: 3 }), UnknownLevel);
   assert.throws(
     () => needKnownLevel(2, { oldest: 1, newest: 1 }),
-    /at feature level 2, this version knows 1:/,
+    /at feature level 2, but this version supports 1;/,
   );
 });
 
@@ -66,5 +66,5 @@ test('a link-local gateway is of level 3', () => {
   refuses(state, add('2001:db9::1'), 'invalid', /expected an address in 2001:db8::\/64/);
   accept(state, add('FE80::1'));
   assert.equal(state.get('networks', 'six')?.gateway6, 'fe80::1');
-  refuses(state, toLevel(2), 'in-use', /has no link-local IPv6 gateways/);
+  refuses(state, toLevel(2), 'in-use', /does not support link-local IPv6 gateways/);
 });

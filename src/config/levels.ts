@@ -31,7 +31,7 @@ type Feature =
   | Command['type']
   | 'a detached disk'
   | 'a forthcoming instance'
-  | 'a given certificate'
+  | 'a custom API certificate'
   | 'an underscore in an instance name'
   | 'a link-local IPv6 gateway';
 
@@ -50,7 +50,7 @@ const since: { readonly [type in Feature]?: number } = {
   'disk-remove': 2,
   'a detached disk': 2,
   'a forthcoming instance': 2,
-  'a given certificate': 2,
+  'a custom API certificate': 2,
   'devices-retire': 3,
   'devices-release': 3,
   'an underscore in an instance name': 3,
@@ -63,8 +63,8 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['api_tokens', 2, 'API tokens'],
   ['disks', 2, 'detached disks', 'detached'],
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
-  ['cluster', 2, 'certificates of renew-crypto --rapi-certificate', 'rapi_pem'],
-  ['instances', 3, 'disks or NICs that wait for the next start of their instance', 'retired'],
+  ['cluster', 2, 'custom API certificates (renew-crypto --rapi-certificate)', 'rapi_pem'],
+  ['instances', 3, 'disk or NIC changes that wait for the next start of their instance', 'retired'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */
@@ -74,8 +74,8 @@ export class UnknownLevel extends Error {
   constructor(level: number, { oldest, newest }: KnownLevels) {
     const known = oldest === newest ? `${newest}` : `${oldest} to ${newest}`;
     const cure =
-      level > newest ? 'install a newer version on this host' : 'install the version that was here before';
-    super(`the cluster is at feature level ${level}, this version knows ${known}: ${cure}`);
+      level > newest ? 'install a newer version on this host' : 'reinstall the previous version on this host';
+    super(`the cluster is at feature level ${level}, but this version supports ${known}; ${cure}`);
     this.name = 'UnknownLevel';
   }
 }
@@ -117,7 +117,7 @@ export function checkTemplateLevels(
 /** Refuses a level below which something in the state does not exist. */
 export function checkLowerLevel(draft: Draft, level: number): void {
   const refuseFor = (what: string): never =>
-    refuse('in-use', `feature level ${level} has no ${what}: change those that there are`);
+    refuse('in-use', `feature level ${level} does not support ${what}; change them first`);
   if (level < 3) {
     for (const { name } of draft.values('instances'))
       if (name.includes('_')) refuseFor('underscores in instance names');
@@ -135,7 +135,7 @@ export function checkLowerLevel(draft: Draft, level: number): void {
     if (level >= needed) continue;
     for (const object of draft.values(table))
       if (field === undefined || field in object)
-        refuse('in-use', `feature level ${level} has no ${what}: remove those that there are`);
+        refuse('in-use', `feature level ${level} does not support ${what}; remove them first`);
   }
 }
 

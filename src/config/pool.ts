@@ -138,13 +138,13 @@ export function checkNetwork(network: Pool): string | null {
     const text = network[key];
     const range = text === null ? null : prefixRange(text);
     if (text !== null && (range === null || !isFamily(range, four)))
-      return `${key} is ${shown(text)}: expected an ${four ? 'IPv4' : 'IPv6'} prefix such as ${example}, its host bits zero`;
+      return `${key} is ${shown(text)}: expected an ${four ? 'IPv4' : 'IPv6'} prefix such as ${example}, with all host bits zero`;
     const gateway_key = four ? 'gateway' : 'gateway6';
     const gateway = network[gateway_key];
     const at = gateway === null ? null : parseRange(gateway);
     if (!four && hasLinkLocalGateway(network)) continue;
     if (gateway !== null && (at === null || !contains(range, at)))
-      return `${gateway_key} is ${shown(gateway)}: expected an address in ${text ?? `${key}, which there is none of`}`;
+      return `${gateway_key} is ${shown(gateway)}: expected an address in ${text ?? `${key}, which is not set`}`;
   }
   return checkRanges(network, network.reserved);
 }
@@ -160,7 +160,7 @@ export function checkRanges(network: Prefixes, texts: readonly string[]): string
   for (const text of texts) {
     const range = parseRange(text);
     if (range === null)
-      return `${shown(text)} names no addresses: expected such as 10.0.0.5, 10.0.0.5-10.0.0.9 or 10.0.0.8/29`;
+      return `invalid address range ${shown(text)}: expected a form like 10.0.0.5, 10.0.0.5-10.0.0.9 or 10.0.0.8/29`;
     if (!isInNetwork(network, range)) {
       const prefixes = [network.network, network.network6].filter((prefix) => prefix !== null);
       return `${text} is not in the network: expected addresses of ${prefixes.join(' or ')}`;

@@ -24,7 +24,7 @@ export function checkHostName(name: string): Verdict {
   ) {
     return null;
   }
-  return `${shown(name)} is no host name: expected labels of a-z, 0-9 and inner hyphens, separated by dots, ${limits.name_chars} characters at most`;
+  return `${shown(name)} is not a valid host name: expected labels of a-z, 0-9 and inner hyphens, separated by dots, with at most ${limits.name_chars} characters in total`;
 }
 
 /** As Ganeti stores and looks up the name of a node or an instance: in lower case and without a final dot. */
@@ -50,19 +50,19 @@ export function checkNewName(name: string): Verdict {
 /** Uuids and other ids that a program made. */
 export function checkId(id: string): Verdict {
   if (id.length <= limits.id_chars && id_chars.test(id)) return null;
-  return `${shown(id)} is no id: expected 1 to ${limits.id_chars} characters of A-Z, a-z, 0-9 and ._:-`;
+  return `${shown(id)} is not a valid ID: expected 1 to ${limits.id_chars} characters of A-Z, a-z, 0-9 and ._:-`;
 }
 
 /** Ganeti's rule for tags. */
 export function checkTag(tag: string): Verdict {
   if (tag.length <= limits.tag_chars && tag_chars.test(tag)) return null;
-  return `${shown(tag)} is no tag: expected 1 to ${limits.tag_chars} characters of A-Z, a-z, 0-9 and .+*/:@_-`;
+  return `${shown(tag)} is not a valid tag: expected 1 to ${limits.tag_chars} characters of A-Z, a-z, 0-9 and .+*/:@_-`;
 }
 
 /** Lower case; not a group address. */
 export function checkMac(mac: string): Verdict {
   if (!mac_form.test(mac))
-    return `${shown(mac)} is no MAC address: expected six pairs like aa:00:00:12:34:56, in lower case`;
+    return `${shown(mac)} is not a valid MAC address: expected six pairs like aa:00:00:12:34:56, in lower case`;
   if ((Number.parseInt(mac.slice(0, 2), 16) & 1) === 1) {
     return `${shown(mac)} is a multicast MAC address: expected one whose first pair is even`;
   }
@@ -72,13 +72,13 @@ export function checkMac(mac: string): Verdict {
 export function checkMacPrefix(prefix: string): Verdict {
   return mac_prefix_form.test(prefix)
     ? null
-    : `${shown(prefix)} is no MAC prefix: expected three pairs like aa:00:00`;
+    : `${shown(prefix)} is not a valid MAC prefix: expected three pairs like aa:00:00`;
 }
 
 export function checkIp(ip: string): Verdict {
   return isIP(ip) !== 0 && !ip.includes('%')
     ? null
-    : `${shown(ip)} is no IP address: expected IPv4 or IPv6, without a zone`;
+    : `${shown(ip)} is not a valid IP address: expected IPv4 or IPv6, without a zone`;
 }
 
 /** '' is allowed: not used. Never `/` itself, nothing relative inside. */
@@ -87,7 +87,7 @@ export function checkDirectory(path: string): Verdict {
   const parts = path.split('/').slice(1);
   const sound = path.startsWith('/') && parts.every((part) => part !== '' && part !== '.' && part !== '..');
   if (sound && !path.includes('\0') && path.length <= limits.text_chars) return null;
-  return `${shown(path)} is no directory: expected an absolute path without '.', '..' or a slash at its end`;
+  return `${shown(path)} is not a valid directory: expected an absolute path without '.', '..' or a trailing slash`;
 }
 
 export function checkTagCount(kind: string, count: number): Verdict {

@@ -153,7 +153,7 @@ function takeIPolicy(
     checkIPolicyParts(changed, 'cluster') ??
     checkIPolicy({ ...filled, ...changed }, present.enabled_disk_templates, 'the cluster');
   if (wrong === null) return changed;
-  notes.add(about, `its instance policy is left out: ${wrong}`);
+  notes.add(about, `its instance policy is not imported: ${wrong}`);
   return {};
 }
 
@@ -167,10 +167,13 @@ export function policyParts(given: object, present: Cluster, whose: string, note
   );
   const ours = present.enabled_disk_templates.filter((each) => meant.includes(each));
   if (ours.length === 0) {
-    notes.add(whose, 'the disk templates that its policy allows are left out: none is enabled here');
+    notes.add(
+      whose,
+      'the disk templates of its instance policy are not imported: none of them is enabled in this cluster',
+    );
     return rest;
   }
   if (meant.includes('mirror') && !ours.includes('mirror'))
-    notes.add(whose, 'its policy allows drbd: add mirror to it once that is enabled');
+    notes.add(whose, 'its instance policy allows drbd; enable the mirror template and add it to the policy');
   return { ...rest, 'disk-templates': ours };
 }

@@ -71,18 +71,19 @@ export function takeDisks(
   if (theirs.length === 0) return { disk_template: 'diskless', disks: [], bring: [], was_mirrored: false };
   const kinds = [...new Set(theirs.map(({ dev_type }) => dev_type))];
   const lacking = kinds.find((kind) => templateHere(kind) === null);
-  if (lacking !== undefined) return `disks of template ${lacking}: there is no such storage here`;
+  if (lacking !== undefined) return `Skein does not support its disk template ${lacking}`;
   const [disk_template = '', ...others] = [...new Set(kinds.map((kind) => templateHere(kind)!))];
-  if (others.length > 0) return `disks of the templates ${kinds.join(' and ')}: all of an instance have one`;
+  if (others.length > 0)
+    return `it mixes the disk templates ${kinds.join(' and ')}, but all disks of an instance must have the same one`;
   const dir = disk_template === 'sharedfile' ? dirs.shared_file_storage_dir : dirs.file_storage_dir;
   if (dir === '')
-    return `disks of template ${kinds.join(', ')}: the cluster has no directory for ${disk_template} disks (skein cluster modify --help)`;
+    return `it has disk template ${kinds.join(', ')}, but the cluster has no directory for ${disk_template} disks (skein cluster modify --help)`;
 
   const disks: TakenDisks['disks'][number][] = [];
   const bring: Bringing[] = [];
   for (const [at, disk] of theirs.entries()) {
     const from = sourceOf(disk);
-    if (from === null) return `disk ${at}: its logical_id does not say where it is`;
+    if (from === null) return `disk ${at}: its logical_id does not contain its location`;
     const to = `${dir}/${instance.name}/${disk.uuid}`;
     const how = disk.dev_type === disk_template ? 'move' : 'copy';
     const size = how === 'move' ? disk.size : Math.ceil(disk.size / extent_mib) * extent_mib;

@@ -101,7 +101,7 @@ const group = z.looseObject({
   networks: sets,
 });
 
-const bits = optional(z.string().regex(/^[01]*$/, 'expected a text of 0 and 1, one for each address'));
+const bits = optional(z.string().regex(/^[01]*$/, 'expected a string of 0s and 1s, one for each address'));
 const network = z.looseObject({
   ...item,
   name: z.string().min(1),
@@ -154,7 +154,7 @@ const versions = { 2160000: '2.16', 3000000: '3.0', 3010000: '3.1' } as const;
 const version = z.int().refine((given) => Object.hasOwn(versions, given), {
   message: `expected ${Object.entries(versions)
     .map(([number, release]) => `${number} (${release})`)
-    .join(', ')}; Ganeti's cfgupgrade brings older ones there`,
+    .join(', ')}; upgrade older versions with Ganeti's cfgupgrade`,
 });
 
 /** By UUID, each under its own. */
@@ -239,7 +239,7 @@ export function parseDocument(text: string): GanetiDocument {
     value = parseJson(text);
   } catch (error) {
     throw new DocumentError([
-      `the file is no JSON: ${error instanceof Error ? error.message : String(error)}`,
+      `the file is not valid JSON: ${error instanceof Error ? error.message : String(error)}`,
     ]);
   }
   const parsed = document.safeParse(value);

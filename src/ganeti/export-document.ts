@@ -59,7 +59,9 @@ export function exportDocument(present: Present, release: Release, master: strin
     master === null ? master_candidate : name === master,
   );
   if (leading === undefined)
-    throw new Error(`there is no node ${master ?? 'that is a master candidate'} to be Ganeti's master`);
+    throw new Error(
+      `cannot choose Ganeti's master: there is no node ${master ?? 'that is a master candidate'}`,
+    );
   const networks = present.networks.filter((network) => isKnownThere(network, notes));
   const known = new Set(networks.map(({ uuid }) => uuid));
   const newest = Math.max(...present.nodes.map(({ mtime }) => mtime), present.cluster.mtime);
@@ -83,13 +85,16 @@ export function exportDocument(present: Present, release: Release, master: strin
 
 function filterThere(filter: JobFilter, notes: Notes): object {
   if (filter.predicates.some(([kind]) => kind === 'jobid'))
-    notes.add(`job filter ${filter.uuid}`, 'its watermark and numbers of jobs are those of the queue here');
+    notes.add(
+      `job filter ${filter.uuid}`,
+      'its watermark and job IDs refer to the job queue of this cluster',
+    );
   return filter;
 }
 
 function notePrivate(sets: readonly Params[], about: string, notes: Notes): void {
   if (sets.some((set) => Object.keys(set).length > 0))
-    notes.add(about, 'its private OS parameters are left out: no command tells them');
+    notes.add(about, 'its private OS parameters are not exported: no command reveals them');
 }
 
 function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy): object {
@@ -101,7 +106,7 @@ function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy): object {
 function clusterThere({ cluster }: Present, master: Node, notes: Notes): object {
   notes.add(
     'the cluster',
-    'left out is what only Skein has: settings of HA, admission and balancing, disk parameters, memory-ratio, tokens',
+    'settings that only Skein has are not exported: HA, admission, balancing, disk parameters, memory-ratio, tokens',
   );
   notePrivate(Object.values(cluster.osparams_private_cluster ?? {}), 'the cluster', notes);
   const hvparams = cluster.enabled_hypervisors.map((hypervisor) => [
@@ -200,7 +205,7 @@ function instanceThere(
   const about = `instance ${instance.name}`;
   notePrivate([instance.osparams_private ?? {}], about, notes);
   if (instance.disk_template === 'mirror')
-    notes.add(about, 'its mirrored disks are of template file there: the second copy is not known to Ganeti');
+    notes.add(about, 'its mirrored disks are exported as file disks, without the secondary replica');
   const node = nodes.find(({ uuid }) => uuid === instance.primary_node);
   const group = groups.find(({ uuid }) => uuid === node?.group) ?? null;
   return {
@@ -220,7 +225,8 @@ function instanceThere(
     ...(instance.forthcoming && { forthcoming: true }),
     disks_active: instance.admin_state === 'up',
     nics: instance.nics.map(({ uuid, name, mac, ip, network, nicparams, more_ips = [] }) => {
-      if (more_ips.length > 0) notes.add(about, `its NIC has ${ip} alone there: Ganeti's have one address`);
+      if (more_ips.length > 0)
+        notes.add(about, `its NIC is exported with only the address ${ip}: a NIC in Ganeti has one address`);
       const there = network !== null && networks.has(network);
       // Ganeti copies them from the network when the NIC is made, and never looks there again.
       const own: Params =
@@ -261,7 +267,7 @@ function isKnownThere({ name, network }: Network, notes: Notes): boolean {
   if (length >= 16 && length <= 30) return true;
   notes.add(
     `network ${name}`,
-    'left out: Ganeti has networks with an IPv4 prefix from /16 to /30 only; NICs in it keep their addresses',
+    'not exported: Ganeti only supports networks with an IPv4 prefix from /16 to /30; NICs in it keep their addresses',
   );
   return false;
 }

@@ -156,14 +156,14 @@ test('what has no place here is left out by name and reason, and comes when ther
   at(6).name = 'not a host';
   const planned = plan(world, document);
   const named = (...indices: readonly number[]) => indices.map((index) => `instance ${instanceName(index)}`);
-  assert.deepEqual(noteOf(planned, /runs under xen-pvm/), named(0));
-  assert.deepEqual(noteOf(planned, /disks of template rbd/), named(1));
-  assert.deepEqual(noteOf(planned, /node3.example.com is no member here yet/), named(2, 5, 8));
-  assert.deepEqual(noteOf(planned, /has no node/), named(3));
-  assert.deepEqual(noteOf(planned, /no instance has it/), [`disk ${uuidOf('d0d0', 3)}`]);
+  assert.deepEqual(noteOf(planned, /uses the hypervisor xen-pvm/), named(0));
+  assert.deepEqual(noteOf(planned, /disk template rbd/), named(1));
+  assert.deepEqual(noteOf(planned, /node3.example.com has not joined this cluster yet/), named(2, 5, 8));
+  assert.deepEqual(noteOf(planned, /has no primary node/), named(3));
+  assert.deepEqual(noteOf(planned, /it is detached/), [`disk ${uuidOf('d0d0', 3)}`]);
   assert.deepEqual(noteOf(planned, /10.99.0.1 is not in network lan/), named(4));
-  assert.deepEqual(noteOf(planned, /"not a host" is no host name/), ['instance not a host']);
-  assert.deepEqual(noteOf(planned, /disk_type="mtd" is left out/), ['the cluster']);
+  assert.deepEqual(noteOf(planned, /"not a host" is not a valid host name/), ['instance not a host']);
+  assert.deepEqual(noteOf(planned, /disk_type="mtd" is not imported/), ['the cluster']);
   assert.deepEqual(planned.fates.instances, { taken: 1, there: 0, left_out: 8 });
   await carryOut(world, planned);
   assert.deepEqual(presentIn(world.state).cluster.uid_pool, [[4000, 4019]]);
@@ -185,9 +185,10 @@ test('private OS parameters come beside what may be shown, and those without a v
   document.cluster.osparams_private_cluster = { debootstrap: { key: 'hunter3' } };
   const world = worldOf(1, document);
   const planned = plan(world, document);
-  assert.deepEqual(noteOf(planned, /private OS parameter gone is left out: the file has no value/), [
-    `instance ${instanceName(0)}`,
-  ]);
+  assert.deepEqual(
+    noteOf(planned, /private OS parameter gone is not imported: the file does not contain its value/),
+    [`instance ${instanceName(0)}`],
+  );
   const ops = planned.steps.flatMap((step) => step.ops);
   // What is sealed by the leader, and redacted wherever it is shown, is what goes by these names.
   assert.doesNotMatch(JSON.stringify([ops.map(withoutSecrets), planned.notes]), /hunter|4711/);
@@ -197,7 +198,7 @@ test('private OS parameters come beside what may be shown, and those without a v
   const having = (which: string) => instances.find((each) => each.uuid === which)?.osparams_private;
   assert.deepEqual([having(uuid), having(other)], [{ root_pw: 'hunter2', pin: '4711' }, undefined]);
   const out = exportDocument(presentIn(world.state), '3.0', null);
-  assert.deepEqual(noteOf(out, /private OS parameters are left out/), [
+  assert.deepEqual(noteOf(out, /private OS parameters are not exported/), [
     'the cluster',
     `instance ${instanceName(0)}`,
   ]);
@@ -210,7 +211,7 @@ test('a NIC in a network has that one’s link: said if it had another, and writ
   document.instances[uuid].nics[0].nicparams = { mode: 'bridged', link: 'br-old' };
   const world = worldOf(1, document);
   const planned = plan(world, document);
-  assert.deepEqual(noteOf(planned, /link of its network, "br7", and has "br-old"/), [
+  assert.deepEqual(noteOf(planned, /link "br7" from its network, but has "br-old"/), [
     `instance ${instanceName(0)}`,
   ]);
   await carryOut(world, planned);
@@ -259,7 +260,7 @@ test('confinement is switched off, by name, for instances whose disks do not all
   const world = worldOf(3, document);
   const planned = plan(world, document);
   await carryOut(world, planned);
-  const named = noteOf(planned, /use_chroot=true.*switched off/);
+  const named = noteOf(planned, /use_chroot=true.*turned off/);
   assert.ok(named.length > 0);
   for (const { name, disks, hvparams } of world.state.list('instances')) {
     const { dev_type } = document.disks[disks[0]!];
@@ -274,12 +275,12 @@ test('a forthcoming instance is a reservation here, without a guest to take over
   const given = Object.assign(document.instances[uuidOf('f0f0', 0)], { forthcoming: true });
   const world = worldOf(2, document);
   const planned = plan(world, document);
-  assert.deepEqual([planned.guests, noteOf(planned, /no second copy/).length], [[], 1]);
+  assert.deepEqual([planned.guests, noteOf(planned, /no secondary replica/).length], [[], 1]);
   await carryOut(world, planned);
   assert.equal(world.state.get('instances', given.uuid)?.forthcoming, true);
   given.forthcoming = false;
   const later = plan(world, document);
-  assert.deepEqual([later.guests, noteOf(later, /made in Ganeti since/).length], [[], 1]);
+  assert.deepEqual([later.guests, noteOf(later, /has since been created in Ganeti/).length], [[], 1]);
   const commit = {
     instance_name: given.name,
     mode: 'create',

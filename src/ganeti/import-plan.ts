@@ -4,8 +4,10 @@
  *
  * A job that is done leaves its traces in the state, and the next plan is without it: whoever was interrupted begins again.
  */
+
 import type { Node, OpInput } from '../config/model.ts';
 import { withoutSecrets } from '../config/secrets.ts';
+import { counted } from '../text/quantities.ts';
 import { clusterParameters, enabledToo, settled } from './cluster-parameters.ts';
 import { default_extent_mib } from './disks.ts';
 import type { GanetiDocument, GanetiNode } from './document.ts';
@@ -61,7 +63,7 @@ export function planImport(
     if (!known.has(uuid))
       planning.notes.add(
         `disk ${name ?? uuid}`,
-        'left out: no instance has it; attach it to one in Ganeti first',
+        'not imported: it is detached; attach it to an instance in Ganeti first',
       );
   return {
     steps,
@@ -98,7 +100,9 @@ function planCluster({ document, present, trial, notes, step }: Planning): void 
   const changes = enabledToo(document, present.cluster);
   if (Object.keys(changes).length > 0) {
     trial.set({ type: 'cluster-set', time: 0, changes });
-    step('enable what its instances use', [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes }]);
+    step('enable the hypervisors and disk templates that the instances use', [
+      { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes },
+    ]);
   }
   // Once a group of theirs is here, these are whoever's who changed them since.
   if (present.groups.some(({ uuid }) => Object.hasOwn(document.nodegroups, uuid))) return;
@@ -106,9 +110,9 @@ function planCluster({ document, present, trial, notes, step }: Planning): void 
   trial.set({ type: 'cluster-set', time: 0, changes: settled(trial.present().cluster, parameters) });
   // Forced: Ganeti's defaults often name a kernel or a bridge that no host has and no guest uses.
   if (Object.keys(parameters).length > 0)
-    step('parameters of the cluster', [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', force: true, ...parameters }]);
+    step('set the cluster parameters', [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', force: true, ...parameters }]);
   const tags = document.cluster.tags.filter((tag) => !present.cluster.tags.includes(tag));
-  if (tags.length > 0) step('tags of the cluster', [{ OP_ID: 'OP_TAGS_SET', kind: 'cluster', tags }]);
+  if (tags.length > 0) step('add the cluster tags', [{ OP_ID: 'OP_TAGS_SET', kind: 'cluster', tags }]);
 }
 
 /** A node that is in a group of theirs has had its parameters: that it gets there is what comes last. */
@@ -120,7 +124,7 @@ function planNodes({ document, members, trial, notes, step }: Planning): void {
     if (node === undefined || Object.hasOwn(document.nodegroups, node.group)) continue;
     const about = `node ${given.name}`;
     if (given.drained || given.offline)
-      notes.add(about, `it is ${given.offline ? 'offline' : 'drained'} in Ganeti, and not here`);
+      notes.add(about, `it is ${given.offline ? 'offline' : 'drained'} in Ganeti, but not in this cluster`);
     const ndparams = takeNdParams(given.ndparams, about, notes);
     const secondary_ip = given.secondary_ip || given.primary_ip;
     const changes = {
@@ -144,15 +148,15 @@ function planNodes({ document, members, trial, notes, step }: Planning): void {
     );
   }
   for (let at = 0; at < ops.length; at += most_ops)
-    step('parameters and tags of nodes', ops.slice(at, at + most_ops));
+    step('set node parameters and tags', ops.slice(at, at + most_ops));
   for (const [group_name, nodes] of moving)
-    step(`${nodes.length} nodes into node group ${document.nodegroups[group_name]!.name}`, [
+    step(`move ${counted(nodes.length, 'node')} into node group ${document.nodegroups[group_name]!.name}`, [
       { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name, nodes },
     ]);
   const { groups, nodes } = trial.present();
   for (const { uuid, name } of groups) {
     if (name.endsWith(former_suffix) && !nodes.some(({ group }) => group === uuid))
-      step(`remove node group ${name}, which is empty`, [{ OP_ID: 'OP_GROUP_REMOVE', group_name: uuid }]);
+      step(`remove the empty node group ${name}`, [{ OP_ID: 'OP_GROUP_REMOVE', group_name: uuid }]);
   }
 }
 
@@ -162,7 +166,7 @@ function planAddresses({ document, trial, step }: Planning): void {
     const given = document.networks[network.uuid];
     const back = given === undefined ? [] : addressesBack(given, network, instances);
     if (back.length === 0) continue;
-    step(`addresses of network ${network.name}: reserved no more, where instances have them`, [
+    step(`release the reserved addresses of network ${network.name} that instances now use`, [
       { OP_ID: 'OP_NETWORK_SET_PARAMS', network_name: network.name, remove_reserved_ips: back },
     ]);
   }

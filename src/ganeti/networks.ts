@@ -23,7 +23,7 @@ export function takeNetwork(given: GanetiNetwork): NewNetwork | string {
   const text = given.network ?? null;
   const prefix = text === null ? null : prefixRange(text);
   if (text !== null && prefix === null)
-    return `its prefix is ${JSON.stringify(text)}: expected such as 10.0.0.0/24`;
+    return `its prefix is ${JSON.stringify(text)}: expected a prefix like 10.0.0.0/24`;
   const own = {
     uuid: given.uuid,
     // The remote API has it in its paths.

@@ -29,12 +29,12 @@ export function takeHvParams(hypervisor: string, given: Params, about: string, n
     if (value === null) return false;
     const what = `hypervisor parameter ${key}=${shown(value)}`;
     if (!Object.hasOwn(known, key)) {
-      notes.add(about, `${what} is left out: there is none of that name under ${hypervisor}`);
+      notes.add(about, `${what} is not imported: ${hypervisor} has no such parameter`);
       return false;
     }
     const rule = traits?.params[key];
     if (rule === undefined || rule.accepts(value)) return true;
-    notes.add(about, `${what} is left out: possible is ${rule.expected}`);
+    notes.add(about, `${what} is not imported: expected ${rule.expected}`);
     return false;
   });
 }
@@ -62,7 +62,7 @@ export function withoutConflicts(
   const traits = hypervisorTraits(instance.hypervisor);
   const [conflict] = traits?.conflicts(fillHvParams(cluster, instance), instance.disk_template) ?? [];
   if (conflict === undefined) return instance.hvparams;
-  notes.add(about, `${conflict.text}; it is switched off`);
+  notes.add(about, `${conflict.text}; it has been turned off`);
   const hvparams = { ...instance.hvparams, [conflict.name]: traits!.params[conflict.name]!.default };
   return withoutConflicts(cluster, { ...instance, hvparams }, about, notes);
 }
@@ -70,7 +70,7 @@ export function withoutConflicts(
 export function takeBeParams(given: Params, about: string, notes: Notes): Params {
   return taken(given, (key, value) => {
     if (Object.hasOwn(default_beparams, key)) return value !== null;
-    notes.add(about, `backend parameter ${key}=${shown(value)} is left out: there is none of that name`);
+    notes.add(about, `backend parameter ${key}=${shown(value)} is not imported: there is no such parameter`);
     return false;
   });
 }
@@ -86,12 +86,12 @@ export function takePrivateParams(
       const text = typeof value === 'object' ? JSON.stringify(value) : String(value);
       const why =
         value === redacted
-          ? 'the file has no value of it'
+          ? 'the file does not contain its value'
           : Buffer.byteLength(text) > most_secret_bytes
             ? `it is longer than ${most_secret_bytes} bytes`
             : null;
       if (why === null) return value === null ? [] : [[key, text]];
-      notes.add(about, `private OS parameter ${key} is left out: ${why}`);
+      notes.add(about, `private OS parameter ${key} is not imported: ${why}`);
       return [];
     }),
   );
@@ -103,17 +103,20 @@ export function takeNicParams(given: Params, about: string, notes: Notes): Param
   return taken(given, (key, value) => {
     if (value === null) return false;
     if (Object.hasOwn(default_nicparams, key) && (key !== 'mode' || nic_modes.includes(value))) return true;
-    notes.add(about, `NIC parameter ${key}=${shown(value)} is left out: possible are mode, link and vlan`);
+    notes.add(
+      about,
+      `NIC parameter ${key}=${shown(value)} is not imported: the supported parameters are mode, link and vlan`,
+    );
     return false;
   });
 }
 
 /** What Ganeti does with them, and nobody does here. */
 const idle_ndparams: { readonly [key: string]: string } = {
-  exclusive_storage: 'disks are files, which share what they are on',
-  ovs: 'switches of Open vSwitch are made by whoever sets up the host',
-  ovs_name: 'switches of Open vSwitch are made by whoever sets up the host',
-  ovs_link: 'switches of Open vSwitch are made by whoever sets up the host',
+  exclusive_storage: 'disks are files on a shared file system, so storage cannot be exclusive',
+  ovs: 'create Open vSwitch bridges when you set up the host',
+  ovs_name: 'create Open vSwitch bridges when you set up the host',
+  ovs_link: 'create Open vSwitch bridges when you set up the host',
 };
 
 export function takeNdParams(given: Params, about: string, notes: Notes): Params {
@@ -123,7 +126,7 @@ export function takeNdParams(given: Params, about: string, notes: Notes): Params
     if (why === undefined && Object.hasOwn(default_ndparams, key)) return true;
     notes.add(
       about,
-      `node parameter ${key}=${shown(value)} is left out: ${why ?? 'there is none of that name'}`,
+      `node parameter ${key}=${shown(value)} is not imported: ${why ?? 'there is no such parameter'}`,
     );
     return false;
   });
@@ -131,17 +134,17 @@ export function takeNdParams(given: Params, about: string, notes: Notes): Params
 
 /** Settings of Ganeti's that have no like here: the values that ask for nothing, and what becomes of others. */
 const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[], becomes: string])[] = [
-  ['reserved_lvs', [[]], 'there is no LVM, and so nothing to reserve in it'],
-  ['maintain_node_health', [false], 'hosts that are cut off end their guests themselves'],
+  ['reserved_lvs', [[]], 'Skein does not use LVM'],
+  ['maintain_node_health', [false], 'isolated nodes fence their instances themselves'],
   ['prealloc_wipe_disks', [false], 'new disks are empty files: there is nothing to wipe'],
   ['default_iallocator', ['hail', ''], 'placement is built in'],
   ['default_iallocator_params', [{}], 'placement is built in'],
-  ['install_image', [''], 'set it anew, to a raw image that boots from virtio'],
-  ['zeroing_image', [''], 'set it anew, to a raw image that boots from virtio'],
+  ['install_image', [''], 'set it again, to a raw image that boots from virtio'],
+  ['zeroing_image', [''], 'set it again, to a raw image that boots from virtio'],
   [
     'instance_communication_network',
     [''],
-    'name it once its network is here: gnt-cluster modify --instance-communication-network',
+    'set it after the network has been imported: gnt-cluster modify --instance-communication-network',
   ],
 ];
 
@@ -149,6 +152,6 @@ export function noteIdleSettings(cluster: GanetiCluster, notes: Notes): void {
   for (const [key, neutral, becomes] of idle_settings) {
     const value = Object.hasOwn(cluster, key) ? cluster[key] : null;
     if (value === null || neutral.some((each) => JSON.stringify(each) === JSON.stringify(value))) continue;
-    notes.add('the cluster', `${key} is left out: ${becomes}`);
+    notes.add('the cluster', `${key} is not imported: ${becomes}`);
   }
 }

@@ -24,12 +24,15 @@ export function planFilters({ document, present, trial, notes }: Planning): read
     const filter = { uuid, priority, predicates, action, reason_trail } as WaitingFilter;
     const refusal = trial.add({ type: 'filter-set', filter }) ?? foreignJobs(filter);
     if (refusal !== null) {
-      say(`left out: ${refusal}`);
+      say(`not imported: ${refusal}`);
       continue;
     }
-    say('entered only with --yes --filters, once the guests are here: it could hold their jobs');
-    if (priority !== given) say(`its priority is ${priority}, so that it keeps its place among the others`);
-    if (JSON.stringify(predicates).includes('"drbd"')) say('it names drbd, which is mirror in jobs here');
+    say(
+      'imported only with --yes --filters; do that after the instances have moved, because it could block their jobs',
+    );
+    if (priority !== given) say(`its priority is ${priority}, to keep the order of the filters`);
+    if (JSON.stringify(predicates).includes('"drbd"'))
+      say('it refers to drbd, which is called mirror in Skein jobs');
     waiting.push(filter);
   }
   return waiting;
@@ -39,5 +42,5 @@ function foreignJobs({ predicates }: WaitingFilter): string | null {
   const has_number = predicates.some(
     ([kind, part]) => kind === 'jobid' && /[1-9]/.test(JSON.stringify(part)),
   );
-  return has_number ? 'it names jobs by their numbers, which are those of other jobs here' : null;
+  return has_number ? 'it refers to job IDs, which mean different jobs in this cluster' : null;
 }

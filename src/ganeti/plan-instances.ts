@@ -21,7 +21,7 @@ export function planInstances(
   const leftOut = new Set<string>();
   const leaveOut = ({ uuid, name }: Pick<GanetiInstance, 'uuid' | 'name'>, why: string): void => {
     leftOut.add(uuid);
-    notes.add(`instance ${name}`, `left out: ${why}`);
+    notes.add(`instance ${name}`, `not imported: ${why}`);
   };
   const wanted: InstanceAddition[] = [];
   const hidden = new Map<string, Params>();
@@ -43,7 +43,7 @@ export function planInstances(
     if (here?.forthcoming && !given.forthcoming)
       notes.add(
         `instance ${given.name}`,
-        'it was made in Ganeti since it was reserved here: skein instance remove, and import again',
+        'it was imported as a reservation and has since been created in Ganeti; run skein instance remove, then import again',
       );
     // A reservation has no guest, and takes none.
     if (given.forthcoming || here?.forthcoming) continue;
@@ -92,11 +92,11 @@ function additionOf(
   node: Node | undefined,
   disks: TakenDisks | string,
 ): InstanceAddition | string {
-  if (given.primary_node == null) return 'it has no node';
+  if (given.primary_node == null) return 'it has no primary node';
   if (!hypervisor_names.includes(given.hypervisor))
-    return `it runs under ${given.hypervisor}: expected kvm, the only hypervisor here`;
+    return `it uses the hypervisor ${given.hypervisor}, but only kvm is supported`;
   if (node === undefined)
-    return `its node ${document.nodes[given.primary_node]?.name ?? ''} is no member here yet`;
+    return `its node ${document.nodes[given.primary_node]?.name ?? ''} has not joined this cluster yet`;
   return typeof disks === 'string' ? disks : takeInstance(document, given, node, disks, notes);
 }
 

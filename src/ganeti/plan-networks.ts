@@ -1,5 +1,7 @@
 /** Networks and node groups, which come in one entry: groups are connected to networks. */
+
 import type { NodeGroup } from '../config/model.ts';
+import { counted } from '../text/quantities.ts';
 import { policyParts } from './cluster-parameters.ts';
 import { DocumentError, type GanetiGroup } from './document.ts';
 import { takeNetwork } from './networks.ts';
@@ -25,14 +27,14 @@ export function planNetworksAndGroups({ document, present, trial, notes, step }:
     const add = { type: 'network-add', network, kept: kept(given) } as const;
     const wrong = typeof network === 'string' ? network : trial.add({ ...add, network });
     if (typeof network === 'string' || wrong !== null) {
-      notes.add(`network ${given.name}`, `left out: ${wrong}`);
+      notes.add(`network ${given.name}`, `not imported: ${wrong}`);
       networks.left_out += 1;
       continue;
     }
     if (network.name !== given.name)
       notes.add(
         `network ${given.name}`,
-        `it is called ${network.name}: names have A-Z, a-z, 0-9 and ._- here`,
+        `it is renamed to ${network.name}: network names may only contain A-Z, a-z, 0-9 and ._-`,
       );
     objects.push({ ...add, network });
     networks.taken += 1;
@@ -48,7 +50,7 @@ export function planNetworksAndGroups({ document, present, trial, notes, step }:
     if (former !== undefined) {
       const new_name = `${given.name}${former_suffix}`;
       trial.set({ type: 'group-set', time: 0, uuid: former.uuid, changes: { name: new_name } });
-      step(`make room for node group ${given.name}`, [
+      step(`rename the existing node group ${given.name}`, [
         { OP_ID: 'OP_GROUP_RENAME', group_name: former.uuid, new_name },
       ]);
     }
@@ -60,15 +62,14 @@ export function planNetworksAndGroups({ document, present, trial, notes, step }:
       // What may be wrong with it is its policy, or else nothing can be made of it at all.
       const { ipolicy: _, ...plain } = group;
       const still = trial.add({ ...add, group: plain });
-      if (still !== null)
-        throw new DocumentError([`node group ${given.name} cannot be taken over: ${still}`]);
-      notes.add(`node group ${given.name}`, `its instance policy is left out: ${wrong}`);
+      if (still !== null) throw new DocumentError([`node group ${given.name} cannot be imported: ${still}`]);
+      notes.add(`node group ${given.name}`, `its instance policy is not imported: ${wrong}`);
       objects.push({ ...add, group: plain });
     }
     groups.taken += 1;
   }
   if (objects.length > 0)
-    step(`${networks.taken} networks and ${groups.taken} node groups`, [
+    step(`import ${counted(networks.taken, 'network')} and ${counted(groups.taken, 'node group')}`, [
       { OP_ID: 'OP_CLUSTER_IMPORT', objects },
     ]);
   return { networks, groups };
@@ -81,7 +82,7 @@ function takeGroup(
 ): Omit<NodeGroup, 'serial_no' | 'ctime' | 'mtime'> {
   const about = `node group ${given.name}`;
   if (Object.values(given.diskparams).some((set) => Object.keys(set).length > 0))
-    notes.add(about, 'its disk parameters are left out: the disk templates are others here');
+    notes.add(about, 'its disk parameters are not imported: Skein has different disk templates');
   const here = new Set(trial.present().networks.map(({ uuid }) => uuid));
   const networks = Object.entries(given.networks)
     .filter(([uuid]) => here.has(uuid))

@@ -18,9 +18,10 @@ export function takeState(
       const fits = Object.entries(set).every(
         ([key, value]) => keys.includes(key) && Number.isSafeInteger(value) && Number(value) >= 0,
       );
-      if (!isKnown(name)) notes.add(about, `${what} of ${name} is left out: there is none here`);
+      if (!isKnown(name))
+        notes.add(about, `${what} of ${name} is not imported: Skein does not support ${name}`);
       else if (!fits)
-        notes.add(about, `${what} of ${name} is left out: expected whole numbers for ${keys.join(', ')}`);
+        notes.add(about, `${what} of ${name} is not imported: expected whole numbers for ${keys.join(', ')}`);
       return fits && isKnown(name);
     });
     return kept.length === 0 ? null : Object.fromEntries(kept);
@@ -49,6 +50,6 @@ export function stateThere(
 
 function ofPlain({ plain, ...others }: Readonly<Record<string, Sets>>, about: string, notes: Notes) {
   for (const kind of Object.keys(others))
-    notes.add(about, `disk_state of ${kind} is left out: Ganeti has it of plain only`);
+    notes.add(about, `disk_state of ${kind} is not exported: Ganeti only has it for plain`);
   return plain;
 }

@@ -44,7 +44,7 @@ function noteRewiring(document: GanetiDocument, given: GanetiInstance, index: nu
     if (was !== undefined && was !== will)
       notes.add(
         `instance ${given.name}`,
-        `NIC ${index} gets the ${key} of its network, "${will}", and has "${was}" in Ganeti`,
+        `NIC ${index} gets the ${key} "${will}" from its network, but has "${was}" in Ganeti`,
       );
   }
 }
@@ -59,7 +59,10 @@ export function takeInstance(
   const about = `instance ${given.name}`;
   const hvparams = takeHvParams(given.hypervisor, given.hvparams, about, notes);
   if (given.forthcoming && was_mirrored)
-    notes.add(about, 'no second copy is reserved: skein instance modify -t mirror, once it is made');
+    notes.add(
+      about,
+      'no secondary replica is reserved; after the instance is created, run skein instance modify -t mirror',
+    );
   // The last step of its takeover mirrors it again.
   const own = {
     hypervisor: given.hypervisor,

@@ -37,7 +37,7 @@ function stepsOf(guest: WaitingGuest): readonly string[] {
     ...(bring.length === 0 ? [] : [`# on ${oneLine(node)}:`, ...bring.flatMap(bringing)]),
     ...(was_mirrored || admin_state === 'up' ? ['# on any node of this cluster:'] : []),
     ...(was_mirrored
-      ? [`skein instance modify -t mirror ${name}   # a second copy, as it had with DRBD`]
+      ? [`skein instance modify -t mirror ${name}   # add a secondary replica, as with DRBD`]
       : []),
     ...(admin_state === 'up' ? [`skein instance startup ${name}`] : []),
     '',

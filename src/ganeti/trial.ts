@@ -65,7 +65,7 @@ export function createTrial({ cluster, ...tables }: Present): Trial {
   return {
     add: (addition) => apply(dated(addition)),
     addAll,
-    set(command, problem = 'it cannot be taken over') {
+    set(command, problem = 'it cannot be imported') {
       const refusal = apply(command);
       if (refusal !== null) throw new DocumentError([`${problem}: ${refusal}`]);
     },

@@ -15,7 +15,7 @@ const create = { instance_name: 'web', mode: 'create', disks: [{ size: 10 }], ni
 
 /** Refused while parsing: before the job begins, so that nothing can have changed. */
 const bad: readonly [id: string, params: Record<string, unknown>, message: RegExp][] = [
-  ['OP_INSTANCE_CREATE', { ...create, instance_name: 'no spaces' }, /"no spaces" is no host name/],
+  ['OP_INSTANCE_CREATE', { ...create, instance_name: 'no spaces' }, /"no spaces" is not a valid host name/],
   ['OP_INSTANCE_CREATE', { ...create, disk_template: 'plain' }, /plain is not supported in this release/],
   ['OP_CLUSTER_SET_PARAMS', { enabled_hypervisors: ['kvm', 'lxc'] }, /lxc is not supported in this release/],
   [
@@ -48,7 +48,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ],
   ['OP_INSTANCE_CREATE', { ...create, disks: [{ size: -1 }] }, /disk 0: invalid size -1: expected a size/],
   ['OP_INSTANCE_CREATE', { ...create, disks: [{ size: 1, color: 'red' }] }, /disk 0: unknown field "color"/],
-  ['OP_INSTANCE_CREATE', { ...create, nics: [{ mac: 'zz' }] }, /nic 0: "zz" is no MAC address/],
+  ['OP_INSTANCE_CREATE', { ...create, nics: [{ mac: 'zz' }] }, /nic 0: "zz" is not a valid MAC address/],
   ['OP_INSTANCE_CREATE', { ...create, nics: [{ mode: 'warp' }] }, /mode is "warp": expected one of bridged/],
   ['OP_INSTANCE_CREATE', { ...create, os_type: null }, /no OS was given/],
   [
@@ -74,7 +74,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ],
   ['OP_INSTANCE_CREATE', { ...create, beparams: { memory: 'lots' } }, /memory is "lots": expected a size/],
   ['OP_INSTANCE_CREATE', { ...create, beparams: { cpus: 1 } }, /unknown backend parameter "cpus"/],
-  ['OP_INSTANCE_CREATE', { ...create, tags: ['bad tag'] }, /"bad tag" is no tag/],
+  ['OP_INSTANCE_CREATE', { ...create, tags: ['bad tag'] }, /"bad tag" is not a valid tag/],
   ['OP_INSTANCE_CREATE', { ...create, dry_run: 'yes' }, /invalid dry_run "yes": expected true or false/],
   ['OP_INSTANCE_STARTUP', {}, /no instance_name was given/],
   ['OP_INSTANCE_STARTUP', { instance_name: 7 }, /invalid instance_name 7: expected a non-empty string/],
@@ -142,7 +142,11 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_CLUSTER_SET_PARAMS', { hvparams: { xen: {} } }, /unknown hypervisor "xen": expected one of kvm, fake/],
   ['OP_CLUSTER_SET_PARAMS', { vg_name: 'xenvg' }, /invalid vg_name "xenvg".*LVM is not supported/],
   ['OP_CLUSTER_SET_PARAMS', { nicparams: { vlan: 5000 } }, /vlan is "5000": expected 10 or/],
-  ['OP_CLUSTER_IMPORT', { objects: [], osparams_private: { x: {} } }, /names x: expected an instance of/],
+  [
+    'OP_CLUSTER_IMPORT',
+    { objects: [], osparams_private: { x: {} } },
+    /names x: expected one of the imported instances/,
+  ],
   ['OP_CLUSTER_VERIFY', { skip_checks: ['all'] }, /invalid skip_checks \["all"\]/],
   ['OP_CLUSTER_DESTROY', { force: true }, /unknown parameter "force"/],
   [
@@ -151,7 +155,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
     /offline and drained cannot be set together/,
   ],
   ['OP_NODE_SET_PARAMS', { node_name: 'n1' }, /nothing to change/],
-  ['OP_NODE_SET_PARAMS', { node_name: 'n1', secondary_ip: 'x' }, /"x" is no IP address/],
+  ['OP_NODE_SET_PARAMS', { node_name: 'n1', secondary_ip: 'x' }, /"x" is not a valid IP address/],
   ['OP_NODE_REMOVE', {}, /no node_name was given/],
   [
     'OP_NODE_QUERY_STORAGE',
@@ -166,7 +170,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_NODE_ADD', { node_name: 'n9' }, /skein node add/],
   ['OP_TAGS_SET', { kind: 'nic', tags: [] }, /invalid kind "nic": expected one of/],
   ['OP_TAGS_SET', { kind: 'node', tags: ['a'] }, /name is missing/],
-  ['OP_TAGS_DEL', { kind: 'cluster', tags: ['not ok'] }, /"not ok" is no tag/],
+  ['OP_TAGS_DEL', { kind: 'cluster', tags: ['not ok'] }, /"not ok" is not a valid tag/],
   ['OP_TAGS_GET', { kind: 'instance' }, /name is missing/],
   ['OP_TEST_DELAY', { duration: 'long' }, /invalid duration "long": expected a number/],
   ['OP_WARP', {}, /"OP_WARP" is not an operation/],
@@ -214,7 +218,10 @@ const unfit: readonly [op: OpInput, message: RegExp][] = [
     { OP_ID: 'OP_CLUSTER_SET_PARAMS', ha: { lease_ms: 100 } },
     /lease_ms must be at least three times renew_ms/,
   ],
-  [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', balancing: { min_gain: 0.5 } }, /start_gain is less than min_gain/],
+  [
+    { OP_ID: 'OP_CLUSTER_SET_PARAMS', balancing: { min_gain: 0.5 } },
+    /start_gain must not be less than min_gain/,
+  ],
   [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', balancing: { moves_per_hour: 99 } }, /moves_per_hour/],
   [{ OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n1', offline: true }, /has instances that should be running/],
   [{ OP_ID: 'OP_NODE_SET_PARAMS', node_name: 'n1', vm_capable: false }, /still has instances/],

@@ -85,8 +85,16 @@ describe('bad input: membership and lab', () => {
   test('cluster init on a host that is in no cluster', { timeout: 120_000 }, () =>
     unchanged('n3', [
       refused(2, /missing required argument 'cluster-name'/, 'cluster', 'init'),
-      refused(2, /"" is no host name|cluster_name/, 'cluster', 'init', '', '--primary-ip', '10.77.0.3'),
-      refused(2, /"a b" is no host name/, 'cluster', 'init', 'a b', '--primary-ip', '10.77.0.3'),
+      refused(
+        2,
+        /"" is not a valid host name|cluster_name/,
+        'cluster',
+        'init',
+        '',
+        '--primary-ip',
+        '10.77.0.3',
+      ),
+      refused(2, /"a b" is not a valid host name/, 'cluster', 'init', 'a b', '--primary-ip', '10.77.0.3'),
       refused(
         2,
         /primary_ip "300\.1\.1\.1": expected an IP/,
@@ -96,7 +104,7 @@ describe('bad input: membership and lab', () => {
         '--primary-ip',
         '300.1.1.1',
       ),
-      init(2, /"n_3" is no host name/, '--node-name', 'N_3'),
+      init(2, /"n_3" is not a valid host name/, '--node-name', 'N_3'),
       init(2, /master_ip "nowhere": expected an IP address/, '--master-ip', 'nowhere'),
       init(2, /--master-netmask: invalid number "x"/, '--master-netmask', 'x'),
       init(2, /master_netmask 33: expected .* 1 to 32/, '--master-ip', '10.0.0.9', '--master-netmask', '33'),
@@ -137,13 +145,13 @@ describe('bad input: membership and lab', () => {
       refused(2, /truncated or damaged/, 'join', good.slice(0, -9)),
       refused(2, /truncated or damaged|is damaged/, 'join', flipped),
       refused(2, /the token expired at .* Create a new one/, 'join', tokenUntil(good, Date.now() - 1_000)),
-      refused(1, /is not valid: expected one that this cluster made/, 'join', crossed),
+      refused(1, /is not valid: it is wrong, revoked or from another cluster/, 'join', crossed),
       refused(2, /--timeout: invalid duration "soon"/, 'join', good, '--timeout', 'soon'),
       refused(2, /--timeout must be greater than 0/, 'join', good, '--timeout', '0'),
-      refused(2, /"a b" is no host name/, 'join', good, '--name', 'a b'),
+      refused(2, /"a b" is not a valid host name/, 'join', good, '--name', 'a b'),
       refused(2, /name/, 'join', good, '--name', ''),
       refused(2, /"x{20,}/, 'join', good, '--name', 'x'.repeat(254)),
-      refused(1, /there is a node n1 already/, 'join', good, '--name', 'n1'),
+      refused(1, /node n1 already exists/, 'join', good, '--name', 'n1'),
     ]);
     // None of it used the token up.
     await cliOk(lab, 'n3', ['join', good]);

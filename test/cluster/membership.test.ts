@@ -117,7 +117,7 @@ describe('membership', { timeout: 400_000 }, () => {
     // Its old token is of no use any more.
     const stale = await cli(lab, 'n4', ['join', first.token]);
     assert.notEqual(stale.code, 0);
-    assert.match(stale.stderr, /used by a node that was removed since|does not accept new hosts now/);
+    assert.match(stale.stderr, /used by a node that has since been removed|does not accept new hosts now/);
     const second = await newToken(lab);
     await cliOk(lab, 'n4', ['join', second.token]);
     const again = (await statusOf(lab, 'n4'))?.member ?? 0;
@@ -142,13 +142,13 @@ describe('membership', { timeout: 400_000 }, () => {
 
     const { token } = await newToken(lab);
     const taken = await cli(lab, 'n4', ['join', token, '--name', 'n6']);
-    assert.match(taken.stderr, /this host is a member already, as node n4: skein join --name n4/);
+    assert.match(taken.stderr, /this host is already a member, as node n4; use skein join --name n4/);
     const early = await cli(lab, 'n4', ['join', token]);
     // On a slow machine it may be lost by now.
     if (early.code !== 0) {
       assert.match(
         early.stderr,
-        /cluster lab refused: node n4 is not proven lost .*skein node remove n4\nTry: on a cluster node: skein node list/,
+        /cluster lab refused: node n4 is not known to be down .*skein node remove n4\nTry: on a cluster node: skein node list/,
       );
       await waitUntil(
         async () => (await rowOf(lab, 'n1', 'node', 'n4')).health === 'lost',
@@ -205,8 +205,8 @@ describe('membership', { timeout: 400_000 }, () => {
     const cases: readonly (readonly [string, string, RegExp])[] = [
       ['expired', short.token, /the token expired at .*skein node add/s],
       ['expired, by a host with a slow clock', withExpiry(short.token, Date.now() + far_ms), /has expired/],
-      ['revoked', revoked.token, /is not valid: expected one that this cluster made/],
-      ['of another cluster', crossed, /is not valid: expected one that this cluster made/],
+      ['revoked', revoked.token, /is not valid: it is wrong, revoked or from another cluster/],
+      ['of another cluster', crossed, /is not valid: it is wrong, revoked or from another cluster/],
       ['for another peer', wrong_peer, /cannot join cluster lab through any of its nodes/],
       ['cut short', late, /truncated or damaged/],
       ['no token', 'hello', /invalid join token: it must begin with "skein-join-1:"/],

@@ -80,7 +80,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
     await sameState(lab);
     const refused = await recover(sure, 'lab');
     assert.equal(refused.code, 1);
-    assert.match(refused.stderr, new RegExp(`not done: .*${leader}`));
+    assert.match(refused.stderr, new RegExp(`cannot recover: .*${leader}`));
     await assertCommits(lab, survivor);
     assert.deepEqual((await statusOf(lab, survivor))?.raft_members.length, 3);
   });
@@ -94,7 +94,7 @@ describe('cluster recover', { timeout: 300_000 }, () => {
     for (const name of lost) assert.match(asked.stderr, new RegExp(`${name}, a voter, since 2`));
     assert.match(
       asked.stderr,
-      /Here: the log ends at entry \d+ of term \d+, of 2.*Z; known to be committed: to \d+/,
+      /the Raft log ends at entry \d+ of term \d+, written at 2.*Z; it is known to be committed up to entry \d+/,
     );
     assert.match(asked.stderr, new RegExp(`gone on ${lost[0]}`));
     assert.match(asked.stderr, /no terminal to ask for confirmation/);
@@ -192,7 +192,7 @@ describe('three of five voters lost', { timeout: 300_000 }, () => {
           timeout_ms: 120_000,
         });
         if (code === 0) return name;
-        assert.match(stderr, /not done: .*(is the leader|can reach the leader|has a newer Raft log)/);
+        assert.match(stderr, /cannot recover: .*(is the leader|can reach the leader|has a newer Raft log)/);
       }
       return null;
     }, 'one of the two to be recovered');

@@ -59,7 +59,8 @@ describe('an upgrade, host by host', { timeout: 480_000 }, () => {
     const add = () => cli(lab, 'n1', ['network', 'add', '--network', '10.9.0.0/24', 'lan']);
     // A slow machine may have lost one for a moment.
     await waitUntil(
-      async () => /only may be installed now/.test((await upgrade('--to', `${oldest}`)).stderr),
+      async () =>
+        /you can now install a version that supports only/.test((await upgrade('--to', `${oldest}`)).stderr),
       'every node to have put the higher level behind it',
     );
 
@@ -80,10 +81,13 @@ describe('an upgrade, host by host', { timeout: 480_000 }, () => {
       const answer = await upgrade('--to', `${newest}`);
       return / n[12] /.test(answer.stderr) ? null : answer;
     }, 'n2 to have told what it knows');
-    assert.match(too_early.stderr, new RegExp(`feature level ${newest} is not known to n3 \\(1 to 1\\)`));
+    assert.match(too_early.stderr, new RegExp(`feature level ${newest} is not supported by n3 \\(1 to 1\\)`));
     await restart(lab, 'n3');
     await waitUntil(async () => (await upgrade()).code === 0 && (await add()).code === 0, 'the new level');
-    assert.match((await upgrade('--to', '1')).stderr, /feature level 1 has no networks: remove those/);
+    assert.match(
+      (await upgrade('--to', '1')).stderr,
+      /feature level 1 does not support networks; remove them first/,
+    );
 
     install(earlier);
     process.kill(keeperPid(lab, 'n3'), 'SIGHUP');

@@ -31,7 +31,7 @@ describe('values as Ganeti reads them', { timeout: 300_000 }, () => {
 
   test('an underscore in a name needs feature level 3', async () => {
     await ok(`${add} db_old`);
-    assert.match(await refusal('cluster upgrade --to 2'), /no underscores in instance names/);
+    assert.match(await refusal('cluster upgrade --to 2'), /does not support underscores in instance names/);
     await ok('instance rename db_old db');
     await ok('cluster upgrade --to 2');
     assert.match(await refusal('instance rename db db_old'), /needs feature level 3/);

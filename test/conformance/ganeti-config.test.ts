@@ -28,7 +28,7 @@ test('the sample of 2.16: all of it has its place, or is named', { skip }, () =>
     groups: { taken: 2, there: 0, left_out: 0 },
     instances: { taken: 0, there: 0, left_out: 3 },
   });
-  const why = as_it_is.notes.find(({ text: note }) => /^left out: .*xen-pvm/.test(note));
+  const why = as_it_is.notes.find(({ text: note }) => /^not imported: .*xen-pvm/.test(note));
   assert.equal(why?.about.length, 3, 'its guests run under Xen');
   assert.ok(as_it_is.notes.some(({ about }) => about[0] === 'network a network'));
 

@@ -91,7 +91,7 @@ test('what clients depend on', { timeout: 300_000 }, async (t) => {
     // Starting a guest that runs changes nothing.
     await job('PUT', '/2/instances/db/startup');
     assert.deepEqual(hardware(), [2, '192.0.2.1', true]);
-    assert.match(JSON.stringify((await take('error')).opresult), /taken by instance db/);
+    assert.match(JSON.stringify((await take('error')).opresult), /already used by instance db/);
     assert.partialDeepStrictEqual(await get('/2/networks/lan'), { map: 'XXX....X' });
 
     await job('POST', '/2/instances/db/reboot');

@@ -1,6 +1,7 @@
-/** `skein cluster balance`: which moves would balance the cluster, or making them; and the cluster's own balancing. */
+/** `skein cluster balance`: plans or runs the moves that balance the cluster. Also reads `--balancing`. */
 import type { Command } from 'commander';
 import { parseKeyValues, parseWhole } from '../../options/key-values.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -16,43 +17,46 @@ export interface BalanceOptions extends SubmitOptions {
 }
 
 export function describeBalance(command: Command): Command {
-  return addSubmitOptions(command)
-    .description('which moves would balance the cluster, and whether each is worth it; with --run, make them')
-    .option('-g, --node-group <group>', 'only this group')
-    .option('--run', 'make the moves, one after the other, each the best as things are then')
-    .option(
-      '--allow-restart',
-      'with --run: what runs and cannot be migrated may be stopped and started elsewhere',
-    )
-    .option('-l, --max-moves <n>', 'at most so many, of each group', '50')
-    .option('--min-gain <score>', 'what a move must gain', '0.01')
+  return addSubmitOptions(
+    addExamples(
+      command,
+      { note: 'Show the plan', line: 'skein cluster balance' },
+      { note: 'Run at most five moves', line: 'skein cluster balance --run --max-moves 5' },
+    ),
+  )
+    .description('show the instance moves that would balance the cluster, or run them')
+    .option('-g, --node-group <group>', 'balance only this node group')
+    .option('--run', 'run the moves one at a time, planning again after each')
+    .option('--allow-restart', 'with --run: stop and restart instances that cannot be live-migrated')
+    .option('-l, --max-moves <n>', 'maximum number of moves for each node group', '50')
+    .option('--min-gain <score>', 'minimum improvement of the cluster score for a move', '0.01')
     .option(
       '--gain-per-gib <score>',
-      'what it must gain beyond that for each GiB that it sends: the memory of what runs',
+      'extra improvement required for each GiB of memory that a move copies',
       '0',
     )
-    .option('--gain-per-down-second <score>', 'and for each second that its instance stands still', '0');
+    .option('--gain-per-down-second <score>', 'extra improvement required for each second of downtime', '0');
 }
 
 function score(name: string, text: string): number {
   const value = Number(text);
   if (text !== '' && value >= 0 && Number.isFinite(value)) return value;
-  throw usageError(`--${name} "${text}"`, 'a number, 0 or above');
+  throw usageError(`--${name}: invalid value "${text}": expected a number, 0 or above`, `--${name} 0.01`);
 }
 
-/** `skein cluster modify --balancing`. Which settings there are, and what each may be, the job says. */
+/** `skein cluster modify --balancing`. The job checks the names and values of the settings. */
 export function balancingChange(text: string): 'on' | 'off' | Record<string, number | boolean | string> {
   if (text === 'on' || text === 'off') return text;
   const settings = Object.entries(parseKeyValues(text, '--balancing')).map(([key, value]) => {
     if (value === null || value === '')
-      throw usageError(`--balancing: ${key} has no value`, `--balancing ${key}=…, on or off`);
+      throw usageError(`--balancing: ${key} needs a value`, `--balancing ${key}=VALUE`);
     const words: Record<string, boolean> = { yes: true, no: false, true: true, false: false };
     const plain = typeof value === 'string' ? (words[value] ?? value) : value;
     const number = typeof plain === 'string' ? Number(plain) : Number.NaN;
     return [key.replaceAll('-', '_'), Number.isFinite(number) ? number : plain] as const;
   });
   if (settings.length === 0)
-    throw usageError('--balancing is empty', 'on, off or --balancing moves-per-hour=4');
+    throw usageError('--balancing needs a value: on, off or settings', '--balancing moves-per-hour=4');
   return Object.fromEntries(settings);
 }
 

@@ -38,23 +38,23 @@ test('cluster capacity: what fits in each group, and whose loss leaves instances
     borne: [],
   };
   assert.deepEqual(capacityLines(report, false), [
-    'Group default (preferred): 2 of 3 nodes take instances',
-    '  7 of 2.0G memory, 10.0G disk, 1 CPU (the standard size)',
-    '  or 1 of 32.0G memory, 10.0G disk, 8 CPUs',
-    'Group old (preferred): 0 of 3 nodes take instances',
-    '  nothing more fits: no node in the group accepts instances',
-    'If node n1 is lost, 1 of its 2 instances find no place:',
+    'Group default (preferred): 2 of 3 nodes can take instances',
+    '  free capacity: 7 instances with 2.0G memory, 10.0G disk, 1 CPU (the standard size)',
+    '  or 1 instance with 32.0G memory, 10.0G disk, 8 CPUs',
+    'Group old (preferred): 0 of 3 nodes can take instances',
+    '  no free capacity: no node in the group accepts instances',
+    'If node n1 fails, 1 of its 2 instances cannot be restarted elsewhere:',
     `  ${text}`,
-    'If rack r7 (n1, n2) are lost, 1 of their 3 instances find no place:',
+    'If rack r7 (n1, n2) fail, 1 of their 3 instances cannot be restarted elsewhere:',
     `  ${text}`,
   ]);
   const fine = { name: 'node n2', nodes: ['n2'], instances: 1, homeless: [] };
   const safe = { ...report, groups: [], losses: [fine], borne: ['any one node', 'any rack'] };
   assert.deepEqual(capacityLines(safe, false), [
-    'Any one node may be lost: each instance would find a place.',
-    'Any rack may be lost: each instance would find a place.',
+    'Any one node can fail: all instances can be restarted elsewhere.',
+    'Any rack can fail: all instances can be restarted elsewhere.',
   ]);
   assert.deepEqual(capacityLines({ ...safe, borne: [] }, true), [
-    'If node n2 is lost, each of its 1 instances finds a place.',
+    'If node n2 fails, its 1 instance can be restarted elsewhere.',
   ]);
 });

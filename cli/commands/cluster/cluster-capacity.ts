@@ -1,5 +1,7 @@
 /** `skein cluster capacity`: what still fits, and what the loss of a node would do. */
+
 import type { ClusterReport, SizeCount } from '../../../src/placement/capacity/cluster-report.ts';
+import { counted } from '../../../src/text/quantities.ts';
 import { formatSize } from '../../options/sizes.ts';
 import type { Session } from '../../runtime/session.ts';
 
@@ -17,36 +19,39 @@ export async function capacity(session: Session, options: CapacityOptions): Prom
   else for (const line of capacityLines(report, report.losses.length === 1)) session.print(line);
 }
 
-/** @param all also of losses that would leave nobody without a place */
+/** @param all also report failures after which every instance can be restarted */
 export function capacityLines(report: ClusterReport, all: boolean): readonly string[] {
   const groups = report.groups.flatMap((group) => {
-    const head = `Group ${group.name} (${group.alloc_policy}): ${group.usable} of ${group.nodes} nodes take instances`;
+    const head = `Group ${group.name} (${group.alloc_policy}): ${group.usable} of ${counted(group.nodes, 'node')} can take instances`;
     if (group.stopped !== null && group.standard.count === 0 && group.tiered.length === 0) {
-      return [head, `  nothing more fits: ${group.stopped}`];
+      return [head, `  no free capacity: ${group.stopped}`];
     }
     return [
       head,
-      `  ${countText(group.standard)} (the standard size)`,
+      `  free capacity: ${countText(group.standard)} (the standard size)`,
       ...group.tiered.map((tier) => `  or ${countText(tier)}`),
     ];
   });
   const losses = report.losses.flatMap(({ name, nodes, instances, homeless }) => {
-    const [are, of] = nodes.length === 1 ? ['is', 'its'] : ['are', 'their'];
+    const [fails, its] = nodes.length === 1 ? ['fails', 'its'] : ['fail', 'their'];
     if (homeless.length === 0) {
-      return all ? [`If ${name} ${are} lost, each of ${of} ${instances} instances finds a place.`] : [];
+      return all
+        ? [`If ${name} ${fails}, ${its} ${counted(instances, 'instance')} can be restarted elsewhere.`]
+        : [];
     }
     return [
-      `If ${name} ${are} lost, ${homeless.length} of ${of} ${instances} instances find no place:`,
+      `If ${name} ${fails}, ${homeless.length} of ${its} ${counted(instances, 'instance')} cannot be restarted elsewhere:`,
       ...homeless.map(({ text }) => `  ${text}`),
     ];
   });
-  const borne = report.borne.map((what) => `${capital(what)} may be lost: each instance would find a place.`);
+  const borne = report.borne.map(
+    (what) => `${capital(what)} can fail: all instances can be restarted elsewhere.`,
+  );
   return [...groups, ...losses, ...borne];
 }
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 function countText({ size, count }: SizeCount): string {
-  const cpus = `${size.vcpus} ${size.vcpus === 1 ? 'CPU' : 'CPUs'}`;
-  return `${count} of ${formatSize(size.memory_mib, 'h')} memory, ${formatSize(size.disk_mib, 'h')} disk, ${cpus}`;
+  return `${counted(count, 'instance')} with ${formatSize(size.memory_mib, 'h')} memory, ${formatSize(size.disk_mib, 'h')} disk, ${counted(size.vcpus, 'CPU')}`;
 }

@@ -1,7 +1,8 @@
-/** `skein cluster`: its name, its master IP, and what of Ganeti's is done by itself here. */
+/** `skein cluster`: its name, master IP, feature level and job queue. */
 import type { Command } from 'commander';
 import { parseWhole } from '../../options/key-values.ts';
 import { confirm, confirmAsGaneti } from '../../runtime/confirm.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -12,32 +13,42 @@ interface RenameOptions extends SubmitOptions {
 }
 
 async function rename(session: Session, name: string, options: RenameOptions): Promise<unknown> {
-  const loss = `The cluster will be called ${name}: clients that look for it by its old name will not find it.`;
+  const loss = `This will rename the cluster to ${name}. Clients that use the old name will no longer find it.`;
   await confirm(session.terminal, loss, options.force === true);
   const ip = options.masterIp === undefined ? {} : { master_ip: options.masterIp };
   return submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_RENAME', name, ...ip }]], options);
 }
 
 const simple = [
-  ['activate-master-ip', 'OP_CLUSTER_ACTIVATE_MASTER_IP', 'have the leader hold the master IP again'],
-  ['redist-conf', 'OP_CLUSTER_REDIST_CONF', 'does nothing: every node has the configuration'],
+  ['activate-master-ip', 'OP_CLUSTER_ACTIVATE_MASTER_IP', 'bring the master IP up again on the leader'],
+  [
+    'redist-conf',
+    'OP_CLUSTER_REDIST_CONF',
+    'do nothing (for compatibility with Ganeti; the configuration is replicated automatically)',
+  ],
 ] as const;
 
 export function registerConf(cluster: Command, wrap: Wrap): void {
-  addSubmitOptions(cluster.command('rename'))
-    .description('give the cluster another name, and another master IP')
+  addSubmitOptions(
+    addExamples(cluster.command('rename'), 'skein cluster rename --master-ip 192.0.2.20 prod2'),
+  )
+    .description('change the name or the master IP of the cluster')
     .argument('<name>')
-    .option('--master-ip <address>', 'the new one (default: it stays)')
-    .option('-f, --force', 'do not ask')
+    .option('--master-ip <address>', 'new master IP (default: unchanged)')
+    .option('-f, --force', 'do not ask for confirmation')
     .action(wrap((session, name: string, options: RenameOptions) => rename(session, name, options)));
-  addSubmitOptions(cluster.command('upgrade'))
-    .description(
-      'use what the new version brings, once every node has it; or go back before an older one is installed',
-    )
-    .option('--to <level>', 'a feature level (default: the highest that all nodes know)')
+  addSubmitOptions(
+    addExamples(
+      cluster.command('upgrade'),
+      { note: 'After the new version is installed on every node', line: 'skein cluster upgrade' },
+      { note: 'Before you install an older version', line: 'skein cluster upgrade --to 2' },
+    ),
+  )
+    .description('raise the feature level after an upgrade, or lower it before a downgrade')
+    .option('--to <level>', 'feature level to set (default: the highest that all nodes support)')
     .option(
       '-f, --force',
-      'go on without lost nodes: they stay out until they have a version that knows the level',
+      'continue without nodes that are down; they cannot rejoin until their version supports the level',
     )
     .action(
       wrap((session, options: SubmitOptions & { readonly to?: string; readonly force?: boolean }) => {
@@ -49,38 +60,39 @@ export function registerConf(cluster: Command, wrap: Wrap): void {
         );
       }),
     );
-  const queue = cluster.command('queue').description('whether the job queue takes new jobs');
+  const queue = cluster.command('queue').description('drain, undrain or inspect the job queue');
   for (const drained of [true, false]) {
-    queue
-      .command(drained ? 'drain' : 'undrain')
-      .description(drained ? 'refuse new jobs; those that are there go on' : 'take new jobs again')
+    const verb = drained ? 'drain' : 'undrain';
+    addExamples(queue.command(verb), `skein cluster queue ${verb}`)
+      .description(drained ? 'refuse new jobs; existing jobs continue' : 'accept new jobs again')
       .action(wrap((session) => session.call('queue.drain', { drained })));
   }
-  queue
-    .command('info')
-    .description('whether it is drained, and how many jobs are in it')
+  addExamples(queue.command('info'), 'skein cluster queue info')
+    .description('show whether the queue is drained, and the number of jobs')
     .action(
       wrap(async (session) => {
         const info = await session.call('queue.info', {});
         if (session.globals.json) session.printJson(info);
         else {
-          const jobs = session.globals.ganeti ? '' : `; ${info.running} jobs run, ${info.waiting} wait`;
+          const jobs = session.globals.ganeti
+            ? ''
+            : `; jobs: ${info.running} running, ${info.waiting} waiting`;
           session.print(`The drain flag is ${info.drained ? 'set' : 'unset'}${jobs}`);
         }
       }),
     );
-  addSubmitOptions(cluster.command('deactivate-master-ip'))
-    .description('take the master IP down until it is activated')
-    .option('--yes', 'gnt-cluster does not ask')
+  addSubmitOptions(addExamples(cluster.command('deactivate-master-ip'), 'skein cluster deactivate-master-ip'))
+    .description('take the master IP down until it is activated again')
+    .option('--yes', 'do not ask for confirmation (only gnt-cluster asks)')
     .action(
       wrap(async (session, options: SubmitOptions & { readonly yes?: boolean }) => {
-        const loss = 'This will cut off whoever reaches the cluster by its master IP.';
+        const loss = 'This will disconnect all clients that use the master IP.';
         await confirmAsGaneti(session, loss, options.yes, '--yes');
         return submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_DEACTIVATE_MASTER_IP' }]], options);
       }),
     );
   for (const [command, OP_ID, what] of simple) {
-    addSubmitOptions(cluster.command(command))
+    addSubmitOptions(addExamples(cluster.command(command), `skein cluster ${command}`))
       .description(what)
       .action(wrap((session, options: SubmitOptions) => submitJobs(session, [[{ OP_ID }]], options)));
   }

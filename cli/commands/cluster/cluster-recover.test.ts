@@ -60,19 +60,19 @@ test('it says what is silent, lost and where, and asks for the name of the clust
   assert.equal(done.status, 0, done.err);
   for (const said of [
     /n1, a voter, since 2023-11-14T22:15:00Z/,
-    /n2, a voter, not heard since this agent started/,
-    /log ends at entry 120 of term 4, of 2023-11-14T22:13:20Z; known to be committed: to 119/,
-    /none has more: n4 \(to entry 118\)/,
-    /what only n1, n2 had, decided after 2023-11-14T22:13:20Z/,
-    /Jobs not ended, which go on: 7, 8/,
+    /n2, a voter, no heartbeat since this agent started/,
+    /log ends at entry 120 of term 4, written at 2023-11-14T22:13:20Z; it is known to be committed up to entry 119/,
+    /No reachable node has a newer Raft log: n4 \(up to entry 118\)/,
+    /that only n1, n2 had, made after 2023-11-14T22:13:20Z/,
+    /Unfinished jobs will continue: 7, 8/,
     /web on n1/,
-    /db will run here. If n1, n2 still run, they may run these too: power them off first/,
+    /db will run on this node. They may also be running on n1, n2: power those nodes off first/,
     /on n4: skein cluster recover --follow/,
-    /The name of the cluster, to go on:/,
+    /Type the name of the cluster to continue:/,
   ])
     assert.match(done.err, said);
   assert.deepEqual(asked('cluster.recover')[0]?.params, { cluster_name: 'lab', off: [] });
-  assert.match(done.out, /n3 leads cluster lab again. The old log is in \/data\/before/);
+  assert.match(done.out, /Recovered cluster lab; the leader is n3. The old Raft log is in \/data\/before/);
 });
 
 test('no name, no terminal, or another name: nothing is done', async () => {
@@ -92,7 +92,7 @@ test('a refusal is told with what to do instead, and nothing is asked', async ()
   serve({ ...look, refusal: 'n4 has more of the log', next: 'skein cluster recover on n4' });
   const refused = await runCli(agent.socket, ['cluster', 'recover'], { tty: true, input: 'lab\n' });
   assert.equal(refused.status, 1);
-  assert.match(refused.err, /not done: n4 has more of the log\nTry: skein cluster recover on n4/);
+  assert.match(refused.err, /cannot recover: n4 has more of the log\nTry: skein cluster recover on n4/);
   assert.equal(asked('cluster.recover').length, 0);
 });
 
@@ -100,7 +100,10 @@ test('--off goes with the recovery, or is a word after it; --follow follows', as
   serve();
   const sure = ['--yes-i-lose-what-only-they-knew', 'lab'];
   const first = await runCli(agent.socket, ['cluster', 'recover', '--off', 'n1,n2', ...sure]);
-  assert.match(first.err, /You say that these are off, and stay so until they left: n1, n2/);
+  assert.match(
+    first.err,
+    /You confirm that these nodes are powered off, and stay off until they have left the cluster: n1, n2/,
+  );
   assert.deepEqual(asked('cluster.recover')[0]?.params, { cluster_name: 'lab', off: ['n1', 'n2'] });
   serve({ ...look, refusal: 'n3 leads', unseen: [{ name: 'n1', word: false }] });
   const later = await runCli(agent.socket, ['cluster', 'recover', '--off', 'n1']);
@@ -109,5 +112,5 @@ test('--off goes with the recovery, or is a word after it; --follow follows', as
   const unknown = await runCli(agent.socket, ['cluster', 'recover', '--off', 'n1,n4']);
   assert.match(unknown.err, /n3 leads/);
   const followed = await runCli(agent.socket, ['cluster', 'recover', '--follow', ...sure]);
-  assert.match(followed.out, /n3 follows n3. The old log is in/);
+  assert.match(followed.out, /n3 has rejoined; the leader is n3. The old Raft log is in/);
 });

@@ -5,6 +5,7 @@
 import type { Command } from 'commander';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
 import type { AgentStatus, RecoverLook } from '../../../src/node/api/api-types.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { CliError, exit_status } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -38,42 +39,46 @@ export function recoverReport(look: RecoverLook, off: readonly string[]): readon
   const survivors = nodes.slice(1).filter((node) => node.answers);
   const there = look.instances.filter((one) => silent.some((node) => node.name === one.node));
   const here = look.instances.filter((one) => one.node === look.name && one.guarded);
-  const since = last.time === null ? '' : `, of ${when(last.time)}`;
+  const since = last.time === null ? '' : `, written at ${when(last.time)}`;
   return [
-    `Cluster ${look.cluster_name} has no majority. Recovering it on ${look.name} makes ${look.name} the only voter of a new generation.`,
+    `Cluster ${look.cluster_name} has no quorum. Recovering it on ${look.name} starts a new generation with ${look.name} as its only voter.`,
     '',
-    'Silent:',
+    'Unreachable nodes:',
     ...silent.map(
       ({ name, voter, silent_since }) =>
-        `  ${name}${voter ? ', a voter' : ''}, ${silent_since === null ? 'not heard since this agent started' : `since ${when(silent_since)}`}`,
+        `  ${name}${voter ? ', a voter' : ''}, ${silent_since === null ? 'no heartbeat since this agent started' : `since ${when(silent_since)}`}`,
     ),
-    `Here: the log ends at entry ${last.index} of term ${last.term}${since}; known to be committed: to ${look.commit}.`,
+    `On this node, the Raft log ends at entry ${last.index} of term ${last.term}${since}; it is known to be committed up to entry ${look.commit}.`,
     survivors.length === 0
-      ? 'No other node answers.'
-      : `Of those that answer none has more: ${list(survivors.map((node) => `${node.name} (to entry ${node.last_index ?? '?'})`))}.`,
+      ? 'No other node is reachable.'
+      : `No reachable node has a newer Raft log: ${list(survivors.map((node) => `${node.name} (up to entry ${node.last_index ?? '?'})`))}.`,
     '',
-    `Lost for good: what only ${list(lost)} had${last.time === null ? '' : `, decided after ${when(last.time)}`}: jobs, guests moved, nodes that joined.`,
-    'What this host has without knowing that it was decided, counts from now on.',
+    `You will permanently lose the changes that only ${list(lost)} had${last.time === null ? '' : `, made after ${when(last.time)}`}, such as jobs, instance moves and added nodes.`,
+    'Entries on this node that are not known to be committed will take effect.',
     look.jobs.length === 0
-      ? 'No job is open.'
-      : `Jobs not ended, which go on: ${list(look.jobs)}. Their steps on silent nodes wait until those are seen again or off.`,
-    `Guests: nothing is started in place of a silent node until it follows, or is off: by out-of-band power, or your word${off.length === 0 ? ' (--off NODE,…)' : ''}.`,
+      ? 'There are no unfinished jobs.'
+      : `Unfinished jobs will continue: ${list(look.jobs)}. Their steps on unreachable nodes wait until those nodes are back or known to be off.`,
+    `The instances of an unreachable node are not restarted until it rejoins, is powered off out of band, or you confirm that it is off${off.length === 0 ? ' (--off NODE,…)' : ''}.`,
     ...(there.length === 0
       ? []
-      : [`  on silent nodes: ${list(there.map(({ name, node }) => `${name} on ${node}`))}`]),
-    ...(off.length === 0 ? [] : [`  You say that these are off, and stay so until they left: ${list(off)}`]),
+      : [`  Instances on unreachable nodes: ${list(there.map(({ name, node }) => `${name} on ${node}`))}`]),
+    ...(off.length === 0
+      ? []
+      : [
+          `  You confirm that these nodes are powered off, and stay off until they have left the cluster: ${list(off)}`,
+        ]),
     ...(here.length === 0
       ? []
       : [
-          `  ${list(here.map(({ name }) => name))} will run here. If ${list(lost)} still run, they may run these too: power them off first.`,
+          `  ${list(here.map(({ name }) => name))} will run on this node. They may also be running on ${list(lost)}: power those nodes off first.`,
         ]),
     '',
-    `${list(lost)} may be a majority of the old generation. While they run where ${look.name} is not heard, they act as before: lead, hold`,
-    "the master IP, fail over this host's guests. As soon as one of them hears of the new generation it lays all that down;",
-    'its protected guests end. It comes back by skein node leave --force and skein join, or by skein cluster recover --follow.',
+    `${list(lost)} may still form a quorum of the old generation (split brain). While they run and cannot reach ${look.name}, they can`,
+    "elect a leader, hold the master IP and fail over this node's instances. A node that learns of the new generation gives all that up",
+    'and stops its HA-managed instances. To bring it back, run skein node leave --force and skein join on it, or skein cluster recover --follow.',
     ...(survivors.length === 0
       ? []
-      : [`Then, on ${list(survivors.map((node) => node.name))}: skein cluster recover --follow`]),
+      : [`Afterwards, run on ${list(survivors.map((node) => node.name))}: skein cluster recover --follow`]),
   ];
 }
 
@@ -82,12 +87,12 @@ async function typedName(session: Session, given: string | undefined, what: stri
   const { terminal } = session;
   if (!terminal.stdin_is_tty) {
     throw new CliError(
-      'not done: there is no terminal to ask on',
-      'the same with --yes-i-lose-what-only-they-knew CLUSTER',
+      'Nothing was changed: there is no terminal to ask for confirmation.',
+      'the same command with --yes-i-lose-what-only-they-knew CLUSTER',
       exit_status.declined,
     );
   }
-  terminal.err(`${what}\nThe name of the cluster, to go on: `);
+  terminal.err(`${what}\nType the name of the cluster to continue: `);
   const { createInterface } = await import('node:readline');
   const lines = createInterface({ input: terminal.stdin, terminal: false });
   const answer = await new Promise<string>((resolve) => {
@@ -101,12 +106,11 @@ async function typedName(session: Session, given: string | undefined, what: stri
       resolve('');
     });
   });
-  if (answer === '')
-    throw new CliError('declined: nothing was changed', 'the same again', exit_status.declined);
+  if (answer === '') throw new CliError('not confirmed: nothing was changed', '', exit_status.declined);
   return answer;
 }
 
-/** Asks the agent, which starts anew, until it is as wanted; null: not within a minute. */
+/** Asks the agent, which restarts, until its status is as wanted; null: not within a minute. */
 async function back(session: Session, wanted: (status: AgentStatus) => boolean): Promise<AgentStatus | null> {
   const end_ms = Date.now() + back_timeout_ms;
   while (Date.now() < end_ms) {
@@ -126,8 +130,8 @@ async function recover(session: Session, options: RecoverOptions): Promise<void>
   const off = (options.off ?? '').split(',').filter((name) => name !== '');
   const look = await session.call('recover.look', {}, { timeout_ms: look_timeout_ms });
   const later = off.filter((name) => look.unseen.some((one) => one.name === name));
-  if (look.refusal !== null && off.length > 0 && later.length === off.length) return word(session, off);
-  if (look.refusal !== null) throw new CliError(`not done: ${look.refusal}`, look.next);
+  if (look.refusal !== null && off.length > 0 && later.length === off.length) return confirmOff(session, off);
+  if (look.refusal !== null) throw new CliError(`cannot recover: ${look.refusal}`, look.next);
   for (const line of recoverReport(look, off)) session.terminal.err(`${line}\n`);
   const cluster_name = await typedName(session, options.yesILoseWhatOnlyTheyKnew, '');
   const done = await session.call(
@@ -137,40 +141,58 @@ async function recover(session: Session, options: RecoverOptions): Promise<void>
   );
   const status = await back(session, ({ role, established }) => role === 'leader' && established);
   if (status === null)
-    throw new CliError('the recovery was begun, and this host does not lead yet', 'skein status');
+    throw new CliError('the recovery has started, but this node is not the leader yet', 'skein status');
   if (session.globals.json) session.printJson(done);
-  else session.print(`${status.name} leads cluster ${cluster_name} again. The old log is in ${done.copy}.`);
+  else
+    session.print(
+      `Recovered cluster ${cluster_name}; the leader is ${status.name}. The old Raft log is in ${done.copy}.`,
+    );
 }
 
-/** After a recovery: the same word as `--off` in it. */
-async function word(session: Session, off: readonly string[]): Promise<void> {
+/** After a recovery, gives the same fence confirmation as `--off` does during it. */
+async function confirmOff(session: Session, off: readonly string[]): Promise<void> {
   for (const node of off) await session.call('recover.word', { node });
   if (session.globals.json) session.printJson({ off });
-  else session.print(`${list(off)}: taken to be off.`);
+  else session.print(`Confirmed as powered off: ${list(off)}.`);
 }
 
 async function follow(session: Session, options: RecoverOptions): Promise<void> {
   const { warnings } = await session.call('status', {}, { timeout_ms: look_timeout_ms });
-  const what = `${warnings.join('\n')}\nThis host gives up its own log and state (a copy is kept) and takes those of the recovered cluster.`;
+  const what = `${warnings.join('\n')}\nThis will replace the Raft log and state of this node with those of the recovered cluster. A copy is kept.`;
   const cluster_name = await typedName(session, options.yesILoseWhatOnlyTheyKnew, what);
   const done = await session.call('cluster.follow', { cluster_name }, { timeout_ms: recover_timeout_ms });
   const status = await back(session, ({ leader }) => leader !== '');
   if (status === null)
     throw new CliError(
-      `this host waits for the log of ${done.recovered_by}`,
-      `skein status here and on ${done.recovered_by}; is this host still in skein node list there?`,
+      `this node is still waiting for the Raft log from ${done.recovered_by}`,
+      `skein status here and on ${done.recovered_by}, and check that skein node list there still shows this node`,
     );
   if (session.globals.json) session.printJson(done);
-  else session.print(`${status.name} follows ${status.leader}. The old log is in ${done.copy}.`);
+  else
+    session.print(
+      `${status.name} has rejoined; the leader is ${status.leader}. The old Raft log is in ${done.copy}.`,
+    );
 }
 
 export function registerRecover(cluster: Command, wrap: Wrap): void {
-  cluster
-    .command('recover')
-    .description('go on without a majority that is lost for good; on the survivor that knows most')
-    .option('--off <nodes>', 'a,b: these are powered off and stay so; their guests may be started elsewhere')
-    .option('--follow', 'on another survivor, afterwards: come along')
-    .option('--yes-i-lose-what-only-they-knew <cluster>', 'do not ask; the name of the cluster')
+  addExamples(
+    cluster.command('recover'),
+    {
+      note: 'On the surviving node with the newest Raft log, after powering off n1 and n2',
+      line: 'skein cluster recover --off n1,n2',
+    },
+    { note: 'Then on every other surviving node', line: 'skein cluster recover --follow' },
+  )
+    .description('recover a cluster that has permanently lost its quorum')
+    .option(
+      '--off <nodes>',
+      'confirm that these nodes (n1,n2) are powered off and stay off, so that their instances can be restarted elsewhere',
+    )
+    .option('--follow', 'rejoin a cluster that was recovered on another node')
+    .option(
+      '--yes-i-lose-what-only-they-knew <cluster>',
+      'do not ask for confirmation; give the name of the cluster',
+    )
     .action(
       wrap((session, options: RecoverOptions) =>
         options.follow ? follow(session, options) : recover(session, options),

@@ -6,6 +6,7 @@ import { cleanPem, filledLines } from '../../../src/text/decode.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
 import { confirmAsGaneti } from '../../runtime/confirm.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
@@ -17,7 +18,7 @@ interface SecretOptions extends SubmitOptions {
   readonly rapiCertificate?: string;
 }
 
-const example = '--cluster-domain-secret FILE, with the one line that the other cluster has';
+const example = '--cluster-domain-secret FILE, where FILE has the secret of the other cluster';
 
 function readText(option: string, path: string, hint: string): string {
   try {
@@ -47,7 +48,9 @@ function secretOf({
 }: SecretOptions): string {
   if (fresh === (path !== undefined))
     throw usageError(
-      fresh ? 'a new secret, or that of a file: expected one of them' : 'no secret was given',
+      fresh
+        ? '--new-cluster-domain-secret and --cluster-domain-secret cannot be combined'
+        : 'no secret was given',
       example,
     );
   return path === undefined ? randomBytes(20).toString('hex') : readSecret(path);
@@ -68,24 +71,33 @@ function opsOf(options: SecretOptions): OpInput[] {
 }
 
 export function registerSecret(cluster: Command, wrap: Wrap): void {
-  addSubmitOptions(cluster.command('renew-crypto'))
-    .description(
-      'new certificates for the remote API; the secret shared with clusters that instances move between',
+  addSubmitOptions(
+    addExamples(
+      cluster.command('renew-crypto'),
+      'skein cluster renew-crypto --rapi-certificate /root/api.pem',
+    ),
+  )
+    .description('replace the remote API certificates, or the secret for moving instances between clusters')
+    .option('--new-rapi-certificate', 'create a new CA now; clients that pin the current one will fail')
+    .option(
+      '--rapi-certificate <file>',
+      'use your own certificate on all nodes: a PEM file with certificate, chain and key',
     )
-    .option('--new-rapi-certificate', 'a new authority, at once: clients that pin the present one fail')
-    .option('--rapi-certificate <file>', 'your own for all nodes: certificate, chain and key (PEM)')
     .option(
       '--cluster-domain-secret <file>',
-      'that of the other cluster: Ganeti has it in cluster-domain-secret',
+      'use the secret of another cluster (in Ganeti, the file cluster-domain-secret)',
     )
-    .option('--new-cluster-domain-secret', 'one that nobody knows: nothing moves any more')
-    .option('-f, --force', 'gnt-cluster does not ask')
+    .option(
+      '--new-cluster-domain-secret',
+      'generate a random secret; instances can then no longer move between clusters',
+    )
+    .option('-f, --force', 'do not ask for confirmation (only gnt-cluster asks)')
     .action(
       wrap(async (session, options: SecretOptions & { readonly force?: boolean }) => {
         const ops = opsOf(options);
         await confirmAsGaneti(
           session,
-          'This will lock out whoever relies on the certificate or secret that is replaced.',
+          'This will lock out all clients that rely on the old certificate or secret.',
           options.force,
         );
         return submitJobs(session, [ops], options);

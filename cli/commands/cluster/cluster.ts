@@ -1,4 +1,4 @@
-/** `skein cluster`: its founding, its parameters, its health and its end. */
+/** `skein cluster`: create, inspect, change, verify and destroy a cluster. */
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { ApiCallError } from '../../../src/node/api/api-client.ts';
 import { type ClusterInitParams, default_host_settings } from '../../../src/node/api/api-types.ts';
@@ -11,6 +11,7 @@ import {
 } from '../../options/ipolicy-options.ts';
 import { printInfo } from '../../output/info.ts';
 import { confirm } from '../../runtime/confirm.ts';
+import { addExamples } from '../../runtime/examples.ts';
 import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Register } from '../../runtime/register.ts';
 import type { Session } from '../../runtime/session.ts';
@@ -20,6 +21,7 @@ import { registerRemoteCommands } from '../remote-commands.ts';
 import { type BalanceOptions, balanceCommand, describeBalance } from './cluster-balance.ts';
 import { type CapacityOptions, capacity } from './cluster-capacity.ts';
 import { registerConf } from './cluster-conf.ts';
+import { clusterInfoLines } from './cluster-info.ts';
 import { registerRecover } from './cluster-recover.ts';
 import { registerSecret } from './cluster-secret.ts';
 import { listParameters } from './list-parameters.ts';
@@ -124,7 +126,7 @@ function printFindings(session: Session, result: unknown, codes: boolean): ExitS
   if (!codes) session.print(failed ? 'The cluster has errors.' : 'No errors found.');
   if (!codes && failed)
     session.terminal.err(
-      'Try: skein repair status to see what is mended by itself, skein instance why NAME for a guest that does not run\n',
+      'Try: skein repair status to see automatic repairs, or skein instance why NAME for an instance that is not running\n',
     );
   return failed ? exit_status.failure : exit_status.ok;
 }
@@ -134,7 +136,7 @@ async function verify(session: Session, options: VerifyOptions): Promise<ExitSta
   const print = (job: Job): void => {
     found = printFindings(session, job.ops[0]?.result, options.errorCodes === true);
   };
-  // Its log says the same as the findings: only for who wants to see the checks go by.
+  // The job's log repeats the findings, so it is shown only on request.
   const status = await submitJobs(session, [[verifyOp(options)]], options, {
     onSuccess: print,
     show_log: options.verbose === true,
@@ -149,43 +151,59 @@ async function destroy(session: Session, sure: boolean, options: SubmitOptions):
   try {
     return await submitJobs(session, [[{ OP_ID: 'OP_CLUSTER_DESTROY' }]], options);
   } catch (error) {
-    // The job goes with its cluster, and the agent begins anew: that may be all that is heard of its end.
+    // The job is deleted with the cluster and the agent restarts, so this error may be the only sign of success.
     if (!(error instanceof ApiCallError) || error.code !== 'no-cluster') throw error;
     if (session.globals.json) session.printJson({ destroyed: name });
-    else session.terminal.err(`cluster ${name} is destroyed; this host is in no cluster\n`);
+    else session.terminal.err(`Destroyed cluster ${name}. This host no longer belongs to a cluster.\n`);
     return exit_status.ok;
   }
 }
 
 export const register: Register = (program, wrap) => {
-  const cluster = program.command('cluster').description('the cluster as a whole');
-  const init_command = cluster
-    .command('init')
+  const cluster = program.command('cluster').description('create, inspect and change the cluster');
+  const init_command = addExamples(
+    cluster.command('init'),
+    'skein cluster init --primary-ip 192.0.2.1 --master-ip 192.0.2.10 prod',
+  )
     .description('create a new cluster with this host as its first node')
     .argument('<cluster-name>')
-    .option('--primary-ip <address>', 'where other nodes reach this host (default: its only address)')
-    .option('-s, --secondary-ip <address>', 'address of this host for replication')
-    .option('--node-name <name>', 'name of this node (default: the agent’s)')
-    .addHelpText('after', '\nExample:\n  skein cluster init --master-ip 192.0.2.10 prod');
+    .option(
+      '--primary-ip <address>',
+      'address at which other nodes reach this host (required if the host has several)',
+    )
+    .option(
+      '-s, --secondary-ip <address>',
+      'address of this host for disk replication (default: the primary IP)',
+    )
+    .option('--node-name <name>', 'name of this node (default: the name that the agent was started with)');
   addIPolicyOptions(addParameterOptions(init_command, 'init'), true).action(
     wrap((session, name: string, options: InitOptions) => init(session, name, options)),
   );
-  cluster
-    .command('info')
+  addExamples(cluster.command('info'), 'skein cluster info')
     .alias('show')
-    .description('everything about the cluster')
-    .option('--stale', 'answer from this node’s own copy')
+    .description('show the state and the parameters of the cluster')
+    .option(
+      '--stale',
+      'read this node’s copy of the state, which works without a quorum but may be out of date',
+    )
     .action(
       wrap((session, options: { readonly stale?: boolean }) =>
-        printInfo(session, 'cluster', [], true, options.stale === true),
+        printInfo(session, 'cluster', [], true, options.stale === true, clusterInfoLines),
       ),
     );
-  addSubmitOptions(addIPolicyOptions(addParameterOptions(cluster.command('modify'), 'modify'), true))
-    .description('change parameters of the cluster')
-    .option('-f, --force', 'only warn of what nodes lack for new defaults')
+  const modify = addExamples(
+    cluster.command('modify'),
+    { note: 'Set the default size of instances', line: 'skein cluster modify -B memory=2g,vcpus=2' },
+    {
+      note: 'Tolerate longer network outages before a failover',
+      line: 'skein cluster modify --ha lease_ms=30s',
+    },
+  );
+  addSubmitOptions(addIPolicyOptions(addParameterOptions(modify, 'modify'), true))
+    .description('change cluster parameters')
+    .option('-f, --force', 'set new defaults even if some nodes cannot use them')
     .action(wrap((session, options: ModifyOptions) => submitJobs(session, [[modifyOp(options)]], options)));
-  cluster
-    .command('list-parameters')
+  addExamples(cluster.command('list-parameters'), 'skein cluster list-parameters --ha')
     .description('list the cluster and HA parameters with their defaults and meaning')
     .option('--ha', 'list only the HA parameters')
     .action(
@@ -193,41 +211,44 @@ export const register: Register = (program, wrap) => {
         listParameters(session, options.ha === true),
       ),
     );
-  cluster
-    .command('capacity')
-    .description('what still fits, and what the loss of a node would do')
-    .option('-t, --disk-template <template>', 'of what is to fit (default: the first that is enabled)')
+  addExamples(cluster.command('capacity'), 'skein cluster capacity', {
+    note: 'Check whether the cluster survives the failure of two nodes',
+    line: 'skein cluster capacity --lost n3,n4',
+  })
+    .description('show how many more instances fit, and the effect of node failures')
+    .option(
+      '-t, --disk-template <template>',
+      'disk template of the new instances (default: the first enabled one)',
+    )
     .option(
       '--lost <what>',
-      'only what this loss would do: n3; n3,n4 at once; rack:r7; any 2 nodes of a group: 2; any rack: rack',
+      'check only this failure: nodes (n3,n4), a failure domain (rack:r7), any N nodes of a group (2), or any domain of a level (rack)',
     )
     .action(wrap((session, options: CapacityOptions) => capacity(session, options)));
   describeBalance(cluster.command('balance')).action(
     wrap((session, options: BalanceOptions) => balanceCommand(session, options)),
   );
-  cluster
-    .command('show-ispecs-cmd')
-    .description('the command that sets the specs of the instance policy as they are')
+  addExamples(cluster.command('show-ispecs-cmd'), 'skein cluster show-ispecs-cmd')
+    .description('print the command that sets the current instance policy specs')
     .action(
       wrap(async (session) => {
         const [row = {}] = await session.query('cluster', [], false);
         session.print(`skein cluster modify ${specOptions(row, 'ipolicy')}`);
       }),
     );
-  addSubmitOptions(cluster.command('verify'))
-    .description('check configuration, nodes, guests, disks and memory')
-    .option('--error-codes', 'one line a finding, for programs')
-    .option('-v, --verbose', 'say what is checked')
-    .option('-I, --ignore-errors <code>', 'only a warning; repeat for more', collect)
-    .option('--no-nplus1-mem', 'do not check whether any one node may be lost')
-    .option('--no-hv-param-assessment', 'do not look at the parameters of guests')
+  addSubmitOptions(addExamples(cluster.command('verify'), 'skein cluster verify'))
+    .description('check the configuration, nodes, instances, disks and redundancy')
+    .option('--error-codes', 'print one machine-readable line for each problem')
+    .option('-v, --verbose', 'show each check as it runs')
+    .option('-I, --ignore-errors <code>', 'report this error code as a warning; can be repeated', collect)
+    .option('--no-nplus1-mem', 'skip the N+1 redundancy check')
+    .option('--no-hv-param-assessment', 'skip the check of hypervisor parameters')
     .action(wrap((session, options: VerifyOptions) => verify(session, options)));
-  cluster
-    .command('destroy')
-    .description('end a cluster that has no instances and one node left')
-    .option('--yes-do-it', 'do not ask')
-    .option('--ya-rly', 'the same')
-    .option('-f, --force', 'the same')
+  addExamples(cluster.command('destroy'), 'skein cluster destroy')
+    .description('destroy a cluster that has one node and no instances')
+    .option('--yes-do-it', 'do not ask for confirmation')
+    .option('--ya-rly', 'same as --yes-do-it')
+    .option('-f, --force', 'same as --yes-do-it')
     .action(
       wrap(
         (

@@ -22,12 +22,15 @@ type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 export function applyClusterInit(draft: Draft, command: Of<'cluster-init'>): string {
   const { cluster, group, node, time } = command;
   const present = draft.get('cluster', cluster_key);
-  if (present !== undefined) refuse('exists', `this is the cluster ${present.cluster_name} already`);
+  if (present !== undefined) refuse('exists', `cluster ${present.cluster_name} already exists`);
   const meta = draft.meta();
   if (node.group !== group.uuid)
     refuse('invalid', `node.group is ${node.group}: expected the new group ${group.uuid}`);
   if (node.member < meta.next_member) {
-    refuse('invalid', `member number ${node.member} was given before: expected ${meta.next_member} or more`);
+    refuse(
+      'invalid',
+      `member number ${node.member} has already been used: expected ${meta.next_member} or more`,
+    );
   }
   checkTemplateLevels(cluster);
   refuseBadPolicies(cluster, [group]);
@@ -49,7 +52,7 @@ export function applyClusterInit(draft: Draft, command: Of<'cluster-init'>): str
 export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null {
   const before = draft.cluster();
   const { ha, ...changes } = command.changes;
-  if (changes.rapi_pem !== undefined) checkLevel('a given certificate', before.feature_level);
+  if (changes.rapi_pem !== undefined) checkLevel('a custom API certificate', before.feature_level);
   const after: Cluster = touched(
     withoutUnset({ ...before, ...changes, ha: { ...before.ha, ...ha } }),
     command.time,
@@ -62,10 +65,16 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
   checkShape(clusterShape, after, 'cluster');
   if (after.generation !== before.generation) {
     // Every member's mesh says it: nothing but a recovery may change it.
-    refuse('invalid', `generation ${after.generation} is not the present ${before.generation}`);
+    refuse(
+      'invalid',
+      `the generation cannot change from ${before.generation} to ${after.generation} except by a recovery`,
+    );
   }
   if (before.secrets_key !== undefined && after.secrets_key !== before.secrets_key)
-    refuse('stale', 'the cluster has a key for its secrets: with another one nobody could read them');
+    refuse(
+      'stale',
+      'the encryption key of the cluster cannot be replaced: its secrets would become unreadable',
+    );
   if (after.feature_level < before.feature_level) {
     checkLowerLevel(draft, after.feature_level);
     forgetAbove(draft, after.feature_level);
@@ -127,7 +136,7 @@ function refuseBadPolicies(cluster: Cluster, groups: Iterable<NodeGroup>): void 
 export function applyClusterDestroy(draft: Draft): null {
   draft.cluster();
   for (const instance of draft.values('instances')) {
-    refuse('in-use', `the cluster still has the instance ${instance.name}: expected none`);
+    refuse('in-use', `the cluster still has the instance ${instance.name}; remove all instances first`);
   }
   for (const disk of draft.values('disks'))
     refuse('in-use', `the cluster still has ${detachedInTheWay(disk)}`);

@@ -26,7 +26,7 @@ export const diskLabel = ({ name, uuid }: Pick<Disk, 'name' | 'uuid'>): string =
 
 /** For messages about one that is in the way. */
 export const detachedInTheWay = (disk: Disk): string =>
-  `the detached disk ${diskLabel(disk)}; attach it to an instance, or give its data up: skein disk remove ${disk.uuid}`;
+  `the detached disk ${diskLabel(disk)}; attach it to an instance, or delete it and its data: skein disk remove ${disk.uuid}`;
 
 /** Changes the disk alone: the instance's list is the caller's. */
 export function detachDisk(
@@ -38,7 +38,7 @@ export function detachDisk(
   checkLevel('a detached disk', draft.cluster().feature_level);
   const disk = draft.get('disks', uuid);
   if (disk?.instance !== instance.uuid)
-    refuse('invalid', `instance ${instance.name} has no disk ${uuid} to be detached`);
+    refuse('invalid', `instance ${instance.name} has no disk ${uuid} to detach`);
   checkCopy(draft, instance, copy?.uuid);
   const detached = { node: isShared(disk.dev_type) ? null : instance.owner.node, from: instance.uuid };
   const { mirror: _ends, ...kept } = { ...disk, name, mode, instance: '', iv_name: '', detached };
@@ -60,22 +60,25 @@ function checkCopy(draft: Draft, instance: Instance, copy: string | undefined): 
   if ((copy !== undefined) !== (detachedTemplate(disk_template) !== disk_template))
     refuse(
       'invalid',
-      `instance ${name} has disk template ${disk_template}: expected the disk to be copied with mirror, and with no other`,
+      `instance ${name} has disk template ${disk_template}: a disk is copied when it is attached or detached if, and only if, the template is replicated`,
     );
   if (copy === undefined) return;
-  if (draft.get('disks', copy) !== undefined) refuse('exists', `the uuid ${copy} is taken by another disk`);
+  if (draft.get('disks', copy) !== undefined)
+    refuse('exists', `the UUID ${copy} is already used by another disk`);
   if (instance.admin_state === 'up')
     refuse(
       'invalid',
-      `instance ${name} is up, and mirrored: expected it to be down; stop it first: skein instance shutdown ${name}`,
+      `instance ${name} has mirrored disks and must be stopped first: skein instance shutdown ${name}`,
     );
   // Of all its disks, since the choice between its two nodes goes by all. The owner's copies are always in `in_sync`.
   for (const { mirror, iv_name } of instance.disks.flatMap((uuid) => draft.get('disks', uuid) ?? [])) {
     if (!mirror?.own_failed && !mirror?.doubted) continue;
-    const what = mirror.own_failed ? 'has failed on its node' : 'is in doubt since the cluster was recovered';
+    const what = mirror.own_failed
+      ? 'has failed on its node'
+      : 'may be out of date since the cluster was recovered';
     refuse(
       'denied',
-      `${iv_name} of instance ${name} ${what}: expected a sound copy on its node; see skein instance why ${name}`,
+      `${iv_name} of instance ${name} ${what}, but a good replica is needed on the primary node; see skein instance why ${name}`,
     );
   }
 }
@@ -89,13 +92,13 @@ export function attachDisk(draft: Draft, instance: Instance, seen: Attached): vo
   if (disk.dev_type !== detachedTemplate(instance.disk_template))
     refuse(
       'invalid',
-      `disk ${diskLabel(disk)} is of template ${disk.dev_type}: expected ${instance.disk_template}, as all of instance ${instance.name}; convert those first: skein instance modify -t ${disk.dev_type} ${instance.name}`,
+      `disk ${diskLabel(disk)} has template ${disk.dev_type}, but the disks of instance ${instance.name} have ${instance.disk_template}; convert them first: skein instance modify -t ${disk.dev_type} ${instance.name}`,
     );
   if (detached?.node && detached.node !== instance.owner.node) {
     const { name } = draft.node(detached.node);
     refuse(
       'invalid',
-      `disk ${diskLabel(disk)} is on node ${name}: expected instance ${instance.name} there too: skein instance move -n ${name} ${instance.name}`,
+      `disk ${diskLabel(disk)} is on node ${name}; move instance ${instance.name} there first: skein instance move -n ${name} ${instance.name}`,
     );
   }
   if (seen.copy === undefined) draft.put('disks', disk.uuid, { ...disk, instance: instance.uuid });
@@ -110,7 +113,7 @@ export function applyDiskRemove(draft: Draft, seen: Seen): null {
 function unusedDisk(draft: Draft, { uuid, if_serial }: Seen): Disk {
   const disk = draft.get('disks', uuid) ?? refuse('not-found', `there is no disk ${uuid}`);
   if (disk.detached === undefined || disk.serial_no !== if_serial)
-    refuse('in-use', `disk ${diskLabel(disk)} was attached meanwhile: skein disk list`);
+    refuse('in-use', `disk ${diskLabel(disk)} has been attached in the meantime; see skein disk list`);
   if (disk.detached.node !== null) return disk;
   // The entry that gave it to a guest there may be among those that were lost.
   for (const [node, is_off] of unseenNodes(draft.meta().recovery)) {
@@ -118,7 +121,7 @@ function unusedDisk(draft: Draft, { uuid, if_serial }: Seen): Disk {
     const { name } = draft.node(node);
     refuse(
       'in-use',
-      `disk ${diskLabel(disk)} may be in use on node ${name}, which was not seen since the cluster was recovered; if that is off: skein cluster recover --off ${name}`,
+      `disk ${diskLabel(disk)} may be in use on node ${name}, which has been unreachable since the cluster was recovered; if the node is powered off: skein cluster recover --off ${name}`,
     );
   }
   return disk;

@@ -22,7 +22,7 @@ export function applyDiskGrow(draft: Draft, command: Extract<Command, { type: 'd
   if (size <= disk.size || size > limits.disk_mib)
     refuse(
       'invalid',
-      `${disk.iv_name} of ${name} has ${disk.size} MiB: expected more, and at most ${limits.disk_mib}, not ${size}`,
+      `${disk.iv_name} of ${name} cannot grow to ${size} MiB: expected more than its current ${disk.size} MiB, and at most ${limits.disk_mib} MiB`,
     );
   keepSoundCopy(draft, instance);
   const mirror = disk.mirror && grown(disk.mirror, owner.node);

@@ -16,19 +16,22 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
   const instance = draft.instance(uuid);
   const { name, disk_template } = instance;
   checkEpoch(instance, if_epoch);
-  if (instance.migration !== undefined) refuse('in-use', `instance ${name} is being moved`);
+  if (instance.migration !== undefined) refuse('in-use', `instance ${name} is being migrated`);
   if (disks.length === 0 && hasDisks(disk_template))
-    refuse('invalid', `instance ${name} is to have no disks: expected at least one with ${disk_template}`);
+    refuse(
+      'invalid',
+      `instance ${name} would have no disks, but disk template ${disk_template} needs at least one`,
+    );
   const uuids = disks.map((disk) => disk.uuid);
-  if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same uuid`);
+  if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same UUID`);
   const handed = [...attach, ...detach];
   if (
     attach.some((disk) => !uuids.includes(disk.copy ?? disk.uuid)) ||
     detach.some((disk) => uuids.includes(disk.uuid))
   )
-    refuse('invalid', `the disks of ${name} lack one that is attached, or have one that is detached`);
+    refuse('invalid', `the new disk list of ${name} must include every attached disk and no detached one`);
   if (new Set(handed.map((disk) => disk.uuid)).size !== handed.length)
-    refuse('invalid', `a disk of ${name} is attached or detached twice: expected once`);
+    refuse('invalid', `a disk of ${name} is attached or detached more than once`);
   const kept = handed.filter(({ copy }) => copy === undefined).map((disk) => disk.uuid);
   for (const seen of attach) attachDisk(draft, instance, seen);
   for (const disk of detach) detachDisk(draft, instance, disk, time);
@@ -57,6 +60,6 @@ function changeDisk(
   if (had.name === name && had.mode === mode && had.size === size && had.iv_name === iv_name) return;
   // Both hosts would have to agree on it, which growing sees to.
   if (isReplicated(had.dev_type) && had.size !== size)
-    refuse('invalid', `disk ${had.uuid} is mirrored: expected its size to stay ${had.size} MiB`);
+    refuse('invalid', `disk ${had.uuid} is mirrored, so this change must keep its size of ${had.size} MiB`);
   draft.put('disks', had.uuid, touched({ ...had, name, mode, size, iv_name }, time));
 }

@@ -24,7 +24,8 @@ export function applyHaArm(draft: Draft, { id }: Of<'ha-arm'>): null {
 /** Value: null. */
 export function applyNodeArmed(draft: Draft, { uuid, id, time }: Of<'node-armed'>): null {
   const { disarmed, ...node } = draft.node(uuid);
-  if (draft.meta().disarmed?.id === id) refuse('stale', `node ${node.name} is still disarmed, as all are`);
+  if (draft.meta().disarmed?.id === id)
+    refuse('stale', `node ${node.name} cannot be armed while HA is disarmed for the whole cluster`);
   if (disarmed === id) draft.put('nodes', uuid, touched(node, time));
   return null;
 }
@@ -49,7 +50,7 @@ export function applyNodeWatchdog(draft: Draft, { uuid, boot, watchdog, time }: 
   if (watchdog?.test && watchdog.test.boot >= boot)
     refuse(
       'invalid',
-      `the watchdog of node ${node.name} ended boot ${watchdog.test.boot}: expected one before ${boot}`,
+      `the watchdog of node ${node.name} was tested in boot ${watchdog.test.boot}: expected a boot before ${boot}`,
     );
   const held_ms = before?.boot === boot ? before.timeout_ms : 0;
   const timeout_ms = Math.max(held_ms, watchdog?.timeout_ms ?? 0);

@@ -13,7 +13,7 @@ type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 export function applyGroupAdd(draft: Draft, command: Of<'group-add'>): null {
   const { group } = command;
   if (draft.get('groups', group.uuid) !== undefined)
-    refuse('exists', `there is a node group ${group.uuid} already`);
+    refuse('exists', `node group ${group.uuid} already exists`);
   putGroup(draft, { ...group, ...born(command, group.uuid) });
   return null;
 }
@@ -42,7 +42,7 @@ function putGroup(draft: Draft, group: NodeGroup): void {
   const cluster = draft.cluster();
   for (const other of draft.values('groups')) {
     if (other.uuid !== group.uuid && (other.name === group.name || other.uuid === group.name))
-      refuse('exists', `there is a node group ${group.name} already`);
+      refuse('exists', `node group ${group.name} already exists`);
   }
   const wrong = checkIPolicy(fillIPolicy(cluster, group), cluster.enabled_disk_templates, group);
   if (wrong !== null) refuse('invalid', wrong);

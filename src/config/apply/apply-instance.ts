@@ -49,6 +49,7 @@ export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Own
     from: null,
     evidence: {
       kind: 'create',
+      // These texts are part of the replicated state. Every version must write exactly the same ones.
       text: command.kept === undefined ? 'created here' : 'taken over from another cluster',
     },
   };
@@ -76,9 +77,9 @@ export function applyInstanceSet(draft: Draft, command: Of<'instance-set'>): nul
   const beparams = withoutMemoryAlias(after.beparams);
   if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
   if (after.forthcoming && after.admin_state !== 'down')
-    refuse('invalid', `instance ${before.name} is forthcoming: expected it to stay down`);
+    refuse('invalid', `instance ${before.name} is only a reservation (forthcoming) and cannot be started`);
   if (after.admin_state === 'offline' && before.admin_state === 'up') {
-    refuse('invalid', `instance ${before.name} is up: expected it down before it is marked offline`);
+    refuse('invalid', `instance ${before.name} must be stopped before it is marked offline`);
   }
   draft.put('instances', before.uuid, touched({ ...after, beparams }, command.time));
   return null;
@@ -104,7 +105,7 @@ export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>):
   if (command.evidence.kind === 'horizon' && !before.guarded) {
     refuse(
       'invalid',
-      `instance ${before.name} is not guarded: its host may still run it however long it is silent; expected other evidence than silence`,
+      `instance ${before.name} is not HA-managed and may still be running on its unreachable node; the node must be fenced before a failover`,
     );
   }
   const node = ownerNode(draft, command.node, command.boot, before);
@@ -112,7 +113,7 @@ export function applyInstanceOwner(draft: Draft, command: Of<'instance-owner'>):
   if (node.uuid !== before.owner.node && kind !== 'migrated' && isLocal(before.disk_template)) {
     refuse(
       'invalid',
-      `instance ${before.name} cannot change its node: its ${before.disk_template} disks are where they are`,
+      `instance ${before.name} cannot run on another node: its ${before.disk_template} disks are local to its node`,
     );
   }
   if (command.doubted === true) promoteDoubted(draft, before, node, command.time);
@@ -170,7 +171,7 @@ export function applyMigrationBegin(draft: Draft, command: Of<'migration-begin'>
       refuse('in-use', `instance ${before.name} is being migrated by job ${under_way.job}`);
   }
   if (node.uuid === before.owner.node)
-    refuse('invalid', `instance ${before.name} is on node ${node.name} already: expected another node`);
+    refuse('invalid', `instance ${before.name} is already on node ${node.name}`);
   checkCopies(draft, before, node);
   const begun: Migration = {
     job: command.job,
@@ -202,9 +203,9 @@ export function applyInstanceRename(draft: Draft, command: Of<'instance-rename'>
   const before = draft.instance(uuid);
   checkEpoch(before, command.if_epoch);
   // Both hosts know its copies by the former name.
-  if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being moved`);
+  if (before.migration !== undefined) refuse('in-use', `instance ${before.name} is being migrated`);
   if ((draft.holder('instances', `name ${name}`)?.uuid ?? uuid) !== uuid)
-    refuse('exists', `there is an instance ${name} already`);
+    refuse('exists', `instance ${name} already exists`);
   if (name.includes('_')) checkLevel('an underscore in an instance name', draft.cluster().feature_level);
   draft.put('instances', uuid, touched({ ...before, name }, time));
   return null;
@@ -251,13 +252,14 @@ function checkBeParams(filled: ReturnType<typeof fillBeParams>): void {
   const { maxmem, minmem, vcpus, ...rest } = filled;
   for (const [name, value] of Object.entries({ maxmem, minmem, vcpus, spindle_use: rest.spindle_use })) {
     if (!Number.isSafeInteger(value) || value < 1) {
-      refuse('invalid', `beparams.${name} is ${shown(value)}: expected a whole number of 1 or more`);
+      refuse('invalid', `backend parameter ${name} is ${shown(value)}: expected a whole number of 1 or more`);
     }
   }
-  if (minmem > maxmem) refuse('invalid', `beparams.minmem is ${minmem}: expected at most maxmem, ${maxmem}`);
+  if (minmem > maxmem)
+    refuse('invalid', `backend parameter minmem is ${minmem} MiB: expected at most maxmem (${maxmem} MiB)`);
   for (const name of ['auto_balance', 'always_failover'] as const) {
     if (typeof rest[name] !== 'boolean')
-      refuse('invalid', `beparams.${name} is ${shown(rest[name])}: expected true or false`);
+      refuse('invalid', `backend parameter ${name} is ${shown(rest[name])}: expected true or false`);
   }
   const known = ['auto_balance', 'always_failover', 'spindle_use'];
   for (const name of Object.keys(rest)) {
@@ -272,9 +274,10 @@ function checkBeParams(filled: ReturnType<typeof fillBeParams>): void {
 
 function checkNewNames(draft: Draft, instance: Of<'instance-add'>['instance']): void {
   if (draft.holder('instances', `name ${instance.name}`) !== undefined)
-    refuse('exists', `there is an instance ${instance.name} already`);
+    refuse('exists', `instance ${instance.name} already exists`);
   const other = draft.get('instances', instance.uuid);
-  if (other !== undefined) refuse('exists', `the uuid ${instance.uuid} is taken by instance ${other.name}`);
+  if (other !== undefined)
+    refuse('exists', `the UUID ${instance.uuid} is already used by instance ${other.name}`);
   refuseTakenMacs(draft, instance);
 }
 
@@ -285,7 +288,7 @@ function refuseTakenMacs(draft: Draft, instance: Pick<Instance, 'uuid' | 'name' 
   for (const mac of macs) {
     const owner = draft.holder('instances', `mac ${mac}`);
     if (owner !== undefined && owner.uuid !== instance.uuid)
-      refuse('exists', `the MAC address ${mac} is taken by instance ${owner.name}`);
+      refuse('exists', `the MAC address ${mac} is already used by instance ${owner.name}`);
   }
 }
 
@@ -314,12 +317,9 @@ export function checkNewDisks(
     );
   }
   if (new Set(listed).size !== listed.length)
-    refuse('exists', `two disks of ${instance.name} have the same uuid`);
+    refuse('exists', `two disks of ${instance.name} have the same UUID`);
   if (!hasDisks(instance.disk_template) && disks.length > 0) {
-    refuse(
-      'invalid',
-      `instance ${instance.name} has ${disks.length} disks: expected none with the template diskless`,
-    );
+    refuse('invalid', `instance ${instance.name} has disk template diskless and cannot have disks`);
   }
   const places = new Set<string>();
   for (const disk of disks) {
@@ -332,7 +332,7 @@ export function checkNewDisks(
       );
     }
     if (draft.get('disks', disk.uuid) !== undefined)
-      refuse('exists', `the uuid ${disk.uuid} is taken by another disk`);
+      refuse('exists', `the UUID ${disk.uuid} is already used by another disk`);
     checkNewMirror(draft, disk, instance.primary_node);
     if (disk.logical_id.length === 0) refuse('invalid', `disk ${disk.uuid} has an empty logical_id`);
     places.add(JSON.stringify(disk.logical_id));

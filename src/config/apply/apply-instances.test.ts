@@ -107,10 +107,10 @@ describe('migration', () => {
     refuses(state, owner({ evidence: migrated }), 'stale', /boot 2: expected 1/);
     refuses(state, owner({ boot: 2, evidence: migrated }), 'stale', /not being migrated .* in boot 2/);
     refuses(state, begin({ if_epoch: 2, node: 'node-3' }), 'stale', /epoch 1: expected 2/);
-    refuses(state, begin({ node: 'node-1' }), 'invalid', /is on node node1 already/);
+    refuses(state, begin({ node: 'node-1' }), 'invalid', /is already on node node1/);
     const local = stateWith(...three_nodes, instanceAdd('web1', 'file'));
     accept(local, begin());
-    refuses(local, owner(), 'invalid', /its file disks are where they are/);
+    refuses(local, owner(), 'invalid', /its file disks are local to its node/);
     accept(local, owner({ evidence: migrated }));
   });
 });
@@ -185,7 +185,7 @@ describe('instance-add', () => {
         instance: { ...instanceAdd('new', 'sharedfile').instance, disk_template: 'diskless' },
       },
       'invalid',
-      /expected none/,
+      /cannot have disks/,
     ],
     ['an unknown node', instanceAdd('new', 'diskless', { primary_node: 'node-9' }), 'not-found', /node-9/],
     ['another boot', { ...instanceAdd('new'), boot: 2 }, 'stale', /boot 1: expected 2/],
@@ -218,7 +218,7 @@ describe('instance-add', () => {
       'a bad name',
       instanceAdd('new', 'diskless', { name: 'New One' }),
       'invalid',
-      /"New One" is no host name/,
+      /"New One" is not a valid host name/,
     ],
   ];
   for (const [what, command, code, message] of refused) {
@@ -247,7 +247,7 @@ describe('instance-owner', () => {
     const suspended = stateWith(...three_nodes, instanceAdd('web1', 'sharedfile', { tags }));
     assert.equal(suspended.get('instances', web1)?.guarded, false);
     accept(suspended, { type: 'tags', time, kind: 'instance', uuid: web1, add: [], remove: tags });
-    refuses(suspended, silence, 'invalid', /web1.* is not guarded/);
+    refuses(suspended, silence, 'invalid', /web1.* is not HA-managed/);
     accept(suspended, owner());
     assert.equal(suspended.get('instances', web1)?.guarded, true);
   });
@@ -297,7 +297,7 @@ describe('instance-owner', () => {
 
   it('does not leave local disks behind', () => {
     const state = stateWith(...three_nodes, instanceAdd('web1', 'file'));
-    refuses(state, owner(), 'invalid', /file disks are where they are/);
+    refuses(state, owner(), 'invalid', /file disks are local to its node/);
     accept(state, owner({ node: 'node-1' }));
   });
 
@@ -346,9 +346,9 @@ describe('disks-set and instance-rename', () => {
     const state = stateWith(...three_nodes, instanceAdd('web1', 'file'), instanceAdd('web2', 'file'));
     const taken = state.get('instances', 'instance-web2')!.disks[0]!;
     refuses(state, set(), 'invalid', /no disks/);
-    refuses(state, set(disk('x'), disk('x')), 'exists', /same uuid/);
+    refuses(state, set(disk('x'), disk('x')), 'exists', /same UUID/);
     refuses(state, set(disk('x', { dev_type: 'sharedfile' })), 'invalid', /of type/);
-    refuses(state, set(disk(taken)), 'exists', /taken by another disk/);
+    refuses(state, set(disk(taken)), 'exists', /already used by another disk/);
     refuses(state, { ...set(disk('x')), if_epoch: 2 } as Command, 'stale', /epoch/);
     accept(state, {
       type: 'migration-begin',
@@ -359,7 +359,7 @@ describe('disks-set and instance-rename', () => {
       boot: 1,
       job: 7,
     });
-    refuses(state, set(disk('x')), 'in-use', /being moved/);
+    refuses(state, set(disk('x')), 'in-use', /being migrated/);
   });
 
   it('a name is taken once', () => {
@@ -367,13 +367,13 @@ describe('disks-set and instance-rename', () => {
     const rename = (name: string): Command => ({
       ...{ type: 'instance-rename', time, uuid: web1, if_epoch: 1, name },
     });
-    refuses(state, rename('web2'), 'exists', /there is an instance web2/);
+    refuses(state, rename('web2'), 'exists', /instance web2 already exists/);
     refuses(state, rename('no spaces'), 'invalid', /host name/);
     accept(state, rename('web3'));
     assert.equal(state.get('instances', web1)!.name, 'web3');
     const there = { node: 'node-2', boot: 1, job: 7 };
     accept(state, { type: 'migration-begin', time, uuid: web1, if_epoch: 1, ...there });
-    refuses(state, rename('web4'), 'in-use', /being moved/);
+    refuses(state, rename('web4'), 'in-use', /being migrated/);
   });
 });
 
@@ -426,7 +426,7 @@ describe('instance-set and instance-remove', () => {
       if_epoch: null,
       changes: { admin_state },
     });
-    refuses(state, set('offline'), 'invalid', /is up/);
+    refuses(state, set('offline'), 'invalid', /must be stopped/);
     accept(state, set('down'));
     accept(state, set('offline'));
   });

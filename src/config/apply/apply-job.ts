@@ -58,7 +58,7 @@ function refuseFullQueue(draft: Draft, more: number): void {
   if (pending + more <= limits.pending_jobs) return;
   refuse(
     'full',
-    `the job queue holds ${pending} jobs that have not ended: expected ${limits.pending_jobs} at most`,
+    `the job queue is full: it has ${pending} unfinished jobs, and the limit is ${limits.pending_jobs}`,
   );
 }
 
@@ -132,7 +132,7 @@ export function applyJobCancel(draft: Draft, command: Of<'job-cancel'>): OpStatu
   const job = draft.job(command.job);
   if (isFinal(job.status)) {
     if (command.or_ended) return job.status;
-    refuse('stale', `job ${job.id} has ended already (${job.status})`);
+    refuse('stale', `job ${job.id} has already ended (${job.status})`);
   }
   if (isPending(job.status)) {
     endJob(draft, job, 'canceled', command.time, command.why);
@@ -149,7 +149,7 @@ export function applyJobCancel(draft: Draft, command: Of<'job-cancel'>): OpStatu
 /** For the ops that have not ended. Value: null. */
 export function applyJobPriority(draft: Draft, command: Of<'job-priority'>): null {
   const job = draft.job(command.job);
-  if (isFinal(job.status)) refuse('stale', `job ${job.id} has ended already (${job.status})`);
+  if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
   const ops = job.ops.map((op) => (isFinal(op.status) ? op : { ...op, priority: command.priority }));
   putJob(draft, { ...job, ops });
   return null;
@@ -158,7 +158,7 @@ export function applyJobPriority(draft: Draft, command: Of<'job-priority'>): nul
 /** Value: null. */
 export function applyJobHold(draft: Draft, command: Of<'job-hold'>): null {
   const job = draft.job(command.job);
-  if (isFinal(job.status)) refuse('stale', `job ${job.id} has ended already (${job.status})`);
+  if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
   putJob(draft, command.why === null ? released(job) : { ...job, hold: command.why });
   return null;
 }
@@ -171,10 +171,10 @@ function released(job: Job): Job {
 /** Value: the status that its ops give the job. */
 export function applyJobEnd(draft: Draft, command: Of<'job-end'>): OpStatus {
   const job = draft.job(command.job);
-  if (isFinal(job.status)) refuse('stale', `job ${job.id} has ended already (${job.status})`);
+  if (isFinal(job.status)) refuse('stale', `job ${job.id} has already ended (${job.status})`);
   const open = job.ops.findIndex((op) => !isFinal(op.status));
   if (command.status === 'success' && open >= 0) {
-    refuse('invalid', `job ${job.id} cannot end as success: its op ${open} is ${job.ops[open]!.status}`);
+    refuse('invalid', `job ${job.id} cannot succeed: its opcode ${open} is ${job.ops[open]!.status}`);
   }
   return endJob(draft, job, command.status, command.time);
 }
@@ -189,6 +189,7 @@ function endJob(
 ): OpStatus {
   const ops = job.ops.map((op): JobOp => {
     if (isFinal(op.status)) return op;
+    // This text is part of the replicated state. Every version must write exactly the same one.
     const result = status === 'error' ? ['OpExecError', ['An earlier opcode of this job failed']] : why;
     return { ...op, status, end_timestamp: time, result };
   });
@@ -242,6 +243,6 @@ export function putJob(draft: Draft, job: Job): void {
 /** A job that may act; anything else is a late call of an engine that has been overtaken. */
 export function activeJob(draft: Draft, id: number): Job {
   const job = draft.job(id);
-  if (!isActive(job.status)) refuse('stale', `job ${id} is ${job.status}: expected it running`);
+  if (!isActive(job.status)) refuse('stale', `job ${id} is ${job.status}: expected running`);
   return job;
 }

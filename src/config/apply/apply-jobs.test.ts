@@ -121,7 +121,7 @@ describe('the life of a job', () => {
     refuses(state, opStart(1, 1), 'stale', /op 0 is queued/);
     accept(state, opStart(1, 0));
     refuses(state, opStart(1, 0), 'stale', /running/);
-    refuses(state, jobEnd(1, 'success'), 'invalid', /op 0 is running/);
+    refuses(state, jobEnd(1, 'success'), 'invalid', /opcode 0 is running/);
     accept(state, opEnd(1, 0, 'success', ['x']));
     accept(state, opStart(1, 1));
     accept(state, opEnd(1, 1, 'success'));
@@ -131,10 +131,10 @@ describe('the life of a job', () => {
       [job.status, job.end_timestamp, job.locks, job.ops[0]!.result],
       ['success', time, [], ['x']],
     );
-    refuses(state, jobEnd(1, 'error'), 'stale', /ended already/);
+    refuses(state, jobEnd(1, 'error'), 'stale', /already ended/);
     refuses(state, opEnd(1, 1, 'error'), 'stale', /success/);
     refuses(state, { type: 'job-priority', time, job: 1, priority: 5 }, 'stale', /ended/);
-    refuses(state, cancel(1), 'stale', /ended already \(success\)/);
+    refuses(state, cancel(1), 'stale', /already ended \(success\)/);
   });
 
   it('once it has ended, nothing of its secrets is left', () => {
@@ -191,7 +191,7 @@ describe('the life of a job', () => {
     accept(state, { type: 'op-log', time, job: 1, op: 0, kind: 'message', text: 'undoing' });
     accept(state, opEnd(1, 0, 'canceled'));
     assert.equal(accept(state, jobEnd(1, 'canceled')), 'canceled');
-    refuses(state, cancel(1), 'stale', /ended already/);
+    refuses(state, cancel(1), 'stale', /already ended/);
     assert.equal(accept(state, { type: 'job-cancel', time, job: 1, or_ended: true }), 'canceled');
   });
 
@@ -294,14 +294,14 @@ describe('steps', () => {
     const before = state.hash();
     accept(state, begin());
     assert.equal(state.hash(), before);
-    refuses(state, begin({ args_hash: 'other' }), 'stale', /begun before/);
+    refuses(state, begin({ args_hash: 'other' }), 'stale', /already started/);
     accept(state, end());
     const ended = state.hash();
     accept(state, end());
     assert.equal(state.hash(), ended);
     refuses(state, end({ result: 6 }), 'stale', /it is done/);
     refuses(state, end({ status: 'node-lost' }), 'stale', /it is done/);
-    refuses(state, begin(), 'stale', /begun before/);
+    refuses(state, begin(), 'stale', /already started/);
     accept(state, end({ status: 'undone', result: null }));
     refuses(state, end({ status: 'done' }), 'stale', /undone/);
   });
@@ -341,7 +341,7 @@ describe('steps', () => {
       state,
       end({ begin: step(1, 0, { args_hash: 'other' }), result: null, commands: [set] }),
       'stale',
-      /begun before/,
+      /already started/,
     );
     refuses(state, end({ begin: step(1, 3) }), 'invalid', /another step/);
   });

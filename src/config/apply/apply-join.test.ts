@@ -66,7 +66,7 @@ describe('a host that asks again in the life in which it was let in', () => {
       state,
       again('t7', 'life-1'),
       'in-use',
-      /node node4 is not proven lost .*26 s.* or at once with the token that let it in$/,
+      /node node4 is not known to be down .*26 s.* or retry now with the token that it joined with$/,
     );
     accept(state, lost('node-4'));
     const anew = { uuid: 'node-4-t7-life-1', member: 5 };
@@ -82,7 +82,7 @@ describe('a host that asks again in the life in which it was let in', () => {
   it('is not put out again by what it asked for before, with a token that it gave up', () => {
     // Its agent asked with t5, was not answered, and was let in with t6; it is a member when the first entry comes.
     const state = stateWith(...three_nodes, tokenAdd('t5'), tokenAdd('t6'), again('t6', 'life-1'));
-    refuses(state, again('t5', 'life-1', { uuid: 'late' }), 'in-use', /not proven lost/);
+    refuses(state, again('t5', 'life-1', { uuid: 'late' }), 'in-use', /not known to be down/);
   });
 });
 
@@ -103,7 +103,7 @@ describe('a host that may have voted', () => {
       state,
       again('t5', 'life-2'),
       'in-use',
-      /node node4 is not proven lost \(its health is member\).*26 s.*skein node remove node4$/,
+      /node node4 is not known to be down \(its health is member\).*26 s.*skein node remove node4$/,
     );
     accept(state, lost('node-4', 7));
     const asked = again('t5', 'life-2', { primary_ip: '192.0.2.99', addresses: ['/ip4/192.0.2.99'] });
@@ -120,17 +120,17 @@ describe('a host that may have voted', () => {
     assert.deepEqual(accept(state, asked), { uuid: asked.uuid, member: 5 });
     assert.equal(state.hash(), before);
     // And a late one of the life before.
-    refuses(state, again('t6', 'life-1'), 'in-use', /not proven lost/);
+    refuses(state, again('t6', 'life-1'), 'in-use', /not known to be down/);
   });
 
   it('gets another number for the token that it has used, too, as long as that is good', () => {
     const state = stateWith(...half_in);
-    refuses(state, again('t4', 'life-2'), 'in-use', /not proven lost/);
+    refuses(state, again('t4', 'life-2'), 'in-use', /not known to be down/);
     accept(state, lost('node-4'));
     refuses(state, again('t4', 'life-2', { time: now + 600 }), 'denied', /t4 has expired/);
     assert.deepEqual(accept(state, again('t4', 'life-2')), { uuid: 'node-4-t4-life-2', member: 5 });
     accept(state, { type: 'node-remove', time, uuid: 'node-4-t4-life-2' });
-    refuses(state, again('t4', 'life-3'), 'denied', /removed since/);
+    refuses(state, again('t4', 'life-3'), 'denied', /since been removed/);
   });
 
   it('is let in anew when it was founded, or joined, before lives were told', () => {
@@ -147,14 +147,19 @@ describe('a host that may have voted', () => {
       stateWith(...half_in, owned, lost('node-4')),
       again('t5', 'life-2'),
       'in-use',
-      /node node4 owns instance web1.*skein instance failover web1/,
+      /node node4 cannot rejoin .* instance web1.*skein instance failover web1/,
     );
     const [submitted, started, begun] = running as readonly [Command, Command, Command];
     const locks = [{ name: 'node/node-4', exclusive: false }];
     const locked = stateWith(...half_in, submitted, { ...started, locks } as Command, lost('node-4'));
-    refuses(locked, again('t5', 'life-2'), 'in-use', /node node4 is being worked on by job 1.*job watch 1/);
+    refuses(locked, again('t5', 'life-2'), 'in-use', /node node4 is locked by job 1.*job watch 1/);
     accept(locked, { type: 'cluster-recover', time, generation: 2, node: 'node-1', words: [] });
-    refuses(locked, again('t5', 'life-2'), 'in-use', /job 1: it waits for that node.*recover --off node4/);
+    refuses(
+      locked,
+      again('t5', 'life-2'),
+      'in-use',
+      /job 1: the job waits for that node.*recover --off node4/,
+    );
     accept(locked, { type: 'job-end', time, job: 1, status: 'error' });
     assert.deepEqual(accept(locked, again('t5', 'life-2')), { uuid: 'node-4-t5-life-2', member: 5 });
     const stepping = stateWith(...half_in, submitted, started, begun, lost('node-4'), {
@@ -162,7 +167,7 @@ describe('a host that may have voted', () => {
       time,
       step: step(1, 0, { node: 'node-4' }),
     });
-    refuses(stepping, again('t5', 'life-2'), 'in-use', /node node4 has a step of job 1/);
+    refuses(stepping, again('t5', 'life-2'), 'in-use', /node node4 is in use by job 1/);
   });
 
   it('must not take the last master candidate along', () => {
@@ -195,14 +200,18 @@ describe('what stays refused', () => {
   it('another host under the name, the name of another, the address of another, a wrong token', () => {
     const state = stateWith(...half_in, lost('node-4'));
     const refused: readonly (readonly [Partial<NodeJoin>, string, RegExp])[] = [
-      [{ peer_id: 'peer-9' }, 'exists', /there is a node node4 already.*skein node remove node4$/],
-      [{ name: 'node9' }, 'exists', /this host is a member already, as node node4: skein join --name node4/],
-      [{ name: 'node3' }, 'exists', /there is a node node3 already/],
-      [{ primary_ip: '192.0.2.13' }, 'exists', /the address 192\.0\.2\.13 is taken by node node3/],
-      [{ uuid: 'node-4' }, 'exists', /the uuid node-4 is taken/],
+      [{ peer_id: 'peer-9' }, 'exists', /node node4 already exists.*skein node remove node4$/],
+      [
+        { name: 'node9' },
+        'exists',
+        /this host is already a member, as node node4; use skein join --name node4/,
+      ],
+      [{ name: 'node3' }, 'exists', /node node3 already exists/],
+      [{ primary_ip: '192.0.2.13' }, 'exists', /the address 192\.0\.2\.13 is already used by node node3/],
+      [{ uuid: 'node-4' }, 'exists', /the UUID node-4 is already used/],
       [{ secret_hash: 'cd'.repeat(32) }, 'denied', /t5 is not valid/],
       [{ time: now + 600 }, 'denied', /t5 has expired/],
-      [{ life: 'no life' }, 'invalid', /life: "no life" is no id/],
+      [{ life: 'no life' }, 'invalid', /life: "no life" is not a valid ID/],
     ];
     for (const [changes, code, message] of refused)
       refuses(state, again('t5', 'life-2', changes), code, message);
@@ -211,7 +220,7 @@ describe('what stays refused', () => {
   it('entries of before lives were told are applied as they were then', () => {
     const state = stateWith(...half_in, lost('node-4'));
     const { life: _, ...early } = again('t5', 'life-2');
-    refuses(state, early, 'exists', /there is a node node4 already/);
+    refuses(state, early, 'exists', /node node4 already exists/);
     assert.deepEqual(accept(state, { ...early, token: 't4' }), { uuid: 'node-4', member: 4 });
   });
 });

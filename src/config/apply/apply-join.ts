@@ -33,7 +33,7 @@ export function applyNodeJoin(draft: Draft, command: NodeJoin): NodeJoined {
     if (present === null)
       return refuse(
         'denied',
-        `join token ${token.id} was used by a node that was removed since: ask for a new one`,
+        `join token ${token.id} was used by a node that has since been removed; create a new one with skein node add`,
       );
     // Entries of before lives were said are applied as they were then.
     if (command.life === undefined || command.life === present.joined_in)
@@ -94,19 +94,19 @@ function tokenFor(draft: Draft, command: NodeJoin): JoinToken {
   if (token === undefined || token.secret_hash !== command.secret_hash) {
     return refuse(
       'denied',
-      `join token ${command.token} is not valid: expected one that this cluster made and still knows`,
+      `join token ${command.token} is not valid: it is wrong, revoked or from another cluster; create a new one with skein node add`,
     );
   }
   if (token.used_by === command.peer_id) return token;
   if (token.used_by !== '')
-    refuse('denied', `join token ${token.id} was used by another host: ask for a new one`);
+    refuse('denied', `join token ${token.id} was used by another host; create a new one with skein node add`);
   refuseExpired(token, command);
   return token;
 }
 
 function refuseExpired(token: JoinToken, command: NodeJoin): void {
   if (token.expires <= command.time)
-    refuse('denied', `join token ${token.id} has expired: ask for a new one`);
+    refuse('denied', `join token ${token.id} has expired; create a new one with skein node add`);
 }
 
 function nodeOf(draft: Draft, peer_id: string): Node | null {
@@ -118,20 +118,23 @@ function nodeOf(draft: Draft, peer_id: string): Node | null {
 function refuseTaken(draft: Draft, command: NodeJoin, former: Node | null): void {
   for (const node of draft.values('nodes')) {
     if (node.uuid === command.uuid)
-      refuse('exists', `the uuid ${command.uuid} is taken by node ${node.name}`);
+      refuse('exists', `the UUID ${command.uuid} is already used by node ${node.name}`);
     if (node.uuid === former?.uuid) continue;
     if (node.name === command.name)
       refuse(
         'exists',
-        `there is a node ${command.name} already: skein join --name OTHER, or ${removing(node)}`,
+        `node ${command.name} already exists; use skein join --name OTHER, or ${removing(node)}`,
       );
     if (node.peer_id === command.peer_id)
       refuse(
         'exists',
-        `this host is a member already, as node ${node.name}: skein join --name ${node.name}, or ${removing(node)}`,
+        `this host is already a member, as node ${node.name}; use skein join --name ${node.name}, or ${removing(node)}`,
       );
     if (node.primary_ip === command.primary_ip)
-      refuse('exists', `the address ${command.primary_ip} is taken by node ${node.name}: ${removing(node)}`);
+      refuse(
+        'exists',
+        `the address ${command.primary_ip} is already used by node ${node.name}; ${removing(node)}`,
+      );
   }
 }
 
@@ -142,27 +145,28 @@ function refuseUnlessGone(draft: Draft, node: Node, command: NodeJoin): void {
   const no = (why: string): never => refuse('in-use', `node ${node.name} ${why}`);
   for (const { name } of draft.find('instances', `owner ${node.uuid}`)) {
     no(
-      `owns instance ${name}, and its host cannot be let in anew before that is elsewhere or gone: skein instance failover ${name}, or skein instance remove ${name}`,
+      `cannot rejoin while it is the primary node of instance ${name}; move or remove the instance first: skein instance failover ${name}, or skein instance remove ${name}`,
     );
   }
   // A job waits for a node that was not seen since a recovery until it is, or is said to be off.
   const awaited = unseenNodes(draft.meta().recovery).get(node.uuid) === false;
   const wait = (job: number): string =>
     awaited
-      ? `it waits for that node, which was not seen since the cluster was recovered; if nothing of it runs any more: skein cluster recover --off ${node.name}`
-      : `when that has ended, try again (skein job watch ${job})`;
+      ? `the job waits for that node, which has been unreachable since the cluster was recovered; if nothing runs on it any more: skein cluster recover --off ${node.name}`
+      : `try again when the job has ended (skein job watch ${job})`;
   for (const job of draft.find('jobs', 'open')) {
     // A step that was done may be undone there yet, by a host that knows what it did.
     const works = job.locks.some((lock) => lock.name === `node/${node.uuid}`);
-    if (works) no(`is being worked on by job ${job.id}: ${wait(job.id)}`);
+    if (works) no(`is locked by job ${job.id}: ${wait(job.id)}`);
   }
   for (const { node: acts, job } of draft.values('steps'))
-    if (acts === node.uuid) no(`has a step of job ${job}: ${wait(job)}`);
+    if (acts === node.uuid) no(`is in use by job ${job}: ${wait(job)}`);
   if (node.health === 'lost' || node.health === 'fenced') return;
   const { ha } = draft.cluster();
   const silence_s = Math.ceil(horizonMs(ha, ha) / 1000);
-  const sooner = command.life === node.joined_in ? 'at once with the token that let it in' : removing(node);
+  const sooner =
+    command.life === node.joined_in ? 'retry now with the token that it joined with' : removing(node);
   no(
-    `is not proven lost (its health is ${node.health}): its host is let in anew after ${silence_s} s of silence; try again then, or ${sooner}`,
+    `is not known to be down (its health is ${node.health}): it can rejoin after ${silence_s} s without a heartbeat; try again then, or ${sooner}`,
   );
 }

@@ -78,9 +78,9 @@ describe('mirrored disks', () => {
 
   it('an owner is one whose copy counts, and its copy alone counts then', () => {
     const state = made();
-    refuses(state, owner('node-2'), 'invalid', /disk\/0 is up to date on node1 only/);
+    refuses(state, owner('node-2'), 'invalid', /disk\/0 is in sync only on node1/);
     accept(state, inSync());
-    refuses(state, owner('node-3'), 'invalid', /up to date on node1 and node2 only/);
+    refuses(state, owner('node-3'), 'invalid', /in sync only on node1 and node2/);
     accept(state, owner('node-2'));
     assert.deepEqual(mirrorOf(state), {
       nodes: ['node-1', 'node-2'],
@@ -90,7 +90,7 @@ describe('mirrored disks', () => {
     });
     refuses(state, inSync(1, 1), 'stale', /epoch 2: expected 1/);
     refuses(state, alone(1, 1), 'stale', /epoch 2: expected 1/);
-    refuses(state, owner('node-1', 2), 'invalid', /up to date on node2 only/);
+    refuses(state, owner('node-1', 2), 'invalid', /in sync only on node2/);
     accept(state, inSync(2, 2));
     accept(state, owner('node-1', 2));
     assert.deepEqual(mirrorOf(state).in_sync, ['node-1']);
@@ -114,7 +114,7 @@ describe('mirrored disks', () => {
       disks: [{ uuid: disk, if_epoch: if_disk_epoch }],
     });
     const state = made();
-    refuses(state, even(1), 'invalid', /one copy that counts: expected two/);
+    refuses(state, even(1), 'invalid', /one replica in sync: expected two/);
     accept(state, inSync());
     refuses(state, even(2), 'stale', /epoch 1: expected 2/);
     refuses(state, even(1, 2), 'stale', /epoch 1: expected 2/);
@@ -151,8 +151,8 @@ describe('mirrored disks', () => {
       ...{ type: 'disk-grow', time, uuid, if_epoch, disk, size },
     });
     const state = made(inSync());
-    refuses(state, grow(1024), 'invalid', /has 1024 MiB: expected more/);
-    refuses(state, grow(1000), 'invalid', /has 1024 MiB: expected more/);
+    refuses(state, grow(1024), 'invalid', /expected more than its current 1024 MiB/);
+    refuses(state, grow(1000), 'invalid', /expected more than its current 1024 MiB/);
     refuses(state, grow(2048, 2), 'stale', /epoch 1: expected 2/);
     refuses(state, { ...grow(2048), disk: 'disk-other' } as Command, 'not-found', /no disk disk-other/);
     accept(state, grow(2048));
@@ -180,12 +180,12 @@ describe('mirrored disks', () => {
       if_epoch: 1,
       node,
     });
-    refuses(state, other('node-1'), 'invalid', /another one for its second copy/);
+    refuses(state, other('node-1'), 'invalid', /the secondary replica needs a different node/);
     refuses(state, other('node-9'), 'not-found', /node-9/);
     accept(state, other('node-3'));
     assert.deepEqual(mirrorOf(state).stale, ['node-2'], 'it has a copy still');
     const gone = (node: string): Command => ({ type: 'mirror-copy-gone', time, disk, node });
-    refuses(state, other('node-2'), 'in-use', /has not removed yet/);
+    refuses(state, other('node-2'), 'in-use', /has not yet removed/);
     accept(state, gone('node-1'));
     assert.deepEqual(mirrorOf(state).stale, ['node-2']);
     accept(state, gone('node-2'));
@@ -196,7 +196,7 @@ describe('mirrored disks', () => {
       in_sync: ['node-1'],
       since: 2,
     });
-    refuses(state, owner('node-2'), 'invalid', /up to date on node1 only/);
+    refuses(state, owner('node-2'), 'invalid', /in sync only on node1/);
   });
 
   it('none at all, and one again', () => {
@@ -216,7 +216,7 @@ describe('mirrored disks', () => {
       since: 2,
       stale: ['node-2'],
     });
-    refuses(state, owner('node-2'), 'invalid', /up to date on node1 only/);
+    refuses(state, owner('node-2'), 'invalid', /in sync only on node1/);
     accept(state, second('node-3'));
     assert.deepEqual(mirrorOf(state).nodes, ['node-1', 'node-3']);
   });
@@ -227,9 +227,9 @@ describe('mirrored disks', () => {
       ...{ type: 'instance-owner', time, uuid, if_epoch: 1, node: 'node-2', boot: 1 },
       evidence: { kind: 'migrated', text: 'sent' },
     };
-    refuses(made(), { ...begin, node: 'node-2' }, 'invalid', /up to date on \S+ only/);
+    refuses(made(), { ...begin, node: 'node-2' }, 'invalid', /in sync only on \S+/);
     const state = made(inSync());
-    refuses(state, { ...begin, node: 'node-3' }, 'invalid', /cannot go to node/);
+    refuses(state, { ...begin, node: 'node-3' }, 'invalid', /cannot move to node/);
     accept(state, { ...begin, node: 'node-2' });
     accept(state, arrives);
     const { epoch, in_sync } = mirrorOf(state);
@@ -244,7 +244,7 @@ describe('mirrored disks', () => {
     const degraded = made(inSync());
     accept(degraded, { ...begin, node: 'node-2' });
     accept(degraded, alone());
-    refuses(degraded, arrives, 'invalid', /cannot go to node/);
+    refuses(degraded, arrives, 'invalid', /cannot move to node/);
   });
 
   it('keeps its nodes in the cluster', () => {
@@ -253,7 +253,7 @@ describe('mirrored disks', () => {
       state,
       { type: 'node-remove', time, uuid: 'node-2' },
       'in-use',
-      /second copy of disk\/0 of instance web1/,
+      /secondary replica of disk\/0 of instance web1/,
     );
     accept(state, { type: 'node-remove', time, uuid: 'node-3' });
   });
@@ -278,10 +278,10 @@ describe('mirrored disks', () => {
       [inSync(), recover, seen],
       [inSync(), { ...recover, node: 'node-1' }],
     ])
-      refuses(made(...before), onWord('node-2'), 'invalid', /counted until a recovery/);
+      refuses(made(...before), onWord('node-2'), 'invalid', /in sync when the cluster was recovered/);
     const state = made(inSync(), recover, { ...recover, generation: 2 }, { ...seen, uuid: 'node-2' });
-    refuses(state, onWord('node-3'), 'invalid', /counted until a recovery/);
-    refuses(state, onWord('node-2', 'horizon'), 'invalid', /expected evidence power or word/);
+    refuses(state, onWord('node-3'), 'invalid', /in sync when the cluster was recovered/);
+    refuses(state, onWord('node-2', 'horizon'), 'invalid', /must be powered off, or confirmed to be off/);
     accept(state, onWord('node-2'));
     assert.deepEqual([mirrorOf(state).in_sync, mirrorOf(state).doubted], [['node-2'], undefined]);
   });
@@ -293,16 +293,16 @@ describe('mirrored disks', () => {
       changes: { enabled_disk_templates: ['mirror', 'file'] },
     };
     const state = stateWith(...three_nodes, enable);
-    refuses(state, add({ nodes: ['node-2', 'node-1'] }), 'invalid', /its instance's node, then another/);
-    refuses(state, add({ nodes: ['node-1', 'node-1'] }), 'invalid', /its instance's node, then another/);
-    refuses(state, add({ in_sync: ['node-1', 'node-2'] }), 'invalid', /only its first copy in sync/);
+    refuses(state, add({ nodes: ['node-2', 'node-1'] }), 'invalid', /the primary node, then a different one/);
+    refuses(state, add({ nodes: ['node-1', 'node-1'] }), 'invalid', /the primary node, then a different one/);
+    refuses(state, add({ in_sync: ['node-1', 'node-2'] }), 'invalid', /only the primary replica in sync/);
     refuses(state, add({ epoch: 2 }), 'invalid', /expected epoch 1/);
     refuses(state, add({ nodes: ['node-1', 'node-9'] }), 'not-found', /node-9/);
-    refuses(state, instanceAdd('web1', 'mirror'), 'invalid', /expected nodes with type mirror/);
+    refuses(state, instanceAdd('web1', 'mirror'), 'invalid', /a disk has replica nodes if/);
     const file = add() as Extract<Command, { type: 'instance-add' }>;
     const of_file = file.disks.map((each) => ({ ...each, dev_type: 'file' }));
     const instance = { ...file.instance, disk_template: 'file' };
-    refuses(state, { ...file, instance, disks: of_file }, 'invalid', /and with no other/);
+    refuses(state, { ...file, instance, disks: of_file }, 'invalid', /and only if/);
   });
 });
 
@@ -319,7 +319,12 @@ describe("an owner's copy that has failed", () => {
   it('never counts alone in place of a sound one, unless the node of that is marked offline', () => {
     for (const command of giving_up) {
       const state = made(inSync(), failed);
-      refuses(state, command, 'denied', /has failed on its node, and is whole on node/);
+      refuses(
+        state,
+        command,
+        'denied',
+        /has failed on its primary node, and the only good replica is on node/,
+      );
       accept(state, { type: 'node-set', time, uuid: 'node-2', changes: { offline: true } });
       accept(state, command);
     }
@@ -338,14 +343,14 @@ describe("an owner's copy that has failed", () => {
           seen,
         );
         for (const command of giving_up.toSpliced(2, 1))
-          refuses(state, command, 'denied', /expected your choice/);
+          refuses(state, command, 'denied', /either use that replica/);
         accept(state, answer);
         assert.equal(mirrorOf(state).doubted, undefined);
       }
   });
 
   it('is the best there is until the other has caught up', () => {
-    refuses(made(failed, alone(), inSync(2)), alone(2), 'denied', /expected a failover/);
+    refuses(made(failed, alone(), inSync(2)), alone(2), 'denied', /fail the instance over/);
   });
 
   it('counts no more once the other node owns the instance, whatever was said of both', () => {
@@ -389,24 +394,29 @@ describe('detaching from a mirrored instance, and attaching to one', () => {
 
   it('nothing of the former disk is left to count', () => {
     const state = made(admin('down'), inSync());
-    refuses(state, { ...only('other'), detach: [data] }, 'invalid', /to be copied/);
-    refuses(state, detach(disk), 'exists', /is taken/);
+    refuses(state, { ...only('other'), detach: [data] }, 'invalid', /a disk is copied/);
+    refuses(state, detach(disk), 'exists', /is already used/);
     accept(state, detach());
     const { dev_type, mirror, detached, logical_id } = state.get('disks', 'loose')!;
     assert.deepEqual(
       [dev_type, mirror, detached?.node, logical_id[1]],
       ['file', undefined, 'node-1', '/srv/loose'],
     );
-    refuses(state, attach('other'), 'exists', /is taken/);
-    refuses(state, attach('anew', 2), 'in-use', /meanwhile/);
-    refuses(state, attach('anew', 1, { ...fresh, in_sync: fresh.nodes }), 'invalid', /only its first copy/);
+    refuses(state, attach('other'), 'exists', /is already used/);
+    refuses(state, attach('anew', 2), 'in-use', /in the meantime/);
+    refuses(
+      state,
+      attach('anew', 1, { ...fresh, in_sync: fresh.nodes }),
+      'invalid',
+      /only the primary replica/,
+    );
     accept(state, attach());
     assert.deepEqual(
       state.list('disks').map((each) => [each.uuid, each.mirror]),
       [['anew', fresh]],
     );
     refuses(state, inSync(), 'not-found', /no mirrored disk/);
-    refuses(state, owner('node-2'), 'invalid', /node1 only/);
+    refuses(state, owner('node-2'), 'invalid', /only on node1/);
   });
 
   it('a new disk does not end the choice between a failed copy and the one that was sound before a recovery', () => {
@@ -421,18 +431,18 @@ describe('detaching from a mirrored instance, and attaching to one', () => {
       state,
       { ...only('more'), disks: [...only(disk).disks, ...only('more').disks] },
       'denied',
-      /your choice/,
+      /either use that replica/,
     );
   });
 
   it('is refused where there may be something newer or better than what was copied', () => {
     const after = (...more: Command[]) => made(admin('down'), inSync(), ...more);
     const recover: Command = { type: 'cluster-recover', time, generation: 9, node: 'node-3', words: [] };
-    refuses(after(admin('up')), detach(), 'invalid', /is up/);
+    refuses(after(admin('up')), detach(), 'invalid', /must be stopped/);
     refuses(after(owner('node-2')), detach(), 'stale', /epoch/);
     refuses(after(failed(disk)), detach(), 'denied', /has failed/);
-    refuses(after(recover), detach(), 'denied', /in doubt/);
-    refuses(after(detach(), admin('up')), attach(), 'invalid', /is up/);
+    refuses(after(recover), detach(), 'denied', /may be out of date/);
+    refuses(after(detach(), admin('up')), attach(), 'invalid', /must be stopped/);
     refuses(after(detach(), failed('other')), attach(), 'denied', /has failed/);
   });
 });

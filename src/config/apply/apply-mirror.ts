@@ -36,7 +36,7 @@ export function applyMirrorEven(draft: Draft, command: Of<'mirror-even'>): null 
   for (const { uuid, if_epoch } of command.disks) {
     const disk = diskOf(draft, instance, uuid, if_epoch);
     if (disk.mirror.in_sync.length < 2)
-      refuse('invalid', `${disk.iv_name} of ${instance.name} has one copy that counts: expected two`);
+      refuse('invalid', `${disk.iv_name} of ${instance.name} has only one replica in sync: expected two`);
     draft.put('disks', disk.uuid, touched({ ...disk, mirror: { ...disk.mirror, even: true } }, command.time));
   }
   return null;
@@ -63,7 +63,7 @@ export function keepSoundCopy(draft: Draft, instance: Instance): void {
   if (sound === null) return;
   refuse(
     'denied',
-    `a disk of instance ${instance.name} has failed on its node, and is whole on node ${sound.name}: expected a failover first, or that node marked offline`,
+    `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; fail the instance over first, or mark ${sound.name} offline`,
   );
 }
 
@@ -72,7 +72,7 @@ export function applyMirrorInSync(draft: Draft, command: Of<'mirror-in-sync'>): 
   const instance = inEpoch(draft, command.uuid, command.if_epoch);
   const disk = diskOf(draft, instance, command.disk, command.if_disk_epoch);
   if (disk.mirror.nodes.length < 2)
-    refuse('invalid', `${disk.iv_name} of ${instance.name} has no second copy`);
+    refuse('invalid', `${disk.iv_name} of ${instance.name} has no secondary replica`);
   const { even: _written_since, ...known } = disk.mirror;
   const mirror = { ...known, in_sync: known.nodes };
   draft.put('disks', disk.uuid, touched({ ...disk, mirror }, command.time));
@@ -90,7 +90,7 @@ export function applyMirrorSecondary(draft: Draft, command: Of<'mirror-secondary
   if (node?.uuid === owner.node)
     refuse(
       'invalid',
-      `instance ${instance.name} is on node ${node.name}: expected another one for its second copy`,
+      `instance ${instance.name} has ${node.name} as its primary node; the secondary replica needs a different node`,
     );
   for (const disk of mirroredDisks(draft, instance)) {
     const nodes = node === null ? [owner.node] : [owner.node, node.uuid];
@@ -98,14 +98,14 @@ export function applyMirrorSecondary(draft: Draft, command: Of<'mirror-secondary
     if (node !== null && disk.mirror.stale?.includes(node.uuid) === true)
       refuse(
         'in-use',
-        `node ${node.name} has not removed yet what it had of ${disk.iv_name} of ${instance.name}`,
+        `node ${node.name} has not yet removed its old replica of ${disk.iv_name} of ${instance.name}`,
       );
     const epoch = disk.mirror.epoch + 1;
     const left = [...(disk.mirror.stale ?? []), ...disk.mirror.nodes].filter((uuid) => !nodes.includes(uuid));
     if (left.length > limits.stale_copies)
       refuse(
         'full',
-        `${disk.iv_name} of ${instance.name} is left on ${left.length - 1} hosts already, which have not removed it yet`,
+        `${disk.iv_name} of ${instance.name} already has old replicas on ${left.length - 1} nodes that have not removed them yet`,
       );
     const mirror: DiskMirror = { nodes, epoch, in_sync: [owner.node], since: epoch };
     const kept = left.length === 0 ? mirror : { ...mirror, stale: left };
@@ -159,7 +159,7 @@ export function checkCopies(draft: Draft, instance: Instance, node: Node): void 
     const known = mirror.in_sync.map((uuid) => draft.get('nodes', uuid)?.name ?? uuid);
     refuse(
       'invalid',
-      `instance ${instance.name} cannot go to node ${node.name}: its ${iv_name} is up to date on ${known.join(' and ')} only`,
+      `instance ${instance.name} cannot move to node ${node.name}: its ${iv_name} is in sync only on ${known.join(' and ')}`,
     );
   }
 }
@@ -174,14 +174,14 @@ export function checkNewMirror(
   if ((mirror !== undefined) !== isReplicated(disk.dev_type))
     refuse(
       'invalid',
-      `disk ${disk.uuid} of type ${shown(disk.dev_type)}: expected nodes with type mirror, and with no other`,
+      `disk ${disk.uuid} has template ${shown(disk.dev_type)}: a disk has replica nodes if, and only if, its template is replicated`,
     );
   if (mirror === undefined) return;
   const [first, second] = mirror.nodes;
   if (first !== primary_node || second === undefined || second === primary_node)
     refuse(
       'invalid',
-      `disk ${disk.uuid} is kept on ${shown(mirror.nodes)}: expected its instance's node, then another`,
+      `disk ${disk.uuid} has replicas on ${shown(mirror.nodes)}: expected the primary node, then a different one`,
     );
   if (
     mirror.epoch !== 1 ||
@@ -191,7 +191,7 @@ export function checkNewMirror(
   )
     refuse(
       'invalid',
-      `disk ${disk.uuid} begins as ${shown(mirror)}: expected epoch 1 and only its first copy in sync`,
+      `disk ${disk.uuid} begins as ${shown(mirror)}: expected epoch 1 and only the primary replica in sync`,
     );
   checkHolder(draft.node(second!));
 }
@@ -229,7 +229,7 @@ export function promoteDoubted(draft: Draft, instance: Instance, node: Node, tim
   if (doubtedCopy(disks) !== node.uuid)
     refuse(
       'invalid',
-      `instance ${instance.name} cannot go to node ${node.name}: expected copies there that counted until a recovery, and an owner not seen since`,
+      `instance ${instance.name} cannot move to node ${node.name}: the replicas there must have been in sync when the cluster was recovered, and the primary node must have been unreachable since`,
     );
   for (const disk of disks) {
     const { own_failed: _of_the_former, ...mirror } = disk.mirror;

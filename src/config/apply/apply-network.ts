@@ -32,7 +32,7 @@ type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 export function applyNetworkAdd(draft: Draft, command: Of<'network-add'>): string {
   const { network } = command;
   if (draft.get('networks', network.uuid) !== undefined)
-    refuse('exists', `the uuid ${network.uuid} is taken by another network`);
+    refuse('exists', `the UUID ${network.uuid} is already used by another network`);
   const tags = [...new Set(network.tags)].sort();
   put(draft, { ...network, ...born(command, network.uuid), tags, reserved: [] }, network.reserved, []);
   return network.uuid;
@@ -69,14 +69,14 @@ function put(draft: Draft, given: Network, reserve: readonly string[], release: 
   if (hasLinkLocalGateway(network)) checkLevel('a link-local IPv6 gateway', draft.cluster().feature_level);
   for (const other of draft.values('networks')) {
     if (other.uuid !== network.uuid && other.name === network.name)
-      refuse('exists', `there is a network ${network.name} already`);
+      refuse('exists', `network ${network.name} already exists`);
   }
   const members = draft.find('instances', `network ${network.uuid}`);
   for (const [address, owner] of addressesInUse(members, network.uuid)) {
     if (address === network.gateway || address === network.gateway6)
       refuse('in-use', `${address} cannot be the gateway: instance ${owner} has this address`);
     if (!isInNetwork(network, parseRange(address)!))
-      refuse('in-use', `instance ${owner} has the address ${address}, which would be in no prefix`);
+      refuse('in-use', `instance ${owner} has the address ${address}, which would be outside the network`);
   }
   const reserved = changedReserved(network.reserved, reserve, release);
   if (reserved.length > limits.reserved_ranges) {
@@ -112,7 +112,7 @@ export function applyNetworkConnect(draft: Draft, command: Of<'network-connect'>
     if (!same)
       refuse(
         'exists',
-        `node group ${group.name} is connected to network ${network.name} already, with ${shown(before)}`,
+        `node group ${group.name} is already connected to network ${network.name}, with ${shown(before)}`,
       );
     return null;
   }
@@ -130,7 +130,7 @@ export function applyNetworkDisconnect(draft: Draft, command: Of<'network-discon
     const there = [primary_node, migration?.node ?? primary_node].some(
       (node) => draft.get('nodes', node)?.group === group.uuid,
     );
-    if (there) refuse('in-use', `instance ${name} is in this network, on a node of group ${group.name}`);
+    if (there) refuse('in-use', `instance ${name} uses this network on a node of group ${group.name}`);
   }
   const { [uuid]: _gone, ...left } = networks;
   const rest = Object.keys(left).length === 0 ? {} : { networks: left };
@@ -149,7 +149,7 @@ export function refuseUnreached(
     const { name } = draft.network(network);
     refuse(
       'invalid',
-      `instance ${instance.name} is in network ${name}: node group ${group.name} is not connected to it`,
+      `instance ${instance.name} uses network ${name}, but node group ${group.name} is not connected to it`,
     );
   }
 }
@@ -169,7 +169,7 @@ export function withGivenAddresses(
   const take = ({ uuid, name }: Network, address: string): string => {
     const owner = ownerOf(uuid, address);
     if (owner !== undefined)
-      refuse('exists', `the address ${address} of network ${name} is taken by instance ${owner.name}`);
+      refuse('exists', `the address ${address} of network ${name} is already used by instance ${owner.name}`);
     own.set(uuid, [...(own.get(uuid) ?? []), address]);
     return address;
   };
@@ -178,8 +178,7 @@ export function withGivenAddresses(
     const addresses = addressesOf(nic).map((address) => (isWish(address) ? address : canonical(address)));
     if (nic.network === null) {
       const wish = addresses.find(isWish);
-      if (wish !== undefined)
-        refuse('invalid', `a NIC's address is ${wish}: expected it to be in a network then`);
+      if (wish !== undefined) refuse('invalid', `a NIC with ip=${wish} needs a network`);
       return withAddresses(nic, addresses);
     }
     const network = draft.network(nic.network);

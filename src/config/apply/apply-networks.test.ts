@@ -73,7 +73,7 @@ describe('networks', () => {
       'invalid',
       /10.0.1.9 is not in the network/,
     );
-    refuses(state, networkSet('net1', { release: ['x'] }), 'invalid', /"x" names no addresses/);
+    refuses(state, networkSet('net1', { release: ['x'] }), 'invalid', /invalid address range "x"/);
 
     accept(state, connect('net1'));
     assert.deepEqual(state.get('groups', 'group-1')!.networks, { 'u-net1': nicparams });
@@ -86,7 +86,7 @@ describe('networks', () => {
       state,
       { type: 'network-disconnect', time, uuid: 'u-net1', group: 'group-1' },
       'in-use',
-      /instance web1 is in this network/,
+      /instance web1 uses this network/,
     );
     refuses(state, networkSet('net1', { changes: { gateway: '10.0.0.2' } }), 'in-use', /instance web1 has/);
     accept(state, { type: 'instance-remove', time, uuid: 'instance-web1', if_epoch: null });
@@ -99,7 +99,7 @@ describe('networks', () => {
   it('an instance is only where its networks are', () => {
     const state = stateWith(...three_nodes, networkAdd('net1', '10.0.0.0/24'));
     const add = instanceAdd('web1', 'sharedfile', { nics: [nic('pool')] });
-    refuses(state, add, 'invalid', /in network net1: node group default is not connected/);
+    refuses(state, add, 'invalid', /uses network net1, but node group default is not connected/);
     accept(state, connect('net1'));
     accept(state, add);
     refuses(
@@ -162,7 +162,7 @@ describe('addresses of NICs', () => {
       state,
       instanceAdd('web3', 'diskless', { nics: [nic('2001:db8:0::7')] }),
       'exists',
-      /2001:db8::7 of network net1 is taken by instance web2/,
+      /2001:db8::7 of network net1 is already used by instance web2/,
     );
     refuses(
       state,
@@ -170,7 +170,12 @@ describe('addresses of NICs', () => {
       'invalid',
       /not in network net1/,
     );
-    refuses(state, instanceAdd('web3', 'diskless', { nics: [nic('pool', null)] }), 'invalid', /in a network/);
+    refuses(
+      state,
+      instanceAdd('web3', 'diskless', { nics: [nic('pool', null)] }),
+      'invalid',
+      /needs a network/,
+    );
     accept(state, { type: 'instance-remove', time, uuid: 'instance-web1', if_epoch: null });
     accept(state, instanceAdd('web3', 'diskless', { nics: [nic('pool')] }));
     assert.deepEqual(addresses(state, 'web3'), [['10.0.0.2']], 'what was free again');

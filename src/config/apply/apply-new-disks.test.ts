@@ -53,12 +53,12 @@ test('an instance that is down has the new disks and no other ones; its owner an
 });
 
 test('refused: up, another epoch, a template that is not enabled, disks of another node', () => {
-  refuses(made('file', 'up'), newDisks('mirror'), 'invalid', /web1 is up: expected it to be down/);
+  refuses(made('file', 'up'), newDisks('mirror'), 'invalid', /web1 must be stopped/);
   const state = made('file', 'down');
   refuses(state, newDisks('mirror', { if_epoch: 2 }), 'stale', /epoch 1: expected 2/);
   const [disk] = newDisks('mirror').disks;
   const elsewhere = { ...disk!, mirror: { ...disk!.mirror!, nodes: ['node-2', 'node-3'] } };
-  refuses(state, newDisks('mirror', { disks: [elsewhere] }), 'invalid', /expected its instance's node/);
+  refuses(state, newDisks('mirror', { disks: [elsewhere] }), 'invalid', /expected the primary node/);
   accept(state, { type: 'cluster-set', time, changes: { enabled_disk_templates: ['file'] } });
   refuses(state, newDisks('mirror'), 'invalid', /disk template .*mirror.* is not enabled/);
   assert.deepEqual(state.get('instances', uuid)!.disks, ['disk-web1']);
@@ -67,7 +67,7 @@ test('refused: up, another epoch, a template that is not enabled, disks of anoth
 test('with another node: only when its own is vouched off in its last boot and marked offline', () => {
   const state = made('file', 'up');
   const elsewhere = newDisks('file', { owner: { node: 'node-2', boot: 1, evidence } });
-  const given_up = /data of instance web1 is not given up/;
+  const given_up = /data of instance web1 may still exist/;
   refuses(state, elsewhere, 'invalid', given_up);
   accept(state, { type: 'node-set', time, uuid: 'node-1', changes: { offline: true } });
   refuses(state, elsewhere, 'invalid', given_up);
@@ -88,10 +88,10 @@ test('a host that was seen since it was vouched off may come back with the data'
   accept(state, { type: 'node-set', time, uuid: 'node-1', changes: { offline: true } });
   const back = { kind: 'boot', text: 'node1 was seen with boot 2' } as const;
   const seen = newDisks('file', { owner: { node: 'node-2', boot: 1, evidence: back } });
-  refuses(state, seen, 'invalid', /not given up/);
+  refuses(state, seen, 'invalid', /may still exist/);
   accept(state, { type: 'node-boot', time, uuid: 'node-1', boot: 2 });
   const owner = { node: 'node-2', boot: 1, evidence };
-  refuses(state, newDisks('file', { owner }), 'invalid', /not given up/);
+  refuses(state, newDisks('file', { owner }), 'invalid', /may still exist/);
 });
 
 test('shared storage is not lost with a node', () => {
@@ -99,5 +99,5 @@ test('shared storage is not lost with a node', () => {
   accept(state, { type: 'node-word', time, uuid: 'node-1', vouch: { boot: 1, by: 'ann', text: '' } });
   accept(state, { type: 'node-set', time, uuid: 'node-1', changes: { offline: true } });
   const owner = { node: 'node-2', boot: 1, evidence };
-  refuses(state, newDisks('file', { owner }), 'invalid', /not given up/);
+  refuses(state, newDisks('file', { owner }), 'invalid', /may still exist/);
 });

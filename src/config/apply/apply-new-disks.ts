@@ -21,7 +21,7 @@ export function applyInstanceDisks(
   const before = draft.instance(command.uuid);
   checkEpoch(before, command.if_epoch);
   if (owner === undefined && before.admin_state === 'up')
-    refuse('invalid', `instance ${before.name} is up: expected it to be down before its disks are replaced`);
+    refuse('invalid', `instance ${before.name} must be stopped before its disks are replaced`);
   const primary_node = owner?.node ?? before.owner.node;
   const after: Instance = { ...before, disk_template, disks: disks.map(({ uuid }) => uuid) };
   checkNewDisks(draft, { instance: { ...after, primary_node }, disks });
@@ -52,6 +52,6 @@ function checkLost(draft: Draft, instance: Instance, { kind }: Evidence): void {
   if (kind !== 'boot' && isDataLost(instance, disks, (uuid) => draft.get('nodes', uuid))) return;
   refuse(
     'invalid',
-    `the data of instance ${instance.name} is not given up: expected every node that has any of it marked offline, and vouched off`,
+    `the data of instance ${instance.name} may still exist: every node that has its disks must be marked offline and confirmed to be powered off`,
   );
 }

@@ -33,8 +33,7 @@ export function applyNodeSet(draft: Draft, command: Of<'node-set'>): null {
   const { returns: had, losses, ...before } = draft.node(command.uuid);
   const { returns = had, ...changes } = command.changes;
   const raised = roles.filter((role) => changes[role] === true);
-  if (raised.length > 1)
-    refuse('invalid', `${raised.join(' and ')} exclude one another: expected one of them at most`);
+  if (raised.length > 1) refuse('invalid', `${raised.join(' and ')} cannot be set at the same time`);
 
   let after: Node = { ...before, ...changes };
   for (const role of roles) {
@@ -54,7 +53,7 @@ export function applyNodeSet(draft: Draft, command: Of<'node-set'>): null {
   if (returns != null && changes.drained !== false) after = { ...after, returns };
   if (losses !== undefined && !broughtBack) after = { ...after, losses };
 
-  if (!after.vm_capable) refuseIfItOwns(draft, before, 'cannot lose vm_capable');
+  if (!after.vm_capable) refuseIfItOwns(draft, before, 'must stay vm_capable');
   if (after.group !== before.group) {
     const group = draft.group(after.group);
     for (const instance of draft.find('instances', `owner ${before.uuid}`))
@@ -63,7 +62,7 @@ export function applyNodeSet(draft: Draft, command: Of<'node-set'>): null {
   if (after.primary_ip !== before.primary_ip) {
     for (const node of draft.values('nodes')) {
       if (node.uuid !== before.uuid && node.primary_ip === after.primary_ip) {
-        refuse('exists', `the address ${after.primary_ip} is taken by node ${node.name}`);
+        refuse('exists', `the address ${after.primary_ip} is already used by node ${node.name}`);
       }
     }
   }
@@ -78,7 +77,7 @@ export function applyNodeRemove(draft: Draft, command: Of<'node-remove'>): null 
   const node = draft.node(command.uuid);
   refuseIfItOwns(draft, node, 'cannot be removed');
   if (draft.count('nodes') === 1) {
-    refuse('in-use', `node ${node.name} cannot be removed: it is the last one (see \`cluster destroy\`)`);
+    refuse('in-use', `node ${node.name} cannot be removed: it is the last one; use skein cluster destroy`);
   }
   if (node.master_candidate) refuseIfLastCandidate(draft, node);
   forgetUnseen(draft, node.uuid);
@@ -145,9 +144,9 @@ export function applyNodePowerOff(draft: Draft, command: Of<'node-power-off'>): 
   const last = node.power_off?.boot === if_boot ? node.power_off : undefined;
   const tries = last?.tries ?? 0;
   if (state === 'begun' && last?.state === 'done')
-    refuse('exists', `node ${node.name} was switched off in boot ${if_boot} already`);
+    refuse('exists', `node ${node.name} has already been powered off in boot ${if_boot}`);
   if (state !== 'begun' && last?.state !== 'begun')
-    refuse('stale', `no attempt to switch node ${node.name} off is under way`);
+    refuse('stale', `no power-off of node ${node.name} is in progress`);
   const power_off: PowerOff =
     state === 'begun'
       ? { boot: if_boot, time, tries: tries + 1, state, reason: text, result: '' }
@@ -198,7 +197,8 @@ export function applyNodeWordDrop(draft: Draft, { uuid, boot, time }: Of<'node-w
 
 function refuseIfItOwns(draft: Draft, node: Node, what: string): void {
   const [instance] = draft.find('instances', `owner ${node.uuid}`);
-  if (instance) refuse('in-use', `node ${node.name} ${what}: it owns instance ${instance.name}`);
+  if (instance)
+    refuse('in-use', `node ${node.name} ${what}: it is the primary node of instance ${instance.name}`);
   const [kept] = draft.find('disks', `detached ${node.uuid}`);
   if (kept) refuse('in-use', `node ${node.name} ${what}: it has ${detachedInTheWay(kept)}`);
   const [disk] = copiesOn(draft, node.uuid);
@@ -206,7 +206,7 @@ function refuseIfItOwns(draft: Draft, node: Node, what: string): void {
   const name = draft.get('instances', disk.instance)?.name ?? disk.instance;
   refuse(
     'in-use',
-    `node ${node.name} ${what}: it has the second copy of ${disk.iv_name} of instance ${name}`,
+    `node ${node.name} ${what}: it has the secondary replica of ${disk.iv_name} of instance ${name}`,
   );
 }
 
@@ -216,7 +216,10 @@ function hasOtherCandidate(draft: Draft, node: Node): boolean {
 
 export function refuseIfLastCandidate(draft: Draft, node: Node): void {
   if (hasOtherCandidate(draft, node)) return;
-  refuse('in-use', `node ${node.name} is the last master candidate: make another node one first`);
+  refuse(
+    'in-use',
+    `node ${node.name} is the last master candidate; make another node a master candidate first`,
+  );
 }
 
 /** Value: null. */

@@ -40,7 +40,7 @@ describe('cluster commands', () => {
       state,
       { ...init, cluster: { ...given.cluster, cluster_name: 'Not A Name' } } as Command,
       'invalid',
-      /cluster\.cluster_name: "Not A Name" is no host name/,
+      /cluster\.cluster_name: "Not A Name" is not a valid host name/,
     );
   });
 
@@ -72,7 +72,7 @@ describe('cluster commands', () => {
     ['a lower generation', { generation: -1 }, 'invalid', /generation/],
     ['a hypervisor in use taken away', { enabled_hypervisors: ['kvm'] }, 'in-use', /web1 uses it/],
     ['a template in use taken away', { enabled_disk_templates: ['file'] }, 'in-use', /web1 uses it/],
-    ['a relative directory', { file_storage_dir: '/srv/../etc' }, 'invalid', /no directory/],
+    ['a relative directory', { file_storage_dir: '/srv/../etc' }, 'invalid', /not a valid directory/],
   ];
   for (const [what, changes, code, message] of refused) {
     it(`set refuses ${what}`, () => {
@@ -92,7 +92,7 @@ describe('cluster commands', () => {
       [...state.entries()].map(({ table }) => table),
       ['meta'],
     );
-    refuses(state, init, 'invalid', /member number 1 was given before/);
+    refuses(state, init, 'invalid', /member number 1 has already been used/);
     accept(state, { ...init, node: { ...given.node, member: 4 } } as Command);
     assert.equal(state.get('meta', 'meta')?.next_job, 2);
     refuses(stateWith(init, instanceAdd('web1')), { type: 'cluster-destroy', time }, 'in-use', /web1/);
@@ -117,7 +117,7 @@ describe('tokens and joining', () => {
   it('a member number is never given twice', () => {
     const state = stateWith(...three_nodes);
     accept(state, { type: 'node-remove', time, uuid: 'node-3' });
-    refuses(state, nodeJoin(3, 't3'), 'denied', /removed since/);
+    refuses(state, nodeJoin(3, 't3'), 'denied', /since been removed/);
     accept(state, tokenAdd('t4'));
     assert.deepEqual(accept(state, nodeJoin(3, 't4')), { uuid: 'node-3', member: 4 });
   });
@@ -128,10 +128,10 @@ describe('tokens and joining', () => {
     refuses(state, { ...nodeJoin(2, 't2'), secret_hash: 'cd'.repeat(32) }, 'denied', /not valid/);
     refuses(state, { ...nodeJoin(2, 't2'), time: now + 600 }, 'denied', /expired/);
     refuses(state, { ...nodeJoin(2, 't2'), name: 'node1' }, 'exists', /node1/);
-    refuses(state, { ...nodeJoin(2, 't2'), peer_id: 'peer-1' }, 'exists', /member already/);
+    refuses(state, { ...nodeJoin(2, 't2'), peer_id: 'peer-1' }, 'exists', /already a member/);
     refuses(state, { ...nodeJoin(2, 't2'), primary_ip: '192.0.2.11' }, 'exists', /192\.0\.2\.11/);
     refuses(state, { ...nodeJoin(2, 't2'), name: 'under_score' }, 'invalid', /host name/);
-    refuses(state, { ...nodeJoin(2, 't2'), primary_ip: '300.1.1.1' }, 'invalid', /no IP address/);
+    refuses(state, { ...nodeJoin(2, 't2'), primary_ip: '300.1.1.1' }, 'invalid', /not a valid IP address/);
     refuses(state, tokenAdd('t2'), 'exists', /t2/);
     refuses(state, { ...tokenAdd('t9'), expires: now } as Command, 'invalid', /expected a time after/);
     refuses(state, { ...tokenAdd('t9'), group: 'none' } as Command, 'not-found', /node group none/);
@@ -177,7 +177,7 @@ describe('node commands', () => {
       state,
       { type: 'node-set', time, uuid: 'node-2', changes: { offline: true, drained: true } },
       'invalid',
-      /exclude one another/,
+      /cannot be set at the same time/,
     );
   });
 
@@ -212,7 +212,12 @@ describe('node commands', () => {
 
   it('remove is refused for an owner, the last node and the unknown', () => {
     const state = stateWith(...three_nodes, instanceAdd('web1'));
-    refuses(state, { type: 'node-remove', time, uuid: 'node-1' }, 'in-use', /owns instance web1/);
+    refuses(
+      state,
+      { type: 'node-remove', time, uuid: 'node-1' },
+      'in-use',
+      /is the primary node of instance web1/,
+    );
     refuses(state, { type: 'node-remove', time, uuid: 'node-9' }, 'not-found', /node-9/);
     accept(state, { type: 'node-remove', time, uuid: 'node-2' });
     assert.equal(state.count('nodes'), 2);
@@ -252,7 +257,7 @@ describe('node commands', () => {
       text,
     });
     const recorded = () => state.get('nodes', 'node-1')?.power_off;
-    refuses(state, power('done', 'out of nowhere'), 'stale', /no attempt .* node1/);
+    refuses(state, power('done', 'out of nowhere'), 'stale', /no power-off of node node1/);
     refuses(state, power('begun', 'silent', 2), 'stale', /boot 1: expected 2/);
     accept(state, power('begun', 'silent'));
     accept(state, power('failed', 'no route'));
@@ -266,7 +271,7 @@ describe('node commands', () => {
       reason: 'silent still',
       result: 'was run',
     });
-    refuses(state, power('begun', 'again'), 'exists', /node1 was switched off in boot 1 already/);
+    refuses(state, power('begun', 'again'), 'exists', /node1 has already been powered off in boot 1/);
     const fenced = { health: 'fenced', reason: 'power: off', if_boot: 1 } as const;
     accept(state, { type: 'node-health', time, uuid: 'node-1', ...fenced });
     assert.equal(state.get('nodes', 'node-1')?.powered, false);
@@ -344,7 +349,7 @@ describe('tags', () => {
   it('refuses bad tags, too many, and what is not there', () => {
     const state = stateWith(init);
     const tags = { type: 'tags', time, kind: 'node', uuid: 'node-1' } as const;
-    refuses(state, { ...tags, add: ['no space'], remove: [] }, 'invalid', /"no space" is no tag/);
+    refuses(state, { ...tags, add: ['no space'], remove: [] }, 'invalid', /"no space" is not a valid tag/);
     refuses(state, { ...tags, add: ['x'.repeat(129)], remove: [] }, 'invalid', /1 to 128/);
     refuses(state, { ...tags, add: [], remove: ['gone'] }, 'not-found', /"gone"/);
     refuses(state, { ...tags, uuid: 'node-9', add: ['a'], remove: [] }, 'not-found', /node-9/);

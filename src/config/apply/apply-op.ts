@@ -37,7 +37,7 @@ export function applyOpLog(draft: Draft, command: Of<'op-log'>): number {
   const job = activeJob(draft, command.job);
   const op = opOf(job, command.op);
   if (!isActive(op.status))
-    refuse('stale', `op ${command.op} of job ${job.id} is ${op.status}: expected it running`);
+    refuse('stale', `op ${command.op} of job ${job.id} is ${op.status}: expected running`);
   const text = command.text ?? null;
   const length = canonical(text).length;
   if (length > limits.log_text_chars) {
@@ -60,11 +60,11 @@ export function applyOpEnd(draft: Draft, command: Of<'op-end'>): null {
   const job = activeJob(draft, command.job);
   const op = opOf(job, command.op);
   if (isFinal(op.status))
-    refuse('stale', `op ${command.op} of job ${job.id} has ended already (${op.status})`);
+    refuse('stale', `op ${command.op} of job ${job.id} has already ended (${op.status})`);
   if (command.status === 'success' && !isActive(op.status)) {
     refuse(
       'stale',
-      `op ${command.op} of job ${job.id} is ${op.status}: expected it running before it succeeds`,
+      `op ${command.op} of job ${job.id} is ${op.status}: it must be running before it can succeed`,
     );
   }
   const { status, time } = command;

@@ -13,7 +13,7 @@ type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 export function applyFilterSet(draft: Draft, { filter }: Of<'filter-set'>): string {
   draft.cluster();
   if (draft.get('filters', filter.uuid) === undefined && draft.count('filters') >= limits.filters)
-    refuse('full', `there are ${limits.filters} job filters: delete some first`);
+    refuse('full', `the limit of ${limits.filters} job filters is reached; delete some first`);
   draft.put('filters', filter.uuid, { ...filter, watermark: draft.meta().next_job - 1 });
   return filter.uuid;
 }

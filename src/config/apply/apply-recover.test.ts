@@ -44,7 +44,8 @@ describe('cluster-recover', () => {
       [4, 1],
       'the counters go on',
     );
-    for (const generation of [7, 6]) refuses(state, recover(generation), 'stale', /not above the present 7/);
+    for (const generation of [7, 6])
+      refuses(state, recover(generation), 'stale', /not higher than the current 7/);
   });
 
   it('a second recovery begins the list anew: a word of before is none', () => {
@@ -57,14 +58,14 @@ describe('cluster-recover', () => {
 
   it('a node that was seen or removed is off the list; a word is for those on it', () => {
     const state = stateWith(...three_nodes);
-    refuses(state, word('node-2'), 'invalid', /no word is needed/);
+    refuses(state, word('node-2'), 'invalid', /needs no fence confirmation/);
     accept(state, recover(7));
     accept(state, word('node-2'));
     assert.deepEqual(unseen(state), { 'node-2': true, 'node-3': false });
     accept(state, seen('node-2'));
     accept(state, seen('node-2'));
     assert.deepEqual(unseen(state), { 'node-3': false });
-    refuses(state, word('node-2'), 'invalid', /node2 is not one that was not seen/);
+    refuses(state, word('node-2'), 'invalid', /node2 needs no fence confirmation/);
     accept(state, { type: 'node-remove', time, uuid: 'node-3' });
     assert.deepEqual(unseen(state), {});
   });
@@ -80,7 +81,12 @@ describe('cluster-recover', () => {
     for (const kind of kinds) {
       const state = stateWith(...three_nodes, guest);
       accept(state, recover(7));
-      refuses(state, take(kind), 'invalid', /node node2 was not seen since the cluster was recovered/);
+      refuses(
+        state,
+        take(kind),
+        'invalid',
+        /node node2 has been unreachable since the cluster was recovered/,
+      );
       accept(state, seen('node-2'));
       accept(state, take(kind));
     }

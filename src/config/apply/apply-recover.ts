@@ -13,6 +13,7 @@ import { refuse } from './refused.ts';
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
+/** This text is part of the replicated state. Every version must write exactly the same one. */
 const unseen_reason = 'not seen since the cluster was recovered';
 
 /** The first command of a generation. Every node but the recovered one counts as not seen. Value: null. */
@@ -20,7 +21,7 @@ export function applyClusterRecover(draft: Draft, command: Of<'cluster-recover'>
   const before = draft.cluster();
   const { generation, node, words, time } = command;
   if (generation <= before.generation)
-    refuse('stale', `generation ${generation} is not above the present ${before.generation}`);
+    refuse('stale', `generation ${generation} is not higher than the current ${before.generation}`);
   draft.node(node);
   const others = [...draft.values('nodes')].filter((other) => other.uuid !== node);
   const unseen = others.map(({ uuid }) => ({ node: uuid, word: words.includes(uuid) }));
@@ -53,7 +54,7 @@ export function applyNodeWord(draft: Draft, command: Of<'node-word'>): null {
   const meta = draft.meta();
   const { recovery } = meta;
   if (recovery?.unseen.every((other) => other.node !== uuid) !== false)
-    return refuse('invalid', `node ${name} is not one that was not seen since a recovery: no word is needed`);
+    return refuse('invalid', `node ${name} needs no fence confirmation: no recovery is waiting for it`);
   const unseen = recovery.unseen.map((other) => (other.node === uuid ? { node: uuid, word: true } : other));
   draft.put('meta', meta_key, { ...meta, recovery: { ...recovery, unseen } });
   return null;
@@ -74,7 +75,7 @@ export function refuseUnseen(draft: Draft, owner_node: string, evidence: Evidenc
   if (!unseenNodes(draft.meta().recovery).has(owner_node)) return;
   refuse(
     'invalid',
-    `node ${draft.node(owner_node).name} was ${unseen_reason}: expected evidence power or word, not ${evidence.kind}`,
+    `node ${draft.node(owner_node).name} has been unreachable since the cluster was recovered: it must be powered off, or confirmed to be off, first (the evidence "${evidence.kind}" is not enough)`,
   );
 }
 

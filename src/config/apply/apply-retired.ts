@@ -20,7 +20,7 @@ export function applyDevicesRetire(
   const { name, retired } = instance;
   checkEpoch(instance, command.if_epoch);
   if (command.disks.length > 0 && usesDiskGate(instance.disk_template))
-    refuse('invalid', `instance ${name} is mirrored: expected it to be down before it loses a disk`);
+    refuse('invalid', `instance ${name} has mirrored disks and must be stopped before one is removed`);
   const foreign =
     command.disks.find(({ uuid }) => !instance.disks.includes(uuid))?.uuid ??
     command.nics.find((uuid) => !instance.nics.some((nic) => nic.uuid === uuid));

@@ -24,7 +24,7 @@ export function applyStepBegin(draft: Draft, command: Of<'step-begin'>): null {
   const present = draft.get('steps', key);
   if (present !== undefined) {
     if (sameData(present, opened)) return null;
-    refuse('stale', `step ${key} was begun before, as ${present.name} (${present.status})`);
+    refuse('stale', `step ${key} has already started, as ${present.name} (${present.status})`);
   }
   checkMayAct(draft, step);
   draft.put('steps', key, opened);
@@ -63,12 +63,12 @@ export function applyStepEnd(
 function stepToEnd(draft: Draft, key: string, command: Of<'step-end'>, present: Step | undefined): Step {
   if (command.begin !== null) {
     if (present !== undefined)
-      refuse('stale', `step ${key} was begun before, as ${present.name} (${present.status})`);
+      refuse('stale', `step ${key} has already started, as ${present.name} (${present.status})`);
     checkMayAct(draft, command.begin);
     return openedStep(command.begin);
   }
   if (present === undefined)
-    return refuse('stale', `step ${key} is not open: it was never begun, or its job has ended`);
+    return refuse('stale', `step ${key} is not open: it never started, or its job has ended`);
   activeJob(draft, command.job);
   const mayBeUndone = command.status === 'undone' && present.status !== 'undone';
   if (present.status !== 'open' && !mayBeUndone)
@@ -101,6 +101,6 @@ function checkMayAct(draft: Draft, step: NewStep): void {
   const job = activeJob(draft, step.job);
   const op = opOf(job, step.op);
   if (!isActive(op.status))
-    refuse('stale', `op ${step.op} of job ${job.id} is ${op.status}: expected it running`);
+    refuse('stale', `op ${step.op} of job ${job.id} is ${op.status}: expected running`);
   if (step.node !== '') draft.node(step.node);
 }

@@ -13,7 +13,7 @@ export function applyTokenAdd(draft: Draft, command: Of<'token-add'>): null {
   draft.cluster();
   draft.group(command.group);
   if (draft.get('tokens', command.id) !== undefined)
-    refuse('exists', `there is a join token ${command.id} already`);
+    refuse('exists', `join token ${command.id} already exists`);
   if (command.expires <= command.time) {
     refuse('invalid', `expires is ${command.expires}: expected a time after now (${command.time})`);
   }
@@ -22,7 +22,7 @@ export function applyTokenAdd(draft: Draft, command: Of<'token-add'>): null {
     if (token.expires < forgotten_before) draft.delete('tokens', token.id);
   }
   if (draft.count('tokens') >= limits.tokens) {
-    refuse('full', `there are ${limits.tokens} join tokens: revoke some first`);
+    refuse('full', `the limit of ${limits.tokens} join tokens is reached; revoke some first`);
   }
   const { type: _type, time: _time, ...token } = command;
   draft.put('tokens', command.id, { ...token, used_by: '' });

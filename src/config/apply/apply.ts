@@ -3,6 +3,9 @@
  *
  * Pure: the outcome depends on the draft and the command alone. Throws `Refused`; the caller drops the draft then,
  * so a command never takes effect in part, however deeply batches are nested.
+ *
+ * Replicas of different versions must compute the same state from the same entry. A text that is written into the state must
+ * therefore stay the same, byte for byte. The message of a refusal is only returned to the proposer, and may be reworded.
  */
 import { applyApiTokenAdd, applyApiTokenRemove } from '../api-token.ts';
 import { checkCommand } from '../command-schemas.ts';

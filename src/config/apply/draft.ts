@@ -166,7 +166,7 @@ export class Draft {
   cluster(): Cluster {
     return (
       this.get('cluster', cluster_key) ??
-      refuse('no-cluster', 'there is no cluster yet: expected `cluster init` first')
+      refuse('no-cluster', 'there is no cluster yet; run skein cluster init first')
     );
   }
 

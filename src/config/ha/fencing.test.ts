@@ -41,7 +41,7 @@ test('W of a node: the longest of its boot, and never less than the cluster’s'
       watchdog: { ...found, test: { ...test_of_4, boot: 5 } },
     },
     'invalid',
-    /ended boot 5: expected one before 5/,
+    /was tested in boot 5: expected a boot before 5/,
   );
   tell(5, 2_000);
   assert.equal(kill_ms(), default_ha.kill_ms);

@@ -47,12 +47,12 @@ export function openChoice(state: Pick<StateView, 'get'>, instance: Instance): s
   const node = state.get('nodes', contestedCopy(instance, (uuid) => state.get('disks', uuid)) ?? '');
   if (node?.offline !== false) return null;
   const { name } = instance;
-  return `a disk of instance ${name} has failed on its node, and was whole on node ${node.name} until the cluster was recovered: expected your choice, skein instance failover --ignore-consistency ${name} for that copy, or skein instance replace-disks -s ${name} to give it up`;
+  return `a disk of instance ${name} has failed on its primary node, and the replica on node ${node.name} was in sync until the cluster was recovered; either use that replica with skein instance failover --ignore-consistency ${name}, or discard it with skein instance replace-disks -s ${name}`;
 }
 
 /** Why the owner's copies are not to be read for a backup or the like; null: there are no better ones. */
 export function unfitSource(state: Pick<StateView, 'get'>, instance: Instance): string | null {
   const sound = soundNodeIn(state, instance);
   if (sound === null) return openChoice(state, instance);
-  return `a disk of instance ${instance.name} has failed on its node, and is whole on node ${sound.name}: expected skein instance failover ${instance.name} first`;
+  return `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; run skein instance failover ${instance.name} first`;
 }

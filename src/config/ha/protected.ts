@@ -50,7 +50,7 @@ export function ignoredRepairTags(tags: readonly string[]): readonly string[] {
       .map(
         (tag) =>
           `the tag ${tag} has no effect: expected it to end in ${autorepair_order.slice(1).join(', ')} or suspend; ` +
-          `to switch repair off, use ${suspend_tag}`,
+          `to turn repair off, use ${suspend_tag}`,
       )
   );
 }
@@ -145,16 +145,17 @@ const least_voting_nodes = 3;
 
 /** What a cluster of these nodes cannot do, and what ends that; '' when enough of them may vote. */
 export function tooFewHosts(nodes: readonly Pick<Node, 'master_capable'>[]): string {
-  if (nodes.length === 1) return 'a single host: when it is lost its guests are down until it is back';
+  if (nodes.length === 1)
+    return 'the cluster has a single node: if it fails, its instances are down until it is back';
   if (nodes.length === 0 || nodes.filter((node) => node.master_capable).length >= least_voting_nodes)
     return '';
-  return 'fewer than three hosts may vote: no guest of a silent host is started elsewhere by itself, and the loss of the only voter takes skein cluster recover, which may lose its last changes; a witness is a third: skein node add --vm-capable no';
+  return 'fewer than three nodes can vote, so there is no automatic failover; if the only voter fails, you need skein cluster recover, which may lose the latest changes; add a witness as a third node: skein node add --vm-capable no';
 }
 
 /** The same of a cluster that has hosts enough, and lets too few of them vote; '' when it lets enough. */
 export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_pool_size'>): string {
   if (candidate_pool_size >= least_voting_nodes) return '';
-  return `one host votes alone, since candidate_pool_size is ${candidate_pool_size}: when it is lost, guarded guests of all hosts stand still until it is back or skein cluster recover is run; for three voters: skein cluster modify --candidate-pool-size 3`;
+  return `only one node votes, because candidate_pool_size is ${candidate_pool_size}: if it fails, HA-managed instances on all nodes are paused until it is back or you run skein cluster recover; for three voters: skein cluster modify --candidate-pool-size 3`;
 }
 
 /** Whether a guest that is started now, under a new epoch, is to be guarded ({@link Instance.guarded}). `time` in seconds. */

@@ -24,18 +24,18 @@ export function remakeProblem(
 ): string | null {
   const disks = instance.disks.flatMap((uuid) => byUuid(all, uuid) ?? []);
   if (disks.length === 0 || isReachableEverywhere(instance, disks))
-    return `has disk template ${instance.disk_template}: its data is not lost with a node`;
+    return `has disk template ${instance.disk_template}, so a node failure does not lose its data`;
   const nodeOf = (uuid: string) => byUuid(nodes, uuid);
   const node = nodeOf(instance.owner.node) ?? null;
   const group = groups.find(({ uuid }) => uuid === node?.group) ?? null;
   if (!permitsReinstall(autorepairPolicy(cluster, group, instance, time, node)))
-    return 'is not to be made anew: the autorepair policy, of a tag or of the cluster, is not reinstall';
+    return 'is not re-created automatically: its autorepair policy (from a tag or the cluster) is not reinstall';
   if (instance.os === '' && !instance.osparams['os-image'])
-    return 'has no OS definition to be made anew from';
+    return 'has no OS definition to re-create it from';
   if (isDataLost(instance, disks, nodeOf)) return null;
   const holders = new Set([instance.owner.node, ...disks.flatMap(({ mirror }) => mirror?.nodes ?? [])]);
   const names = [...holders].map((uuid) => nodeOf(uuid)?.name ?? uuid);
-  return `is made anew from its OS definition once its data is given up: that is when ${names.join(' and ')} ${names.length > 1 ? 'are' : 'is'} vouched off (skein node vouch-off) and marked offline (skein node modify --offline yes --force)`;
+  return `will be re-created from its OS definition, losing its data, once ${names.join(' and ')} ${names.length > 1 ? 'are' : 'is'} confirmed to be powered off (skein node confirm-off) and marked offline (skein node modify --offline yes --force)`;
 }
 
 /** What the tables say now. There has to be a cluster. */

@@ -212,7 +212,7 @@ test('data that is given up with a node is named before', () => {
     if_boot: 1,
   } as const;
   accept(state, health);
-  assert.match(why(), /once its data is given up: that is when node1 is vouched off .* and marked offline/);
+  assert.match(why(), /losing its data, once node1 is confirmed to be powered off .* and marked offline/);
   accept(state, vouch(1));
   accept(state, { type: 'node-set', time: 5, uuid: 'node-1', changes: { offline: true } });
   assert.match(why(), /its data is lost: it will be reinstalled from its OS definition/);

@@ -69,14 +69,14 @@ test('a host that is a node already is let in anew by another token, once it is 
   const second = { ...request, token_id: 'token-2', life: 'life-2' };
   await assert.rejects(rig.admit('peer-2', second), {
     code: 'in-use',
-    message: /node n2 is not proven lost .*skein node remove n2/,
+    message: /node n2 is not known to be down .*skein node remove n2/,
   });
   assert.equal(rig.state.get('tokens', 'token-2')?.used_by, '');
   const lost = { type: 'node-health', time: now, health: 'lost', reason: 'silent', if_boot: 1 } as const;
   assert.ok(rig.apply({ ...lost, uuid: first.uuid }).ok);
   await assert.rejects(rig.admit('peer-3', second), {
     code: 'exists',
-    message: /there is a node n2 already/,
+    message: /node n2 already exists/,
   });
   const anew = await rig.admit('peer-2', second);
   assert.ok(anew.member > first.member);
@@ -140,7 +140,7 @@ test('strangers are listened to only while a token is good', () => {
 test('a host whose version does not know the feature level is told so, and its token stays good', async () => {
   const rig = createRig();
   const old = { ...request, levels: undefined };
-  await assert.rejects(rig.admit('peer-2', old), { code: 'invalid', message: /knows 1: install a newer/ });
+  await assert.rejects(rig.admit('peer-2', old), { code: 'invalid', message: /supports 1; install a newer/ });
   assert.equal(rig.proposed(), 0);
   assert.ok(await rig.admit('peer-2'));
 });

@@ -230,7 +230,7 @@ test('a right that means nothing makes no token, nor does a name that is taken',
     'job:read:1',
     '*:*:a',
   ])
-    refuses(state, add(right), 'invalid', /means nothing: expected/);
+    refuses(state, add(right), 'invalid', /invalid right .*: expected/);
   accept(state, add('node:read'));
   refuses(state, add('*:*'), 'exists', /token a/);
 });

@@ -234,12 +234,12 @@ test('cluster and group take policies in Ganeti’s form; `default` takes them b
 
   const before = world.state.tableHashes();
   for (const [outcome, message] of [
-    [await group({ std: least }), /std: expected it on the cluster only/],
+    [await group({ std: least }), /std can only be set on the cluster/],
     [await group({ colour: 'default' }), /unknown key .*colour/],
     [await group({ 'vcpu-ratio': 0 }), /vcpu-ratio is 0: expected a number of 1 or more/],
     [
       await cluster({ std: { 'cpu-count': 99 } }),
-      /std fits no minmax pair: cpu-count is 99: expected 1 to 8/,
+      /is outside every minmax pair: cpu-count is 99: expected 1 to 8/,
     ],
     [await cluster({ 'disk-templates': ['rbd'] }), /disk template rbd, which is not enabled/],
     [

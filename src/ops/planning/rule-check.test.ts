@@ -74,7 +74,7 @@ test('a rule that has lost what it names holds up nobody, and the others go on',
   assert.match(await tag('node', 'n3', 'skein:domain:rack:r3'), /^success/);
   assert.match(await tag('instance', 'a', 'skein:within:must:rack:r3'), /^success/);
   const gone = { OP_ID: 'OP_TAGS_DEL', kind: 'node', name: 'n3', tags: ['skein:domain:rack:r3'] };
-  assert.match(await run(gone), /^success .*placement goes without these rules: instance a has the tag/);
+  assert.match(await run(gone), /^success .*placement ignores these rules: instance a has the tag/);
   const apart = ['skein:anti-affinity:must:web'];
   for (const name of ['w1', 'w2', 'w3']) assert.match(await create(name, apart), /^success/, name);
   assert.match(await create('w4', apart), /^error .*anti-affinity:must:web/);

@@ -3,6 +3,7 @@
  * ends when nothing is worth a move any more, after so many moves, or as soon as anything is not well.
  */
 
+import { counted } from '../../../text/quantities.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
@@ -77,11 +78,15 @@ export const balanceRun: Opcode<BalanceParams> = {
       if (next === 'canceled') throw new OpCanceled();
       if (next === null) return { moves };
       if ('trouble' in next)
-        throw new OpError('OpExecError', `ended after ${moves} moves: ${next.trouble}`, 'wrong_state');
+        throw new OpError(
+          'OpExecError',
+          `stopped after ${counted(moves, 'move')}: ${next.trouble}`,
+          'wrong_state',
+        );
       await ctx.log(`moves ${next.text}`);
       const { job, problem } = await runChild(ctx, `move-${moves}`, next.op, `balancing ${ctx.job}`);
       if (problem !== null)
-        throw new OpError('OpExecError', `job ${job} failed after ${moves} moves: ${problem}`);
+        throw new OpError('OpExecError', `job ${job} failed after ${counted(moves, 'move')}: ${problem}`);
     }
   },
 };

@@ -1,6 +1,7 @@
 /** Ends the cluster: only when it has no instances and only one node. The job that does it goes with it. */
 
 import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { clusterHooks } from '../../hooks/declare-hooks.ts';
 import { parser, wrongInput } from '../../params.ts';
@@ -21,7 +22,7 @@ export const clusterDestroy: Opcode<Record<never, never>> = {
     clusterOf(ctx.state);
     const instances = ctx.state.list('instances').map((instance) => instance.name);
     if (instances.length > 0)
-      throw wrongInput(`the cluster still has ${instances.length} instances: ${some(instances)}`);
+      throw wrongInput(`the cluster still has ${counted(instances.length, 'instance')}: ${some(instances)}`);
     const [disk] = ctx.state.list('disks');
     if (disk !== undefined) throw wrongInput(`the cluster still has ${detachedInTheWay(disk)}`);
     const nodes = ctx.state

@@ -98,7 +98,7 @@ function readAddition(given: Record<string, unknown>, at: number): Addition {
     const { instance } = addition;
     if (instance.admin_state === 'up')
       throw wrongInput(
-        `${what}: instance ${instance.name} is up: expected it down, since nobody has started it`,
+        `${what}: instance ${instance.name} is marked as up, but an imported instance must be down`,
       );
     const hvparams = checkHvParams(instance.hypervisor, instance.hvparams);
     return {
@@ -117,7 +117,7 @@ function withPrivate(objects: readonly Addition[], sets: ParamSets): readonly Ad
     const { instance } = each;
     if (instance.osparams_private !== undefined)
       throw wrongInput(
-        `OP_CLUSTER_IMPORT: instance ${instance.name} has osparams_private: expected that beside the objects`,
+        `OP_CLUSTER_IMPORT: instance ${instance.name} has osparams_private: pass it in the parameter osparams_private instead`,
       );
     const given = left.get(instance.uuid);
     left.delete(instance.uuid);
@@ -126,7 +126,7 @@ function withPrivate(objects: readonly Addition[], sets: ParamSets): readonly Ad
   });
   for (const uuid of left.keys())
     throw wrongInput(
-      `OP_CLUSTER_IMPORT: osparams_private names ${uuid}: expected an instance of the objects`,
+      `OP_CLUSTER_IMPORT: osparams_private names ${uuid}: expected one of the imported instances`,
     );
   return all;
 }
@@ -145,7 +145,7 @@ function planOf(state: StateView, objects: readonly Addition[]): Plan {
     if (node === undefined)
       throw new OpError(
         'OpPrereqError',
-        `instance ${instance.name} is on node ${instance.primary_node}: there is none`,
+        `instance ${instance.name} is on node ${instance.primary_node}, which does not exist`,
         'unknown_entity',
       );
     boots[node.uuid] = node.boot;

@@ -13,9 +13,7 @@ export const clusterRedistConf: Opcode<unknown> = {
   summary: () => summary('OP_CLUSTER_REDIST_CONF', null),
   locks: () => [cluster_shared],
   async run(ctx: RunContext) {
-    await ctx.log(
-      'nothing to distribute: every node has a copy of the configuration, which follows each change',
-    );
+    await ctx.log('nothing to distribute: the configuration is replicated to every node automatically');
     return null;
   },
 };

@@ -17,7 +17,7 @@ const parse = parser({ name, master_ip: nullable(text) });
 const inUse = (address: string, how: string): OpError =>
   new OpError(
     'OpPrereqError',
-    `address ${address} cannot be the master IP: ${how}; expected one that is free`,
+    `address ${address} cannot be the master IP: ${how}; choose an unused address`,
     'resource_not_unique',
   );
 
@@ -38,7 +38,9 @@ export const clusterRename: Opcode<ReturnType<typeof parse>> = {
       const { cluster_name, master_ip, master_netmask } = clusterOf(ctx.state);
       const ip = given.master_ip ?? master_ip;
       if (given.name === cluster_name && ip === master_ip)
-        throw wrongInput(`the cluster is called ${cluster_name} already, and its master IP stays as it is`);
+        throw wrongInput(
+          `nothing to change: the cluster is already called ${cluster_name}, and its master IP is unchanged`,
+        );
       checkNetmask({ master_ip: ip, master_netmask });
       // Also one that is down, and would not answer.
       const holder = ctx.state
@@ -53,7 +55,7 @@ export const clusterRename: Opcode<ReturnType<typeof parse>> = {
         name: changes.master_ip,
         probe: true,
       });
-      if (found?.in_use) throw inUse(changes.master_ip, 'somebody answers there');
+      if (found?.in_use) throw inUse(changes.master_ip, 'another host responds at this address');
     }
     await ctx.commit('rename', [{ type: 'cluster-set', time: ctx.wall(), changes }]);
     return given.name;

@@ -30,7 +30,7 @@ export const clusterRenewCrypto: Opcode<ReturnType<typeof parse>> = {
     const given = parse(input);
     if (given.rapi_certificate && given.rapi_pem_secret !== null)
       throw wrongInput(
-        'OP_CLUSTER_RENEW_CRYPTO: a new certificate, and a given one: expected one of the two',
+        'OP_CLUSTER_RENEW_CRYPTO: cannot both generate a new certificate and use a custom one; choose one',
       );
     return given;
   },
@@ -38,7 +38,7 @@ export const clusterRenewCrypto: Opcode<ReturnType<typeof parse>> = {
   locks: () => [cluster_shared, cluster_params],
   async run(ctx: RunContext, { rapi_certificate, rapi_pem_secret: sealed }) {
     if (!rapi_certificate && sealed === null) {
-      await ctx.log('nothing was to be renewed');
+      await ctx.log('nothing to renew');
       return null;
     }
     const nodes = await ctx.learn('nodes', () =>
@@ -51,8 +51,10 @@ export const clusterRenewCrypto: Opcode<ReturnType<typeof parse>> = {
       const shown = away
         ? null
         : await ctx.step(`certificate-${name}`, uuid, 'node.certificate', {}, { tolerate_lost: true });
-      if (shown === null) await ctx.log(`node ${name} gets its certificate when it is back`, 'warning');
-      else if (shown.given !== '') await ctx.log(`node ${name} goes on showing ${shown.given}`, 'warning');
+      if (shown === null)
+        await ctx.log(`node ${name} will get its certificate when it is reachable again`, 'warning');
+      else if (shown.given !== '')
+        await ctx.log(`node ${name} still uses the certificate ${shown.given}`, 'warning');
     }
     return null;
   },
@@ -63,7 +65,7 @@ async function withdraw(ctx: RunContext): Promise<void> {
   const changes = { rapi_authority: '', ...(was_given && { rapi_pem: '' }) };
   await ctx.commit('withdraw', [{ type: 'cluster-set', time: ctx.wall(), changes }]);
   ctx.pointOfNoReturn();
-  await ctx.log('the authority of the remote API is replaced: clients that pin it need the new one');
+  await ctx.log('the CA of the remote API was replaced; clients that pin it need the new one');
 }
 
 async function give(ctx: RunContext, sealed: string): Promise<void> {
@@ -71,7 +73,7 @@ async function give(ctx: RunContext, sealed: string): Promise<void> {
   const { problem } = await ctx.step('check', judge, 'node.check-certificate', { sealed });
   if (problem !== '')
     throw wrongInput(
-      `the certificate cannot be used (${problem}): expected a valid one, its chain and its key without a passphrase, as PEM`,
+      `the certificate cannot be used (${problem}): expected a PEM file with a valid certificate, its chain, and its key without a passphrase`,
     );
   await ctx.commit('give', [{ type: 'cluster-set', time: ctx.wall(), changes: { rapi_pem: sealed } }]);
   ctx.pointOfNoReturn();

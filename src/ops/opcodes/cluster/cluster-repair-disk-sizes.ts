@@ -57,15 +57,21 @@ async function repair(ctx: RunContext, uuid: string): Promise<readonly Change[]>
       ? null
       : await ctx.step(`info-${disk}`, node, 'disk.info', { disk }, { tolerate_lost: true });
     if (!found?.exists) {
-      await ctx.log(`${what}: node ${facts.node_name} ${found ? 'lacks it' : 'cannot be asked'}`, 'warning');
+      await ctx.log(
+        `${what}: node ${facts.node_name} ${found ? 'does not have it' : 'is unreachable or offline'}`,
+        'warning',
+      );
       continue;
     }
     const size = Math.ceil(found.size_mib);
     if (size === spec.size) continue;
-    const differs = `${what} has ${size} MiB, not ${spec.size}`;
+    const differs = `${what} has ${size} MiB, not ${spec.size} MiB`;
     // Copies that count as the same would not be in what one of them has more.
     if (size < spec.size || isReplicated(template)) {
-      const why = size < spec.size ? 'it is filled up at its next start' : 'mirrored disks grow by grow-disk';
+      const why =
+        size < spec.size
+          ? 'it will be extended when the instance next starts'
+          : 'use skein instance grow-disk for mirrored disks';
       await ctx.log(`${differs}: ${why}`, 'warning');
       continue;
     }

@@ -213,7 +213,9 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     if (meanwhile === null) return null;
     ctx.pointOfNoReturn();
     const seconds = Math.ceil(meanwhile.wait_ms / 1000);
-    await ctx.log(`longer leases may be in force for another ${seconds} s: margin_ms makes up for them`);
+    await ctx.log(
+      `waiting ${seconds} s for the old, longer leases to expire; margin_ms is raised until then`,
+    );
     await ctx.pause(meanwhile.wait_ms);
     await ctx.commit('settle', [{ type: 'cluster-set', time: ctx.wall(), changes: { ha: { margin_ms } } }]);
     return null;
@@ -311,7 +313,7 @@ function needNoDisksIn(
   const more = names.length > 5 ? ` and ${names.length - 5} more` : '';
   throw new OpError(
     'OpPrereqError',
-    `${field} cannot become ${wanted}: instances have disks in ${now}, and could not be started any more: ${names.slice(0, 5).join(', ')}${more}`,
+    `${field} cannot be changed to ${wanted}: these instances have disks in ${now} and could no longer start: ${names.slice(0, 5).join(', ')}${more}`,
     'wrong_state',
   );
 }

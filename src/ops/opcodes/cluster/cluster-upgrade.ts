@@ -24,7 +24,7 @@ function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof pars
   const nodes = ctx.state.list('nodes');
   const lost = nodes.filter((node) => isLost(node) && !node.offline).map(({ name }) => name);
   if (lost.length > 0 && !force) {
-    const text = `lost: ${lost.join(', ')}; --force goes on without them, and keeps them out until they know the level`;
+    const text = `some nodes are down: ${lost.join(', ')}; use --force to continue without them; they cannot rejoin until their version supports the new level`;
     throw new OpError('OpPrereqError', text, 'wrong_state');
   }
   const isAway = (node: Node): boolean => node.offline || isLost(node);
@@ -34,7 +34,7 @@ function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof pars
     if (live !== undefined) return { name, ...(live.levels ?? first_level) };
     throw new OpError(
       'OpPrereqError',
-      `nothing was heard of node ${name} yet: try again`,
+      `no heartbeat from node ${name} yet; try again`,
       'temp_insufficient_resources',
     );
   });
@@ -43,7 +43,7 @@ function choose(ctx: RunContext, { level: asked, force }: ReturnType<typeof pars
   const without = known.filter(({ oldest, newest }) => level < oldest || level > newest);
   if (without.length > 0) {
     const names = without.map(({ name, oldest, newest }) => `${name} (${oldest} to ${newest})`).join(', ');
-    throw new OpError('OpPrereqError', `feature level ${level} is not known to ${names}`, 'wrong_state');
+    throw new OpError('OpPrereqError', `feature level ${level} is not supported by ${names}`, 'wrong_state');
   }
   return {
     level,
@@ -75,20 +75,22 @@ export const clusterUpgrade: Opcode<ReturnType<typeof parse>> = {
       ...choose(ctx, given),
       before: clusterOf(ctx.state).feature_level,
     }));
-    if (level === before) await ctx.log(`the cluster is at feature level ${level} already`);
+    if (level === before) await ctx.log(`the cluster is already at feature level ${level}`);
     else {
       const changes = { feature_level: level };
       await ctx.commit('level', [{ type: 'cluster-set', time: ctx.wall(), changes }]);
-      await ctx.log(`the cluster was at feature level ${before}, and is at ${level}`);
+      await ctx.log(`changed the feature level from ${before} to ${level}`);
     }
     if (level > before && away.length > 0)
-      await ctx.log(`out of the cluster until they know feature level ${level}: ${away.join(', ')}`);
+      await ctx.log(
+        `these nodes cannot rejoin until their version supports feature level ${level}: ${away.join(', ')}`,
+      );
     if (given.level !== null && level <= before) {
       const late = [...away, ...(await leaveBehind(ctx, here))];
       await ctx.log(
         late.length === 0
-          ? `a version that knows feature level ${level} only may be installed now`
-          : `install no older version on ${late.join(', ')} before they have been up and this was done again`,
+          ? `you can now install a version that supports only feature level ${level}`
+          : `do not install an older version on ${late.join(', ')} yet: run this command again when they are up`,
       );
     }
     return level;

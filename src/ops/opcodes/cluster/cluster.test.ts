@@ -9,7 +9,7 @@ test('the cluster gets another name and another master IP', async () => {
   const cluster = () => world.state.list('cluster')[0]!;
   const old = cluster().cluster_name;
   const rename = { OP_ID: 'OP_CLUSTER_RENAME', name: 'new.example' };
-  assert.match(String(await runOp(world, { ...rename, name: old })), /is called .* already/);
+  assert.match(String(await runOp(world, { ...rename, name: old })), /is already called/);
   assert.match(String(await runOp(world, { ...rename, master_ip: 'here' })), /parameter master_ip: "?here/);
   const netmask = (master_netmask: number) =>
     world.apply({ type: 'cluster-set', time: 1, changes: { master_netmask } });
@@ -18,7 +18,10 @@ test('the cluster gets another name and another master IP', async () => {
   netmask(24);
   const { primary_ip } = world.state.get('nodes', 'node-2')!;
   assert.match(String(await runOp(world, { ...rename, master_ip: primary_ip })), /node n2 has it/);
-  assert.match(String(await runOp(world, { ...rename, master_ip: '192.0.2.66' })), /somebody answers there/);
+  assert.match(
+    String(await runOp(world, { ...rename, master_ip: '192.0.2.66' })),
+    /another host responds at this address/,
+  );
   assert.equal(await runOp(world, { ...rename, master_ip: '192.0.2.9' }), 'new.example');
   assert.deepEqual([cluster().cluster_name, cluster().master_ip], ['new.example', '192.0.2.9']);
 
@@ -79,9 +82,9 @@ test('the directory of disks stays while instances have disks in it', async () =
   assert.equal(await set({ shared_file_storage_dir: '/srv' }), null, 'nothing is in the former one');
   assert.match(
     String(await set({ shared_file_storage_dir: '/new' })),
-    /cannot become \/new: instances have disks in \/srv, and could not be started any more: web/,
+    /cannot be changed to \/new: these instances have disks in \/srv and could no longer start: web/,
   );
-  assert.match(String(await set({ shared_file_storage_dir: '/a/../b' })), /is no directory/);
+  assert.match(String(await set({ shared_file_storage_dir: '/a/../b' })), /is not a valid directory/);
   assert.equal(directory(), '/srv');
   assert.equal(await set({ shared_file_storage_dir: '/srv', file_storage_dir: '/new' }), null);
   engine.stop();
@@ -165,7 +168,7 @@ test('nodes are asked about defaults that change, and force overrules them', asy
   const os_hvp = { noop: hvparams };
   const before = cluster();
   for (const changes of [{ nicparams: { mode: 'bridged', link: 'typo' } }, { os_hvp }, { hvparams }])
-    assert.match(await set(changes), /^node \S+: not here; --force/);
+    assert.match(await set(changes), /^node \S+: not here; use --force/);
   assert.deepEqual(world.calls.at(-1)!.args.paths_of, hvparams.kvm);
   assert.equal(cluster(), before);
 

@@ -54,13 +54,13 @@ export async function checkDefaults(
           ({ problems }) => ({ problems: problems.map((text) => `node ${name}: ${text}`), unasked: [] }),
           (error: unknown) => {
             if (!(error instanceof OpError)) throw error;
-            return { problems: [], unasked: [`node ${name} was not asked: ${error.message}`] };
+            return { problems: [], unasked: [`node ${name} could not be checked: ${error.message}`] };
           },
         ),
       ),
     );
     const problems = answers.flatMap((answer) => answer.problems);
-    if (problems.length > 0 && !force) throw wrongInput(`${some(problems)}; --force sets it all the same`);
+    if (problems.length > 0 && !force) throw wrongInput(`${some(problems)}; use --force to set it anyway`);
     const warnings = [...problems, ...answers.flatMap((answer) => answer.unasked)];
     if (warnings.length > 0) await ctx.log(some(warnings), 'warning');
   }

@@ -27,7 +27,7 @@ async function ask(ctx: RunContext, question: Question): Promise<unknown> {
   if (length <= limits.query_result_chars) return answer;
   throw new OpError(
     'OpExecError',
-    `the answer has ${length} characters: expected at most ${limits.query_result_chars} in a job, which every node keeps; ask for less, or use /2/query or /2/info`,
+    `the result has ${length} characters: a job result is limited to ${limits.query_result_chars}; request fewer fields or objects, or use /2/query or /2/info`,
     'wrong_input',
   );
 }

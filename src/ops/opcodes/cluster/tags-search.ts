@@ -42,7 +42,7 @@ export const tagsSearch: Opcode<RE2JS> = {
       ];
       if (found.length <= most_found) return found;
       throw wrongInput(
-        `${found.length} tags match: expected ${most_found} at most; for all: skein tag search`,
+        `${found.length} tags match: a job result is limited to ${most_found}; use skein tag search to see all`,
       );
     }),
 };

@@ -133,7 +133,7 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
       });
       // What is taken away may be what stands in the way of something better.
       if (problem !== null && add.length > 0) throw wrongInput(problem);
-      if (problem !== null) await ctx.log(`placement goes without these rules: ${problem}`, 'warning');
+      if (problem !== null) await ctx.log(`placement ignores these rules: ${problem}`, 'warning');
       const command: Command = { type: 'tags', time: ctx.wall(), kind: given.kind, uuid, add, remove };
       await ctx.commit('tags', [command]);
       for (const warning of ignoredRepairTags(add)) await ctx.log(warning, 'warning');

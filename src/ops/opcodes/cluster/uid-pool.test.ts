@@ -18,7 +18,7 @@ test('ranges come and go; instances and the feature level hold them', async () =
   await set({ enabled_hypervisors: ['fake', 'kvm'] });
   assert.match(await add('file'), /needs a UID pool/);
   for (const range of [[0, 5], [7, 6], [7]])
-    assert.match(await set({ uid_pool: [range] }), /a first and a last/);
+    assert.match(await set({ uid_pool: [range] }), /a pair of user IDs/);
   await set({ uid_pool: [[40, 49]], add_uids: [[7, 7]] });
   assert.match(await set({ remove_uids: [[41, 42]] }), /a range of the pool \(7, 40-49\)/);
   assert.match(await add('sharedfile'), /"pool" requires disk template file/);

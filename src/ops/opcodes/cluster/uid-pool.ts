@@ -12,7 +12,7 @@ export const uid_ranges: Param<Pool> = listOf<Pool[number]>(
   {
     required: true,
     schema: { ...pair.schema, minItems: 2 },
-    expected: 'a pair of a first and a last user id, from 1 on',
+    expected: 'a pair of user IDs (first and last), each at least 1',
     read(value) {
       const [first, last] = pair.read(value) ?? [];
       return first !== undefined && last !== undefined && first <= last
@@ -33,7 +33,7 @@ export function changedPool(pool: Pool, add: Pool, remove: Pool): Pool {
   for (const range of remove)
     if (!ranges.delete(String(range)))
       throw wrongInput(
-        `remove_uids has ${rangeTexts([range])}: expected a range of the pool (${rangeTexts(pool).join(', ') || 'it has none'})`,
+        `remove_uids has ${rangeTexts([range])}: expected a range of the pool (${rangeTexts(pool).join(', ') || 'the pool is empty'})`,
       );
   return [...ranges.values()].sort(([a], [b]) => a - b);
 }

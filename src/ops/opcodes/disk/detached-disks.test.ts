@@ -36,7 +36,7 @@ test('it outlives its instance, and holds its node, its template and the feature
   );
   assert.throws(
     () => world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 1 } }),
-    /no detached disks/,
+    /does not support detached disks/,
   );
   assert.deepEqual(
     [world.state.count('disks'), leftovers(world), verifyConfiguration(world.state)],
@@ -62,13 +62,13 @@ test('what is not safe is refused, and changes nothing', async () => {
   const before = world.state.tableHashes().disks;
   for (const [op, why] of [
     [change('file', attach), /is on node n2/],
-    [change('sharedfile', attach), /is of template file/],
+    [change('sharedfile', attach), /has template file/],
     [change('mirror', attach), /is on node n2/],
-    [change('mirror', attach, attach), /twice/],
-    [change('mirror', attach, ['remove', {}]), /lack one that is attached/],
+    [change('mirror', attach, attach), /more than once/],
+    [change('mirror', attach, ['remove', {}]), /must include every attached disk/],
     [change('a', ['attach', { uuid: 'disk-b' }]), /no detached disk "disk-b"/],
-    [change('a', attach, attach), /same uuid/],
-    [change('a', attach, ['remove', {}]), /lack one that is attached/],
+    [change('a', attach, attach), /same UUID/],
+    [change('a', attach, ['remove', {}]), /must include every attached disk/],
     [change('a', attach), /is missing on node n2/],
     [change('b', ['detach', { name: 'data' }]), /NAME:detach/],
     [change('b', ['detach', {}]), /cannot confirm that .* is stopped/],

@@ -63,7 +63,7 @@ export const groupAssignNodes: Opcode<AssignParams> = {
       if (split.length > 0 && !given.force)
         throw new OpError(
           'OpExecError',
-          `the copies of these instances would be in different groups, and force was not given: ${split.join(', ')}`,
+          `the replicas of these instances would be in different groups: ${split.join(', ')}; use --force to continue anyway`,
           'wrong_state',
         );
       return { group, nodes, split };
@@ -80,7 +80,7 @@ export const groupAssignNodes: Opcode<AssignParams> = {
     );
     if (plan.split.length > 0)
       await ctx.log(
-        `the copies of these instances are in different groups now: ${plan.split.join(', ')}`,
+        `the replicas of these instances are now in different groups: ${plan.split.join(', ')}`,
         'warning',
       );
     return null;

@@ -5,6 +5,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
+import { counted } from '../../../text/quantities.ts';
 import { runChild } from '../../engine/child-jobs.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { groupHooks, targetGroupsEnv } from '../../hooks/declare-hooks.ts';
@@ -57,7 +58,7 @@ export const groupEvacuate: Opcode<EvacuateParams> = {
         .sort((a, b) => (a.uuid < b.uuid ? -1 : 1));
       return { group: found.uuid, instances: [...new Map(there.map((each) => [each.uuid, each.name]))] };
     });
-    await ctx.log(`${instances.length} instances are to leave group ${given.group_name}`);
+    await ctx.log(`moving ${counted(instances.length, 'instance')} out of group ${given.group_name}`);
     const jobs: (readonly [true, number])[] = [];
     let failed = 0;
     for (const [uuid, instance] of instances) {
@@ -70,7 +71,7 @@ export const groupEvacuate: Opcode<EvacuateParams> = {
     if (failed === 0) return { jobs };
     throw new OpError(
       'OpExecError',
-      `${failed} of ${instances.length} instances have not left group ${given.group_name}; why: skein job info ${ctx.job}`,
+      `${failed} of ${counted(instances.length, 'instance')} could not be moved out of group ${given.group_name}; see skein job info ${ctx.job}`,
     );
   },
 };
@@ -86,7 +87,7 @@ function copyLeft(state: StateView, instance: string, group: string): string | n
     .map((uuid) => state.get('nodes', uuid))
     .find((node) => node?.group === group);
   return holder
-    ? `its second copy is on node ${holder.name}: skein instance replace-disks --new-secondary NODE`
+    ? `its secondary replica is still on node ${holder.name}; move it with skein instance replace-disks --new-secondary NODE`
     : null;
 }
 
@@ -107,7 +108,7 @@ async function move(
     }
   });
   if (plan === null || typeof plan === 'string') return plan;
-  await ctx.log(`instance ${plan.instance} goes to node ${plan.node} of group ${plan.group}`);
+  await ctx.log(`moving instance ${plan.instance} to node ${plan.node} in group ${plan.group}`);
   const why = `evacuation ${ctx.job} of group ${given.group_name}`;
   const { job, problem } = await runChild(ctx, instance, plan.op, why);
   return problem === null ? job : `job ${job} failed: ${problem}`;

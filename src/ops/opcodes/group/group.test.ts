@@ -18,7 +18,7 @@ test('a group is made with a policy, filled, renamed, changed and removed when i
     hv_state: {},
   };
   assert.equal(await runOp(world, add), null);
-  assert.match(String(await runOp(world, add)), /there is a node group rack2 already/);
+  assert.match(String(await runOp(world, add)), /node group rack2 already exists/);
   const made = group('rack2')!;
   assert.deepEqual(
     [made.alloc_policy, made.ipolicy, made.ndparams],
@@ -28,7 +28,7 @@ test('a group is made with a policy, filled, renamed, changed and removed when i
   assert.equal(await runOp(world, { OP_ID: 'OP_GROUP_RENAME', group_name: 'rack2', new_name: 'r2' }), 'r2');
   assert.match(
     String(await runOp(world, { OP_ID: 'OP_GROUP_RENAME', group_name: 'r2', new_name: 'default' })),
-    /there is a node group default already/,
+    /node group default already exists/,
   );
   const assign: OpInput = { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: made.uuid, nodes: ['n1', 'n3'] };
   assert.equal(await runOp(world, assign), null);
@@ -75,7 +75,7 @@ test('nodes do not part the copies of an instance unless they are forced', async
   await runOp(world, { OP_ID: 'OP_GROUP_ADD', group_name: 'far' });
   const groupOf = (name: string) => world.state.list('nodes').find((node) => node.name === name)?.group;
   const away: OpInput = { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'far', nodes: ['n1'] };
-  assert.match(String(await runOp(world, away)), /in different groups, and force was not given: web/);
+  assert.match(String(await runOp(world, away)), /in different groups: web; use --force/);
   assert.equal(groupOf('n1'), groupOf('n2'));
   assert.equal(await runOp(world, { ...away, force: true }), null);
   assert.notEqual(groupOf('n1'), groupOf('n2'));

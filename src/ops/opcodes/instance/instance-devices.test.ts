@@ -84,7 +84,10 @@ test('what cannot be is refused, and changes nothing', async () => {
     [{ nics: [['modify', 0, { link: 'br1' }]] }, /no nic 0: it has none/],
     [{ nics: [['add', -1, { network: 'lan' }]] }, /there is no network "lan"/],
     [{ nics: Array.from({ length: 9 }, () => ['add', -1, {}]) }, /too many NICs \(9\): the maximum is 8/],
-    [{ disks: [['add', -1, { size: 64 }]], nics: [['add', -1, { ip: 'x' }]] }, /nic 0: "x" is no IP address/],
+    [
+      { disks: [['add', -1, { size: 64 }]], nics: [['add', -1, { ip: 'x' }]] },
+      /nic 0: "x" is not a valid IP address/,
+    ],
   ];
   for (const [given, why] of table) assert.match(String(await modify(world, given)), why);
   const after = world.state.tableHashes();

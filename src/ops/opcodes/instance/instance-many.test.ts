@@ -137,7 +137,7 @@ test('out of a group goes what can, by failover if that is asked for; the job fa
   assert.match(await evacuate(), /default is the only node group/);
   await runOp(world, { OP_ID: 'OP_GROUP_ADD', group_name: 'other' });
   await runOp(world, { OP_ID: 'OP_GROUP_ASSIGN_NODES', group_name: 'other', nodes: ['n3'] });
-  assert.match(await evacuate(), /1 of 2 instances have not left group default/);
+  assert.match(await evacuate(), /1 of 2 instances could not be moved out of group default/);
   assert.match(JSON.stringify(world.job(4).ops[0]!.log), /instance both: no suitable node/);
   assert.equal(world.job(5).ops[0]!.input.OP_ID, 'OP_INSTANCE_FAILOVER');
   assert.equal(world.state.get('instances', 'inst-web')!.owner.node, node_uuid(3));
@@ -154,8 +154,11 @@ test('reservations leave a group, too, and a second copy that stays is a failure
   await run('OP_INSTANCE_CREATE', { ...reserved, ...mirrored, instance_name: 'both' });
   await run('OP_GROUP_ADD', { group_name: 'old', ipolicy: {} });
   await run('OP_GROUP_ASSIGN_NODES', { group_name: 'old', nodes: ['n2', 'n3'], force: true });
-  assert.match(await run('OP_GROUP_EVACUATE', { group_name: 'old' }), /1 of 3 instances have not left/);
-  assert.match(JSON.stringify(world.job(5).ops[0]!.log), /instance split: its second copy is on node n2/);
+  assert.match(await run('OP_GROUP_EVACUATE', { group_name: 'old' }), /1 of 3 instances could not be moved/);
+  assert.match(
+    JSON.stringify(world.job(5).ops[0]!.log),
+    /instance split: its secondary replica is still on node n2/,
+  );
   const held = (node: number) => [
     ...world.state.find('instances', `owner ${node_uuid(node)}`).map(({ name }) => name),
     ...world.state.find('disks', `copy ${node_uuid(node)}`).map(({ uuid }) => uuid),

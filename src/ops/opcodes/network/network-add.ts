@@ -60,7 +60,7 @@ export const networkAdd: Opcode<AddNetwork> = {
   async run(ctx: RunContext, { network, conflicts_check }) {
     const { uuid, hosts } = await ctx.learn('plan', () => {
       if (findNetwork(ctx.state, network.name))
-        throw new OpError('OpPrereqError', `there is a network ${network.name} already`, 'already_exists');
+        throw new OpError('OpPrereqError', `network ${network.name} already exists`, 'already_exists');
       return { uuid: ctx.draw.uuid(), hosts: conflicts_check ? hostsIn(ctx, network) : [] };
     });
     const reserved = [...network.reserved, ...hosts.map(({ ip }) => ip)];

@@ -75,7 +75,7 @@ export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
     const { uuid, group } = plan;
     await ctx.commit('connect', [{ type: 'network-connect', time: ctx.wall(), uuid, group, nicparams }]);
     if (plan.connected)
-      await ctx.log(`network ${network_name} was connected to group ${group_name} already`, 'warning');
+      await ctx.log(`network ${network_name} is already connected to group ${group_name}`, 'warning');
     return null;
   },
 };
@@ -127,7 +127,7 @@ function refuseStrangers(state: StateView, network: Network, group: NodeGroup): 
   if (found.length === 0) return;
   throw new OpError(
     'OpPrereqError',
-    `addresses of network ${network.name} are in use outside of it: ${found.slice(0, 10).join(', ')}; reserve them and connect without the check for conflicts, or change these NICs`,
+    `addresses of network ${network.name} are used by NICs that are not in the network: ${found.slice(0, 10).join(', ')}; reserve them and connect with --no-conflicts-check, or change these NICs`,
     'wrong_state',
   );
 }

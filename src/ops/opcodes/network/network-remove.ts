@@ -26,7 +26,7 @@ export const networkRemove: Opcode<ReturnType<typeof parse>> = {
       if (groups.length === 0) return network.uuid;
       throw new OpError(
         'OpPrereqError',
-        `network ${network.name} is still connected to ${groups.map((group) => group.name).join(', ')}: expected it to be disconnected first`,
+        `network ${network.name} is still connected to ${groups.map((group) => group.name).join(', ')}; disconnect it first with skein network disconnect`,
         'wrong_state',
       );
     });

@@ -32,7 +32,7 @@ export const networkRename: Opcode<ReturnType<typeof parse>> = {
       const network = needNetwork(ctx.state, network_name);
       const other = findNetwork(ctx.state, new_name);
       if (other !== undefined && other.uuid !== network.uuid)
-        throw new OpError('OpPrereqError', `there is a network ${new_name} already`, 'already_exists');
+        throw new OpError('OpPrereqError', `network ${new_name} already exists`, 'already_exists');
       return network.uuid;
     });
     const changes = { name: new_name };

@@ -84,7 +84,7 @@ function withoutEffect(
   return [
     ...reserve
       .filter((text) => same(changedReserved(reserved, [text], [])))
-      .map((text) => `${text} was reserved already`),
+      .map((text) => `${text} was already reserved`),
     ...release
       .filter((text) => same(changedReserved(reserved, [], [text])))
       .map((text) => `${text} was not reserved`),

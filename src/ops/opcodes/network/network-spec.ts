@@ -9,7 +9,7 @@ export const none = 'none';
 export function checkNetworkName(name: string): string | null {
   return /^[\w.-]+$/.test(name)
     ? null
-    : `${shorten(name)} is no name of a network: expected characters of A-Z, a-z, 0-9 and ._-`;
+    : `${shorten(name)} is not a valid network name: expected only the characters A-Z, a-z, 0-9 and ._-`;
 }
 
 /** In lower case, its pairs with two digits each. */

@@ -94,15 +94,15 @@ test('a network from its making to its end', async () => {
   );
   assert.deepEqual(failed(twice).slice(0, 2), ['OpPrereqError', 'already_exists']);
   assert.equal(connected!.status, 'success');
-  assert.match(again!.log.join(), /connected to group default already/);
-  assert.match(failed(otherwise)[2]!, /already, with .*br7/);
+  assert.match(again!.log.join(), /already connected to group default/);
+  assert.match(failed(otherwise)[2]!, /already connected to network .*, with .*br7/);
   assert.deepEqual(failed(kept), [
     'OpPrereqError',
     'wrong_state',
-    'network net1 is still connected to default: expected it to be disconnected first',
+    'network net1 is still connected to default; disconnect it first with skein network disconnect',
   ]);
   assert.equal(changed!.status, 'success');
-  assert.deepEqual(reserved!.log, ['10.0.0.5 was reserved already']);
+  assert.deepEqual(reserved!.log, ['10.0.0.5 was already reserved']);
   assert.match(failed(wrong)[2]!, /gateway6 is "2001:db8:1::1": expected an address in 2001:db8::\/64/);
   assert.equal(renamed!.result, 'lan');
   const [network] = world.state.list('networks');
@@ -146,7 +146,7 @@ test('NICs take addresses, link and MAC prefix from their network', async () => 
     /n1, n2, n3: in group default, which is not connected to every network/,
   );
   assert.match(failed(outcomes[2])[2]!, /network net1 is not connected to node group default; connect it/);
-  assert.match(failed(outcomes[5])[2]!, /10.0.0.1 of network net1 is taken by instance web1/);
+  assert.match(failed(outcomes[5])[2]!, /10.0.0.1 of network net1 is already used by instance web1/);
   assert.deepEqual(failed(outcomes[6]).slice(0, 2), ['OpPrereqError', 'resource_not_unique']);
   assert.match(failed(outcomes[8])[2]!, /belongs to network net1, but the NIC is not in/);
   assert.match(failed(outcomes[9])[2]!, /link cannot be combined with network/);

@@ -42,7 +42,7 @@ function said(state: ReturnType<typeof stateWith>, epoch = 1): readonly Finding[
 
 test('two hosts are told what they cannot do', () => {
   const found = verifyConfiguration(stateWith(init, tokenAdd('t2'), nodeJoin(2, 't2')));
-  assert.match(found.join('\n'), /^WARNING,.*fewer than three hosts may vote.*witness.*$/);
+  assert.match(found.join('\n'), /^WARNING,.*fewer than three nodes can vote.*witness.*$/);
   assert.deepEqual(verifyConfiguration(stateWith(init)), []);
 });
 
