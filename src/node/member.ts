@@ -28,7 +28,7 @@ import { isDestroyed } from './membership/destroyed.ts';
 import type { MemberFile } from './membership/member-file.ts';
 import { serveMembership } from './membership/methods.ts';
 import { createPeerDirectory } from './membership/peer-directory.ts';
-import { beginAnew, watchOwnNumber } from './membership/rejoin.ts';
+import { finishRejoin, watchOwnNumber } from './membership/rejoin.ts';
 import type { ClusterGeneration } from './mesh/mesh-types.ts';
 import { startNodeServices } from './node-services.ts';
 import { meshCluster } from './recovery/mesh-cluster.ts';
@@ -64,7 +64,7 @@ const hooks_catch_up_timeout_ms = 8_000;
 
 export async function startMember(deps: MemberDeps): Promise<Member> {
   const { options, env, host, drivers } = deps;
-  const file = await beginAnew(host, deps.file);
+  const file = await finishRejoin(host, deps.file);
   const opened = await openStores({ host, env, setImageAside: deps.setImageAside });
   const { machine } = opened;
   const { log, last } = watchLog(opened.log);

@@ -151,7 +151,7 @@ describe('power', { timeout: 480_000 }, () => {
     const waits = await cliOk(lab, leader, ['instance', 'why', 'bare1']);
     assert.match(
       waits,
-      /not HA-managed.*If you are sure that the node is powered off: skein node vouch-off n\d/,
+      /not HA-managed.*If you are sure that the node is powered off: skein node confirm-off n\d/,
     );
     const unasked = await cli(lab, other, ['node', 'vouch-off', home]);
     assert.equal(unasked.code, 13);

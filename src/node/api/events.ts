@@ -21,7 +21,7 @@ function describeNode(node: Node, before: Node | undefined): string | null {
   if (!before) return `joined as member ${node.member}`;
   if (before.member !== node.member) return `rejoined as member ${node.member} (was member ${before.member})`;
   if (before.health !== node.health) return `${node.health}: ${node.health_reason}`;
-  if (node.word !== undefined && node.word !== before.word) return wordText(node.word);
+  if (node.word !== undefined && node.word !== before.word) return fenceConfirmationText(node.word);
   if (node.word === undefined && before.word?.boot === node.boot)
     return 'is reachable again; its manual fence confirmation is canceled';
   if (node.ailing?.text !== before.ailing?.text)
@@ -43,7 +43,7 @@ function describeNode(node: Node, before: Node | undefined): string | null {
 }
 
 /** Describes a manual fence confirmation. */
-export function wordText({ by, boot, text }: Word): string {
+export function fenceConfirmationText({ by, boot, text }: Word): string {
   return `was confirmed powered off by ${by} (boot ${boot})${text === '' ? '' : `: ${text}`}`;
 }
 

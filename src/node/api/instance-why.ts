@@ -23,7 +23,7 @@ import { isWatcherPaused } from '../../config/ha/watcher-pause.ts';
 import { cluster_key, meta_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Job, JobOp, Node } from '../../config/model.ts';
 import { copyPatienceMs } from '../ha/secondary-replicas.ts';
-import { powerOffText, wordText } from './events.ts';
+import { fenceConfirmationText, powerOffText } from './events.ts';
 
 const not_guarded =
   'not HA-managed: there is no automatic failover if its node becomes unreachable. This is decided when the instance starts; after a change of settings, run skein instance reboot';
@@ -46,7 +46,7 @@ export function whyLines(state: StateView, instance: Instance, time: number): re
     const away = node !== undefined && node.health === 'lost' && node.word === undefined;
     lines.push(
       away
-        ? `${not_guarded}. If you are sure that the node is powered off: skein node vouch-off ${node.name}`
+        ? `${not_guarded}. If you are sure that the node is powered off: skein node confirm-off ${node.name}`
         : not_guarded,
     );
   }
@@ -76,7 +76,7 @@ function ofNode(state: StateView, node: Node): readonly string[] {
     ...(node.word === undefined
       ? []
       : [
-          `node ${name} ${wordText(node.word)}; the confirmation takes effect after the failover timeout, and is canceled if the node sends a heartbeat`,
+          `node ${name} ${fenceConfirmationText(node.word)}; the confirmation takes effect after the failover timeout, and is canceled if the node sends a heartbeat`,
         ]),
     ...(node.ailing === undefined ? [] : [`node ${name} is degraded: ${node.ailing.text}`]),
     ...(node.power_off?.boot === node.boot ? [`node ${name} ${powerOffText(node.power_off)}`] : []),

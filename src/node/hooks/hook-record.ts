@@ -17,13 +17,13 @@ export interface HookRecordDeps {
 }
 
 /** A script that is put there is seen after this at the latest, and a renewal of the lease. */
-const look_every_ms = 5_000;
+const poll_every_ms = 5_000;
 
 /** Returns what is to be called whenever the lease was renewed: it looks now and then. */
 export function createHookRecord({ env, state, driver, node_uuid, ...deps }: HookRecordDeps): () => void {
   let next_ms = 0;
 
-  async function look(): Promise<void> {
+  async function refresh(): Promise<void> {
     const hooks = await driver.list();
     const node = state.get('nodes', node_uuid);
     if (node === undefined || (node.hooks ?? []).join() === hooks.join()) return;
@@ -32,8 +32,8 @@ export function createHookRecord({ env, state, driver, node_uuid, ...deps }: Hoo
 
   return () => {
     if (env.now_ms() < next_ms || !deps.isCurrent()) return;
-    next_ms = env.now_ms() + look_every_ms;
-    look().catch((error: Error) =>
+    next_ms = env.now_ms() + poll_every_ms;
+    refresh().catch((error: Error) =>
       env.log('info', 'cannot record the hooks of this host yet', { error: error.message }),
     );
   };

@@ -51,7 +51,7 @@ test('each bad value is refused by name, with what was expected', () => {
     [{ secondary_ip: 'n1' }, /secondary_ip "n1": expected an IP address/],
     [{ hvparams: { kvm: { disk_type: 'banana' } } }, /disk_type="banana": expected one of paravirtual/],
     [{ nicparams: { mode: 'ext' } }, /mode is "ext"/],
-    [{ settings: { hv_state: { kvm: { mem_node: -1 } } } }, /hv_state is .*whole numbers/],
+    [{ settings: { hv_state: { kvm: { mem_node: -1 } } } }, /hv_state .*integers/],
     [{ settings: { osparams_private_cluster: {} } }, /after the cluster is created/],
     [{ master_ip: '300.1.1.1' }, /master_ip "300\.1\.1\.1"/],
     [{ master_netmask: 33 }, /master_netmask 33: expected a prefix length from 1 to 32/],

@@ -39,7 +39,7 @@ export interface PeerDirectory {
 /** Between two questions, and how long one may take. */
 const ask_every_ms = 1_000;
 /** Looks in a row at which nobody led: most elections are over before that. */
-const looks_without_leader = 2;
+const polls_without_leader = 2;
 
 const asked = z.object({ index: z.number().int().nonnegative() });
 const answered = z.object({
@@ -115,7 +115,7 @@ export function createPeerDirectory(deps: PeerDirectoryDeps): PeerDirectory {
     cancel = env.after(ask_every_ms, tick);
     const { id, faulty, leader } = deps.status();
     without_leader = leader === 0 ? without_leader + 1 : 0;
-    if (without_leader < looks_without_leader && !faulty.some((of) => of.id === id)) return;
+    if (without_leader < polls_without_leader && !faulty.some((of) => of.id === id)) return;
     ask().catch((error: Error) => env.log('debug', 'cannot fetch the peer list', { error: error.message }));
   }
   let cancel = env.after(ask_every_ms, tick);

@@ -8,7 +8,7 @@ import type { LogDisk } from '../../consensus/types.ts';
 import type { Records } from '../host/host.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { type MemberFile, readMemberFile } from './member-file.ts';
-import { beginAnew, type OwnNumberDeps, watchOwnNumber } from './rejoin.ts';
+import { finishRejoin, type OwnNumberDeps, watchOwnNumber } from './rejoin.ts';
 
 const peers = [1, 2, 3].map((member) => ({
   member,
@@ -121,7 +121,7 @@ test('a crash at any step leaves the old, faulty replica or a new one with an em
     await env.advance(1_000);
     assert.equal(restarts.length, died ? 0 : 1);
     if (!died)
-      await beginAnew(host, (await readMemberFile(host.membership))!).catch((error: unknown) => {
+      await finishRejoin(host, (await readMemberFile(host.membership))!).catch((error: unknown) => {
         assert.ok(error instanceof Crash, String(error));
         died = true;
       });
@@ -134,7 +134,7 @@ test('a crash at any step leaves the old, faulty replica or a new one with an em
     crashes += died ? 1 : 0;
     // The next life.
     host.dies_at = Number.POSITIVE_INFINITY;
-    const begun = await beginAnew(host, left);
+    const begun = await finishRejoin(host, left);
     assert.equal(begun.begin_anew, undefined);
     if (left.member === 7) {
       const log = await openLogStore(host.disk);

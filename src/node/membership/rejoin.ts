@@ -19,7 +19,7 @@ import type { MeshPeer } from '../mesh/methods.ts';
 import { type MemberFile, writeMemberFile } from './member-file.ts';
 
 /** Before the replica is opened: resolves with the file to go on with. */
-export async function beginAnew(
+export async function finishRejoin(
   host: Pick<Host, 'wipeLog' | 'openLogDisk' | 'membership'>,
   file: MemberFile,
 ): Promise<MemberFile> {
@@ -52,7 +52,7 @@ export interface OwnNumber {
 }
 
 /** Between two looks at whether the peers in the file are those of now. */
-const look_every_ms = 1_000;
+const poll_every_ms = 1_000;
 
 /**
  * The one writer of `member.json` while the member runs. Keeps the peers in it as the configuration has them: a member
@@ -103,10 +103,10 @@ export function watchOwnNumber(deps: OwnNumberDeps): OwnNumber {
 
   function tick(): void {
     if (over) return;
-    cancel = env.after(look_every_ms, tick);
+    cancel = env.after(poll_every_ms, tick);
     savePeers();
   }
-  let cancel = env.after(look_every_ms, tick);
+  let cancel = env.after(poll_every_ms, tick);
 
   return {
     take,

@@ -50,19 +50,19 @@ export function keepAuthority(member: Member, dir: string): () => Promise<PemPai
   mesh.handle('rapi.authority', stored);
 
   /** Two looks at a time would make two authorities. */
-  let looking: Promise<PemPair | null> | null = null;
-  const look = () => {
-    looking ??= authority().finally(() => {
-      looking = null;
+  let refreshing: Promise<PemPair | null> | null = null;
+  const refresh = () => {
+    refreshing ??= authority().finally(() => {
+      refreshing = null;
     });
-    return looking;
+    return refreshing;
   };
-  mesh.handle('rapi.tend', () => look().then(() => null));
+  mesh.handle('rapi.tend', () => refresh().then(() => null));
 
   return async () => {
     // One that was begun for somebody else may be of a former authority.
-    await Promise.allSettled([looking]);
-    const found = await look();
+    await Promise.allSettled([refreshing]);
+    const found = await refresh();
     const good = found !== null && endOf(found.cert) - env.wall_s() >= renew_before_s;
     if (!good && member.replica.status().role !== 'leader')
       // Not waited for: what the leader publishes comes by the log, and is looked at then.

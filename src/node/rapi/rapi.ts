@@ -14,7 +14,7 @@ import { type RapiServer, startRapiServer } from './server.ts';
 import { openUsersFile } from './users-file.ts';
 
 /** Then certificates are looked at again. */
-const look_ms = 60_000;
+const poll_ms = 60_000;
 const first_retry_ms = 500;
 const quiet_retry_ms = 2_000;
 
@@ -50,10 +50,10 @@ export function runRapi(
   /** The source when the last look began, and when the last one did that went well. */
   let seen = '';
   let taken = '';
-  let looking = false;
+  let refreshing = false;
   let cancel: () => void = () => undefined;
 
-  async function look(): Promise<void> {
+  async function refresh(): Promise<void> {
     const pair = await certificates();
     if (closed) return;
     if (server === null) {
@@ -73,25 +73,25 @@ export function runRapi(
 
   function again(delay_ms: number, retry_ms: number): void {
     if (closed) return;
-    looking = false;
+    refreshing = false;
     cancel();
     cancel = env.after(source() === seen ? delay_ms : 0, () => {
-      looking = true;
+      refreshing = true;
       seen = source();
-      look().then(
-        () => again(look_ms, first_retry_ms),
+      refresh().then(
+        () => again(poll_ms, first_retry_ms),
         (error: Error) => {
           // A host that has just joined knows nothing yet.
           const level = retry_ms > quiet_retry_ms ? 'warn' : 'debug';
           env.log(level, 'cannot start the remote API', { error: error.message, again_ms: retry_ms });
-          again(retry_ms, Math.min(look_ms, 2 * retry_ms));
+          again(retry_ms, Math.min(poll_ms, 2 * retry_ms));
         },
       );
     });
   }
   again(0, first_retry_ms);
   const unwatch = member.onApplied(() => {
-    if (looking || source() === seen) return;
+    if (refreshing || source() === seen) return;
     seen = source();
     again(0, first_retry_ms);
   });

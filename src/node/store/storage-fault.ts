@@ -36,20 +36,20 @@ export async function openStores(
   const machine = await openImageOrNew(deps, disk);
   const warn = (message: string, fields: Record<string, unknown>) => env.log('warn', message, fields);
   const open = () => openLogStore(disk, { warn, room_bytes: log_room_bytes });
-  const begunAnew = async (damage: Omit<Damage, 'offset' | 'index'>) => {
+  const resetLog = async (damage: Omit<Damage, 'offset' | 'index'>) => {
     await setLogAside(disk, { offset: 0, index: 0, ...damage });
     return open();
   };
   let log = await open().catch((error: unknown) => {
     if (!(error instanceof LogMissingError)) throw error;
     // A log was begun before this host became a member.
-    return begunAnew({ file: 'log', reason: 'it is missing, including the term and vote' });
+    return resetLog({ file: 'log', reason: 'it is missing, including the term and vote' });
   });
   const { index } = log.initial.snapshot;
   if (machine.durable.index < index) {
     const reason = `it ends at index ${machine.durable.index}, but the Raft log begins after ${index}`;
     await log.close();
-    log = await begunAnew({ file: 'state image', reason });
+    log = await resetLog({ file: 'state image', reason });
   }
   if (log.initial.fault) {
     const { fault } = log.initial;
