@@ -51,7 +51,7 @@ export interface OpsPorts {
     signal: AbortSignal,
   ): Promise<unknown>;
   /** Where instances go. */
-  readonly placement: import('./planning/placement-queue.ts').PlacementDesk;
+  readonly placement: import('./planning/placement-queue.ts').PlacementQueue;
   /** Answers in Ganeti's form, from what the leader knows now. @throws OpError */
   query(question: Question): Promise<unknown>;
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */

@@ -48,7 +48,7 @@ import {
   secondRefusal,
 } from './placement-refusals.ts';
 import { one_node } from './redundancy/loss.ts';
-import { firstUnbearable } from './redundancy/node-loss.ts';
+import { firstUnsurvivableLoss } from './redundancy/node-loss.ts';
 import { isRedundant, openRedundancy, type RedundancyOptions } from './redundancy/redundancy.ts';
 import type { Loss, Redundancy } from './redundancy/redundancy-model.ts';
 import { moveOut } from './redundancy/residents.ts';
@@ -365,5 +365,5 @@ function firstLoss(
   options: RedundancyOptions,
 ): string | null {
   settle(placing, wanted, found);
-  return firstUnbearable(judged(placing, options));
+  return firstUnsurvivableLoss(judged(placing, options));
 }

@@ -8,7 +8,7 @@ import type { ApplyResult, Command } from '../../config/commands.ts';
 import type { Evidence } from '../../config/model.ts';
 import type { ReplicaApi } from '../../consensus/api.ts';
 import type { VerbName } from '../../ops/node-verbs.ts';
-import { createPlacementDesk, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
+import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts, type Progress, type StepKey } from '../../ops/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
@@ -135,7 +135,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     state,
     propose: (command) => proposeCommand(replica, command),
     call,
-    placement: createPlacementDesk({ state, engine: deps.placement, live: deps.live }),
+    placement: createPlacementQueue({ state, engine: deps.placement, live: deps.live }),
     async query(question) {
       const { leader, configuration } = replica.status();
       const live = new Map<string, LiveNode>();

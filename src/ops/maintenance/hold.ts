@@ -19,9 +19,21 @@ export async function whileHeld(ctx: RunContext): Promise<void> {
   );
 }
 
-/** Stops here until somebody lets the job go on, or cancels it. @param name unique within the op */
-export async function brake(ctx: RunContext, name: string, why: string): Promise<void> {
-  await ctx.commit(`hold-${name}`, [{ type: 'job-hold', time: ctx.wall(), job: ctx.job, why }]);
+/** Puts the job on hold until an operator resumes or cancels it. @param name unique within the op */
+export async function holdJob(ctx: RunContext, name: string, reason: string): Promise<void> {
+  const step_name = `hold-${name}`;
+  const why = recordedReason(ctx, step_name) ?? reason;
+  await ctx.commit(step_name, [{ type: 'job-hold', time: ctx.wall(), job: ctx.job, why }]);
   await ctx.log(`on hold: ${why}; to continue: skein maintenance resume ${ctx.job}`, 'warning');
   await whileHeld(ctx);
+}
+
+/**
+ * The reason is hashed with the step, and it may quote an error that an earlier release worded differently. A replay
+ * therefore uses the recorded one.
+ */
+function recordedReason({ state, job, op }: RunContext, name: string): string | undefined {
+  const step = state.list('steps').find((each) => each.job === job && each.op === op && each.name === name);
+  const args = step?.args as { readonly commands: readonly { readonly why: string }[] } | undefined;
+  return args?.commands[0]?.why;
 }

@@ -6,9 +6,9 @@ import type { Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
 import type { RunContext } from '../engine/op-context.ts';
 import { clusterOf, needGroup, needNode } from '../opcodes/common/lookup.ts';
-import { awaitFirstWords } from '../planning/await-node-reports.ts';
+import { awaitNodeReports } from '../planning/await-node-reports.ts';
 import { OpError } from '../types.ts';
-import { brake, cancelWanted } from './hold.ts';
+import { cancelWanted, holdJob } from './hold.ts';
 
 /** program: the operator's, on the node itself. oob: Ganeti's out-of-band program. hand: somebody does it. */
 export type RebootBy = 'program' | 'oob' | 'hand';
@@ -35,7 +35,7 @@ export async function needRebootPrograms(
   uuids: readonly string[],
   by: RebootBy,
 ): Promise<void> {
-  if (by === 'program') await awaitFirstWords(ctx, () => uuids);
+  if (by === 'program') await awaitNodeReports(ctx, () => uuids);
   const { state, ports } = ctx;
   const lacking = uuids.flatMap((uuid) => {
     const node = needNode(state, uuid);
@@ -90,7 +90,7 @@ export async function rebootAll(
     const found = await ctx.learn(`back-${at}`, () => refused ?? awaitBack(ctx, targets, rules));
     if (found === null) return 'done';
     if (found === canceled) return canceled;
-    await brake(ctx, `reboot-${at}`, found);
+    await holdJob(ctx, `reboot-${at}`, found);
     if (await ctx.learn(`given-up-${at}`, () => cancelWanted(ctx))) return canceled;
   }
 }

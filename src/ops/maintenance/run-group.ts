@@ -12,7 +12,7 @@ import type { RunContext } from '../engine/op-context.ts';
 import { awaitSecondCopy } from '../opcodes/disk/secondary-replica.ts';
 import { moveOp } from '../planning/move-op.ts';
 import { OpError } from '../types.ts';
-import { brake, cancelWanted, whileHeld } from './hold.ts';
+import { cancelWanted, holdJob, whileHeld } from './hold.ts';
 import { type RebootRules, rebootAll, rebootBatches } from './reboots.ts';
 import { lastingTrouble } from './trouble.ts';
 
@@ -57,7 +57,7 @@ export async function runGroup(
     if (stopped) break;
     stopped = (await rebootAll(ctx, `${nth}-${at}`, batch, rules)) === 'canceled';
     if (stopped) break;
-    await work.look(batch, `${nth}-look-${at}`);
+    await work.verifyNodes(batch, `${nth}-look-${at}`);
   }
   await work.putBack(steps.slice(back_at));
   return stopped ? 'canceled' : 'done';
@@ -73,7 +73,7 @@ export async function gate(ctx: RunContext, name: string): Promise<boolean> {
     });
     if (found === null) return true;
     if (found === 'canceled') return false;
-    await brake(ctx, `gate-${name}-${turn}`, found);
+    await holdJob(ctx, `gate-${name}-${turn}`, found);
   }
 }
 
@@ -120,7 +120,7 @@ class GroupWork {
   }
 
   /** Nodes that came back are asked what they can do. */
-  async look(nodes: readonly string[], name: string): Promise<void> {
+  async verifyNodes(nodes: readonly string[], name: string): Promise<void> {
     const ctx = this.#ctx;
     for (let turn = 0; ; turn += 1) {
       const problems: string[] = [];
@@ -149,7 +149,7 @@ class GroupWork {
         }
       }
       if (problems.length === 0) return;
-      await brake(ctx, `look-${name}-${turn}`, problems.join('; '));
+      await holdJob(ctx, `look-${name}-${turn}`, problems.join('; '));
       const given_up = await ctx.learn(`given-up-${name}-${turn}`, () => cancelWanted(ctx));
       if (given_up) return;
     }
@@ -166,7 +166,7 @@ class GroupWork {
       if (isMove(action)) await awaitSecondCopy(ctx, `${name}-${attempt}`, action.instance.uuid);
       const { job, problem } = await runChild(ctx, `${name}-${attempt}`, again, `maintenance ${ctx.job}`);
       if (problem === null) return true;
-      await brake(ctx, `${name}-${attempt}`, `${described(action)} failed (job ${job}): ${problem}`);
+      await holdJob(ctx, `${name}-${attempt}`, `${described(action)} failed (job ${job}): ${problem}`);
       const given_up = await ctx.learn(`given-up-${name}-${attempt}`, () => cancelWanted(ctx));
       if (given_up) return false;
     }

@@ -7,7 +7,7 @@ import { OpError } from '../types.ts';
 const patience_ms = 5_000;
 
 /** Waits until every node of `nodes` (uuids, asked each time) has been heard by this leader, or should have been by now. */
-export async function awaitFirstWords(
+export async function awaitNodeReports(
   ctx: Pick<RunContext, 'until' | 'ports'>,
   nodes: () => readonly string[],
 ): Promise<void> {
@@ -19,7 +19,7 @@ export async function needHeard(
   ctx: Pick<RunContext, 'until' | 'ports'>,
   { uuid, name }: Pick<Node, 'uuid' | 'name'>,
 ): Promise<void> {
-  await awaitFirstWords(ctx, () => [uuid]);
+  await awaitNodeReports(ctx, () => [uuid]);
   if (ctx.ports.live(uuid) === undefined)
     throw new OpError('OpPrereqError', `no recent heartbeat from node ${name}; try again`, 'wrong_state');
 }

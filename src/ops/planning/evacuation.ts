@@ -10,7 +10,7 @@ import { needNode } from '../opcodes/common/lookup.ts';
 import { wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
 import { needUsableNode } from './pick-node.ts';
-import type { PlacementDesk } from './placement-queue.ts';
+import type { PlacementQueue } from './placement-queue.ts';
 
 export const evacuation_modes = ['primary-only', 'secondary-only', 'all'] as const;
 export type EvacuationMode = (typeof evacuation_modes)[number];
@@ -30,7 +30,7 @@ export interface NodeEvacuation extends EvacuationPlan {
 /** @throws OpError for nodes that are not there, or will not do */
 export async function planEvacuation(
   state: StateView,
-  report: PlacementDesk['report'],
+  report: PlacementQueue['report'],
   ask: EvacuationAsk,
 ): Promise<NodeEvacuation> {
   const { name, uuid, health } = needNode(state, ask.node);

@@ -18,7 +18,7 @@ import { clusterOf, needNode } from '../opcodes/common/lookup.ts';
 import type { PassedOver } from '../opcodes/move/target-check.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
-import { awaitFirstWords, needHeard } from './await-node-reports.ts';
+import { awaitNodeReports, needHeard } from './await-node-reports.ts';
 import type { Choice, ChosenInstance, NewChoice } from './choices.ts';
 import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn } from './policy-check.ts';
@@ -87,7 +87,7 @@ export async function pickNode(
   let answer = await choose();
   const unheard = answer.refused.filter(({ code }) => code === 'no-live-data').map(({ node }) => node);
   if (answer.nodes === null && unheard.length > 0) {
-    await awaitFirstWords(ctx, () => unheard);
+    await awaitNodeReports(ctx, () => unheard);
     answer = await choose();
   }
   if (answer.nodes === null && locked.length > 0) {

@@ -8,7 +8,7 @@ import { ended, lead, settle } from '../testing/harness.ts';
 import { aNode, anInstance, aPlanning, aReport, sceneState } from '../testing/placement-state.ts';
 import { NodeCallError } from '../types.ts';
 import {
-  createPlacementDesk,
+  createPlacementQueue,
   direct_placement,
   most_waiting,
   type PlacementEngine,
@@ -210,7 +210,7 @@ test('more memory for an instance that is up is admitted like a new one', async 
   engine.stop();
 });
 
-describe('the desk', () => {
+describe('the queue', () => {
   const state = sceneState({ nodes: [aNode('a')] });
   const admit = {
     type: 'relocate',
@@ -224,9 +224,9 @@ describe('the desk', () => {
       ...direct_placement,
       answer: () => Promise.reject(new Error('the thread died')),
     };
-    const desk = createPlacementDesk({ state, engine, live: () => aReport() });
+    const queue = createPlacementQueue({ state, engine, live: () => aReport() });
     await assert.rejects(
-      desk.choose(admit, () => null),
+      queue.choose(admit, () => null),
       {
         ecode: 'temp_insufficient_resources',
         message: 'placement failed: the thread died',
@@ -248,10 +248,10 @@ describe('the desk', () => {
         return direct_placement.answer(view, ask);
       },
     };
-    const desk = createPlacementDesk({ state, engine, live: () => aReport() });
-    const all = Array.from({ length: most_waiting }, () => desk.choose(admit, () => null));
+    const queue = createPlacementQueue({ state, engine, live: () => aReport() });
+    const all = Array.from({ length: most_waiting }, () => queue.choose(admit, () => null));
     await assert.rejects(
-      desk.choose(admit, () => null),
+      queue.choose(admit, () => null),
       /too many jobs are waiting for placement \(200\)/,
     );
     assert.equal(asked, 1);
@@ -268,14 +268,14 @@ describe('the desk', () => {
       ['web', 128],
       ['db', 128],
     ]);
-    const desk = createPlacementDesk({ state: scene, engine: direct_placement, live: () => report });
+    const queue = createPlacementQueue({ state: scene, engine: direct_placement, live: () => report });
     const cluster = scene.get('cluster', 'cluster')!;
     // Each fits alone, both do not.
     const memory = Math.floor(0.7 * report.free_memory_mib);
     const answers = on.map((instance, at) => {
       const grown = { ...instance, beparams: { maxmem: memory, minmem: memory } };
       const wanted = wantedInstance(cluster, grown, [], 'running');
-      return desk.choose({ type: 'admit', instance: wanted, node: 'u-n1', admission: 'off' }, () => ({
+      return queue.choose({ type: 'admit', instance: wanted, node: 'u-n1', admission: 'off' }, () => ({
         kind: 'grow',
         job: at + 1,
         op: 0,
@@ -297,9 +297,9 @@ describe('the desk', () => {
       jobs: [job],
       steps: [step],
     });
-    const desk = createPlacementDesk({ state: scene, engine: direct_placement, live: () => aReport() });
+    const queue = createPlacementQueue({ state: scene, engine: direct_placement, live: () => aReport() });
     const asked = { type: 'relocate', instance: 'i-web', may_stay: false, to: null } as const;
-    const { nodes } = await desk.choose(asked, () => null);
+    const { nodes } = await queue.choose(asked, () => null);
     assert.deepEqual(
       nodes?.map(({ name }) => name),
       ['n2'],

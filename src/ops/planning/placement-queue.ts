@@ -1,5 +1,5 @@
 /**
- * The one desk at which a leader's jobs are given nodes. One request at a time, each on a view that has every choice
+ * The one queue at which a leader's jobs are given nodes. One request at a time, each on a view that has every choice
  * made before it: those that the state records, and those of this leader that are still on their way there.
  *
  * Where the search itself runs is the {@link PlacementEngine}'s affair: at once in tests and simulations, on a worker
@@ -39,7 +39,7 @@ export const direct_placement: PlacementEngine = {
 /** The choice that an answer means, for the others to see. */
 export type ChoiceOf = (node: string, second: string | undefined) => Choice | null;
 
-export interface PlacementDesk {
+export interface PlacementQueue {
   /**
    * @param choiceOf is called with the first node of an answer that has one; what it returns counts until the job has
    * recorded its plan, or its op has ended
@@ -52,7 +52,7 @@ export interface PlacementDesk {
   report<R extends Report>(ask: R): Promise<ReportOf<R>>;
 }
 
-export interface PlacementDeskDeps {
+export interface PlacementQueueDeps {
   readonly state: StateView;
   readonly engine: PlacementEngine;
   live(node_uuid: string): LiveNode | undefined;
@@ -61,7 +61,7 @@ export interface PlacementDeskDeps {
 /** More would wait for longer than a job should. */
 export const most_waiting = 200;
 
-export function createPlacementDesk({ state, engine, live }: PlacementDeskDeps): PlacementDesk {
+export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps): PlacementQueue {
   const viewer = createPlacementViewer(state);
   const scopeOf = createScope(state);
   /** By job: it runs one op at a time. New instances add up; any other choice replaces the one before. */

@@ -7,7 +7,7 @@ import { randomFrom } from '../../placement/model/random.ts';
 import { buildTable } from '../../placement/model/table.ts';
 import type { AdmitAsk, PlacementAsk } from '../../placement/placement-ask.ts';
 import { lossesOf, readLoss } from '../../placement/redundancy/loss.ts';
-import { firstUnbearable, lossOf } from '../../placement/redundancy/node-loss.ts';
+import { firstUnsurvivableLoss, lossOf } from '../../placement/redundancy/node-loss.ts';
 import { openRedundancy } from '../../placement/redundancy/redundancy.ts';
 import { soundRules } from '../../placement/rules/table-rules.ts';
 import {
@@ -20,7 +20,7 @@ import {
   sceneState,
 } from '../testing/placement-state.ts';
 import { recordedChoices } from './choices.ts';
-import { createPlacementDesk, direct_placement } from './placement-queue.ts';
+import { createPlacementQueue, direct_placement } from './placement-queue.ts';
 import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
 
@@ -114,12 +114,12 @@ function drawn(seed: number, members = one_group) {
   };
 }
 
-test('the desk admits to a node what a view of the whole cluster does', async () => {
+test('the queue admits to a node what a view of the whole cluster does', async () => {
   let refusals = 0;
   for (let seed = 0; seed < rounds; seed++) {
     const { state, live, pick, otherThan, view } = drawn(seed);
-    const desk = createPlacementDesk({ state, live, engine: direct_placement });
-    // Not those that move: the desk leaves out the move of the one that is asked about.
+    const queue = createPlacementQueue({ state, live, engine: direct_placement });
+    // Not those that move: the queue leaves out the move of the one that is asked about.
     for (const row of view.cluster.instances.slice(2)) {
       const own = view.cluster.nodes[row.primary]!.uuid;
       const node = pick(own, otherThan(own));
@@ -128,7 +128,7 @@ test('the desk admits to a node what a view of the whole cluster does', async ()
         instance: { ...row, status: 'running' },
         ...pick({}, {}, {}, { second: otherThan(node) }),
       };
-      const answer = await desk.choose(ask, () => null);
+      const answer = await queue.choose(ask, () => null);
       assert.deepEqual(answer, answerAsk(view, ask), `seed ${seed}, ${row.name}`);
       refusals += answer.refused.length;
     }
@@ -140,7 +140,7 @@ test('a question about one group is answered without the instances of others as 
   let [asked, scoped, unsafe, refused] = [0, 0, 0, 0];
   for (let seed = 0; seed < rounds; seed++) {
     const { state, live, pick, otherThan, view } = drawn(seed, three_groups);
-    const desk = createPlacementDesk({ state, live, engine: direct_placement });
+    const queue = createPlacementQueue({ state, live, engine: direct_placement });
     const { nodes, groups, instances } = view.cluster;
     const staying = instances.filter(({ name }) => !['vm0', 'vm1', 'new'].includes(name));
     const judged = {
@@ -163,7 +163,7 @@ test('a question about one group is answered without the instances of others as 
       },
     ];
     for (const ask of asks) {
-      const answer = await desk.choose(ask, () => null);
+      const answer = await queue.choose(ask, () => null);
       // What rules are broken elsewhere adds the same to the score of every node.
       assert.deepEqual(
         { ...answer, score: 0 },
@@ -192,7 +192,7 @@ test('the first loss that cannot be borne is the one found by playing all throug
       .filter((lost) => lossOf(redundancy, lost.nodes).homeless.length > 0)
       .map(({ name }) => `if ${name}`)
       .sort();
-    assert.equal(firstUnbearable(redundancy)?.split(' failed')[0], first, `seed ${seed}`);
+    assert.equal(firstUnsurvivableLoss(redundancy)?.split(' failed')[0], first, `seed ${seed}`);
     if (first === undefined) borne += 1;
   }
   assert.ok(borne > 0.1 * rounds && borne < 0.9 * rounds, `${borne} bear every loss`);

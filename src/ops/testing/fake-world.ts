@@ -16,7 +16,7 @@ import type { Cluster, Evidence, Job, Node, NodeGroup, OpInput } from '../../con
 import { createState } from '../../config/state.ts';
 import type { MigrationLimits } from '../../drivers/hypervisor/types.ts';
 import type { InstanceBackup, NodeVerbs, VerbName } from '../node-verbs.ts';
-import { createPlacementDesk, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
+import { createPlacementQueue, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts, type StepKey } from '../types.ts';
 import { pretendedReport } from './pretended-plan.ts';
 
@@ -517,7 +517,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
     let called = 0;
     const bars = new Map<string, number>();
     barred = bars;
-    const desk = createPlacementDesk({ state, engine: hooks.placement ?? direct_placement, live });
+    const queue = createPlacementQueue({ state, engine: hooks.placement ?? direct_placement, live });
     return {
       state,
       async propose(command) {
@@ -555,10 +555,10 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         return node.done.get(id);
       },
       placement: {
-        ...desk,
+        ...queue,
         report: async (ask) =>
           ask.type === 'evacuation' || ask.type === 'stranded' || ask.type === 'allocator'
-            ? desk.report(ask)
+            ? queue.report(ask)
             : (pretendedReport(state, ask) as never),
       },
       // Queries are the agent's: one row, which tells what was asked.

@@ -230,7 +230,7 @@ function drawReserved(search: MoveSearch): void {
 }
 
 /** Works out the least that any target adds, once a round. */
-function lookAtTargets(search: MoveSearch, taker: Taker): void {
+function boundTargets(search: MoveSearch, taker: Taker): void {
   const { bounds, online, roles, copies, reserved } = search;
   if (taker.round === bounds.round) return;
   taker.round = bounds.round;
@@ -324,7 +324,7 @@ function leastOfChange(search: MoveSearch, value: number, fall: number, rise: nu
 export function leastScoreOf(search: MoveSearch, instance: number, closely: boolean): number {
   const { bounds, base, table, roles, copies } = search;
   const taker = (closely ? bounds.class_of : bounds.bucket_of)[instance]!;
-  lookAtTargets(search, taker);
+  boundTargets(search, taker);
   const demand = table.demands[instance]!;
   // What an unknown number of spindles does where storage is exclusive is not seen from the sums.
   if (demand.spindles < 0 && copies.spindles !== null) return Number.NEGATIVE_INFINITY;

@@ -25,7 +25,7 @@ import {
   type Table,
   undoTo,
 } from '../model/table.ts';
-import { firstUnbearable } from '../redundancy/node-loss.ts';
+import { firstUnsurvivableLoss } from '../redundancy/node-loss.ts';
 import { isRedundant, openRedundancy } from '../redundancy/redundancy.ts';
 import { readResidents } from '../redundancy/residents.ts';
 import { allBreaches, type Breaches, breaksMore } from '../rules/rule-breaches.ts';
@@ -73,7 +73,7 @@ export function furtherLoss({ table, nodes }: MaintenanceModel): string | null {
     only_online: true,
     skip_offline: true,
   });
-  return isRedundant(redundancy) ? null : firstUnbearable(redundancy);
+  return isRedundant(redundancy) ? null : firstUnsurvivableLoss(redundancy);
 }
 
 /** The nodes are there no more, or again. */

@@ -9,7 +9,7 @@
 import { FREE_DISK, STRIDE, type Table, unallocatedMemory } from '../model/table.ts';
 import { mayRestart } from '../rules/table-rules.ts';
 import type { Redundancy } from './redundancy-model.ts';
-import { allowedOn, MADE_ANEW, type Resident, TAKES_OVER } from './residents.ts';
+import { allowedOn, RECREATED, type Resident, TAKES_OVER } from './residents.ts';
 
 /** Of the group of a node: those that may take what has to leave it. @param gone nodes that are lost with it, itself among them */
 export function takersOf(redundancy: Redundancy, node: number, gone: readonly number[]): readonly number[] {
@@ -43,7 +43,7 @@ export function certainlyFits(redundancy: Redundancy, gone: readonly number[]): 
         memory += demand.memory;
         largest = Math.max(largest, demand.memory);
       }
-      if (rescue === MADE_ANEW) {
+      if (rescue === RECREATED) {
         const taker = group.find((other) => takes(redundancy, other, gone));
         if (taker === undefined || !allowedOn(table, taker, instance)) return false;
         if (demand.local) {

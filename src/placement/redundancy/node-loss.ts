@@ -38,7 +38,7 @@ export function lossOf(redundancy: Redundancy, gone: readonly number[]): NodeLos
  * The first loss of those judged, by name, that leaves an instance without a place, in words; null: none does.
  * `if node n1 were lost, web2 needs …`
  */
-export function firstUnbearable(redundancy: Redundancy): string | null {
+export function firstUnsurvivableLoss(redundancy: Redundancy): string | null {
   for (const { nodes, name } of lossesOf(redundancy).toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     // Mostly sums tell; to play it through tries every node for every instance.
     if (bears(redundancy, nodes)) continue;

@@ -37,9 +37,9 @@ import { certainlyFits, takersOf } from './loss-capacity.ts';
 import type { Loss, Redundancy } from './redundancy-model.ts';
 import {
   allowedOn,
-  MADE_ANEW,
   moveIn,
   moveOutNewest,
+  RECREATED,
   type Resident,
   type Residents,
   STARTS_ANYWHERE,
@@ -234,15 +234,15 @@ function newOnes(
   here: readonly Resident[],
   homeless: FoundHomeless,
 ): boolean {
-  const made_anew = here
-    .filter(({ rescue }) => rescue === MADE_ANEW)
+  const recreated = here
+    .filter(({ rescue }) => rescue === RECREATED)
     .reverse()
     .sort((a, b) => b.demand.memory - a.demand.memory);
-  if (made_anew.length === 0) return true;
+  if (recreated.length === 0) return true;
   const { table, nodes, group_nodes, by_group } = redundancy;
   const score = openScore(table, by_group ? group_nodes[groupOf(table, node)]! : nodes);
   const others = takersOf(redundancy, node, gone);
-  for (const resident of made_anew) {
+  for (const resident of recreated) {
     const targets = others.filter((other) => allowedOn(table, other, resident.instance));
     const allowed = allowedTargets(table, targets, node, resident);
     if (allowed.length === 0 && targets.length > 0) continue;

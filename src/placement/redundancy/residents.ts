@@ -11,12 +11,12 @@ export const TAKES_OVER = 0;
 /** It can be started on every node of its group. */
 export const STARTS_ANYWHERE = 1;
 /** It has to be made anew on some node of its group. */
-export const MADE_ANEW = 2;
+export const RECREATED = 2;
 
 function rescueOf(template: DiskTemplate): 0 | 1 | 2 {
   if (mirrorKind[template] === 'internal') return TAKES_OVER;
   // The htools do not count on an adopted block device being there on other nodes.
-  return mirrorKind[template] === 'external' && template !== 'blockdev' ? STARTS_ANYWHERE : MADE_ANEW;
+  return mirrorKind[template] === 'external' && template !== 'blockdev' ? STARTS_ANYWHERE : RECREATED;
 }
 
 export interface Resident {
@@ -65,7 +65,7 @@ export function residentOf(
   const known = known_residents.get(instance);
   if (known?.demand === demand && known.secondary === secondary && known.index === index) return known;
   const own = rescueOf(instance.template);
-  const rescue = own === TAKES_OVER && secondary < 0 ? MADE_ANEW : own;
+  const rescue = own === TAKES_OVER && secondary < 0 ? RECREATED : own;
   const resident: Resident = { demand, rescue, secondary, instance, index };
   known_residents.set(instance, resident);
   return resident;

@@ -4,7 +4,7 @@ import { buildTable } from '../model/table.ts';
 import { soundRules } from '../rules/table-rules.ts';
 import { lossOf } from './node-loss.ts';
 import { bears, openRedundancy } from './redundancy.ts';
-import { MADE_ANEW, moveOut, readResidents } from './residents.ts';
+import { moveOut, RECREATED, readResidents } from './residents.ts';
 
 /** A node whose loss could not be made up for. */
 export interface Stranded {
@@ -22,7 +22,7 @@ export function strandedBy(cluster: PlacementCluster, judged: readonly string[])
   const residents = readResidents(table);
   for (const [node, here] of residents.on.entries())
     for (const { instance, rescue, demand } of [...here])
-      if (rescue === MADE_ANEW || !instance.auto_balance || !demand.uses_memory)
+      if (rescue === RECREATED || !instance.auto_balance || !demand.uses_memory)
         moveOut(residents, node, instance);
   const redundancy = openRedundancy(table, residents, [...cluster.nodes.keys()], { only_online: true });
   const wanted = new Set(judged);

@@ -38,7 +38,7 @@ export function breaksMore(
  * Whether anything is broken with the instance there that is not broken where it is, or more of it.
  * @param from its nodes now; -1: none, and nothing may be broken
  */
-export function breaksAnew(
+export function breaksNewRule(
   rules: PlacementRules,
   instance: number,
   from: { readonly primary: number; readonly secondary: number },

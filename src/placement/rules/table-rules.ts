@@ -7,7 +7,7 @@
  */
 import type { PlacementCluster, PlacementInstance } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';
-import { breaksAnew } from './rule-breaches.ts';
+import { breaksNewRule } from './rule-breaches.ts';
 import { overCapacity, overCapacityOf, takeSize } from './rule-capacity.ts';
 import { ruleFailures } from './rule-failures.ts';
 import {
@@ -163,7 +163,7 @@ export function refuses(
   // Where it is it may miss those that have gone before it: that is no leave to miss them elsewhere.
   if (primary !== from.primary && together.has(instance))
     return violations(rules, instance, primary, secondary) > 0;
-  return breaksAnew(rules, instance, from, primary, secondary);
+  return breaksNewRule(rules, instance, from, primary, secondary);
 }
 
 /** Why, in words; one sentence for each rule. */

@@ -6,7 +6,7 @@ import type { Disk, Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { ImportOffer } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
-import { tellSystem } from '../instance/instance-rename.ts';
+import { runRenameScript } from '../instance/instance-rename.ts';
 
 export interface Sender {
   /** Of the instance there. */
@@ -105,5 +105,6 @@ export async function takeDisks(
     for (const node of disk.mirror?.nodes ?? [primary_node])
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk: disk.uuid }, { tolerate_lost: true });
   }
-  if (name !== from.instance_name && os !== '') await tellSystem(ctx, uuid, primary_node, from.instance_name);
+  if (name !== from.instance_name && os !== '')
+    await runRenameScript(ctx, uuid, primary_node, from.instance_name);
 }

@@ -5,7 +5,7 @@
 import { limits } from '../../../config/limits.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { anything, flag, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
-import { awaitFirstWords } from '../../planning/await-node-reports.ts';
+import { awaitNodeReports } from '../../planning/await-node-reports.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError, type Question } from '../../types.ts';
 
@@ -16,7 +16,7 @@ const fields = listOf(name, 100);
 async function ask(ctx: RunContext, question: Question): Promise<unknown> {
   // Or a new leader would call every definition invalid.
   if ('filter' in question && question.what === 'os')
-    await awaitFirstWords(ctx, () =>
+    await awaitNodeReports(ctx, () =>
       ctx.state
         .list('nodes')
         .filter((node) => !node.offline && node.health === 'member')

@@ -2,32 +2,22 @@
  * An OS definition that has `create_untrusted` is not run on the host: the new instance is booted once from the cluster's
  * `install_image`, which fetches the definition over the NIC of instance communication.
  */
+
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
 import type { Params } from '../../../config/model.ts';
 import { communication_link } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { integer, nullable, wrongInput } from '../../params.ts';
+import { wrongInput } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 import { communicates } from './communication.ts';
-import type { Plan } from './instance-create.ts';
+import type { HelperTimeouts } from './create-params.ts';
+import type { Plan } from './create-plan.ts';
 import { sealedOsParams } from './os-check.ts';
 import { checkHelperImage } from './os-image.ts';
 
 /** Ganeti's. */
 const default_startup_s = 300;
 const default_shutdown_s = 7_200;
-
-/** Of OP_INSTANCE_CREATE. */
-export const helper_timeouts = {
-  helper_startup_timeout: nullable(integer(1, 86_400)),
-  helper_shutdown_timeout: nullable(integer(1, 86_400)),
-};
-
-/** Seconds: until the helper has fetched the definition, and from then until it has powered off. */
-export interface HelperTimeouts {
-  readonly helper_startup_timeout: number | null;
-  readonly helper_shutdown_timeout: number | null;
-}
 
 interface HelperPlan {
   readonly helper: { readonly id: string; readonly image: string };

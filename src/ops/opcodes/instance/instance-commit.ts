@@ -29,7 +29,8 @@ import { checkHvParams } from '../common/param-check.ts';
 import { type NewDisk, planNewDisks } from '../disk/new-disks.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { communicates } from './communication.ts';
-import type { CreateParams, Plan } from './instance-create.ts';
+import type { CreateParams } from './create-params.ts';
+import type { Plan } from './create-plan.ts';
 import { osParamTexts } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 

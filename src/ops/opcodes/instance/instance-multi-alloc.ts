@@ -13,7 +13,9 @@ import { built_in_allocator } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { cluster_shared, findInstance, needNode } from '../common/lookup.ts';
-import { type CreateParams, instanceCreate, makePlan } from './instance-create.ts';
+import type { CreateParams } from './create-params.ts';
+import { makePlan } from './create-plan.ts';
+import { instanceCreate } from './instance-create.ts';
 import { dicts } from './instance-spec.ts';
 
 const id = 'OP_INSTANCE_MULTI_ALLOC';

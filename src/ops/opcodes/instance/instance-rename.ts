@@ -63,12 +63,17 @@ export const instanceRename: Opcode<RenameParams> = {
     await orWarn(ctx, 'the logs and sockets with the old name could not be removed', () =>
       ctx.step('clear', owner.node, 'instance.cleanup', former),
     );
-    if (has_os) await tellSystem(ctx, uuid, owner.node, old_name);
+    if (has_os) await runRenameScript(ctx, uuid, owner.node, old_name);
     return new_name;
   },
 };
 
-export function tellSystem(ctx: RunContext, uuid: string, node: string, old_name: string): Promise<void> {
+export function runRenameScript(
+  ctx: RunContext,
+  uuid: string,
+  node: string,
+  old_name: string,
+): Promise<void> {
   return orWarn(ctx, 'the OS rename script failed', () =>
     ctx.step('tell-os', node, 'os.rename', { instance: uuid, old_name }),
   );

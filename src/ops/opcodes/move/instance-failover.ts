@@ -161,7 +161,7 @@ async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOv
   const doubted = doubtedCopy(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []));
   const on_word = doubted !== null && (named ?? doubted) === doubted;
   if (on_word && unseenNodes(state.get('meta', meta_key)?.recovery).has(facts.owner.node))
-    return planOnWord(ctx, given, facts, doubted);
+    return planOnConfirmation(ctx, given, facts, doubted);
   // The owner is there, and its copy has failed.
   const choice = openChoice(state, instance);
   const chosen = choice !== null && on_word && given.ignore_consistency;
@@ -189,7 +189,7 @@ async function makePlan(ctx: RunContext, given: FailoverParams, passed: PassedOv
 }
 
 /** After a recovery it takes two words: that the owner is off, and that the copy on node `holder` will do. */
-async function planOnWord(
+async function planOnConfirmation(
   ctx: RunContext,
   given: FailoverParams,
   facts: InstanceFacts,

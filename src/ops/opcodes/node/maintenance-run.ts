@@ -11,7 +11,7 @@ import type { MaintenanceStep, Named } from '../../../placement/maintenance/main
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpCanceled } from '../../engine/op-result.ts';
-import { brake } from '../../maintenance/hold.ts';
+import { holdJob } from '../../maintenance/hold.ts';
 import { needRebootPrograms } from '../../maintenance/reboots.ts';
 import { type GroupRules, gate, runGroup } from '../../maintenance/run-group.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
@@ -121,7 +121,7 @@ async function planGroup(
       return 'problem' in plan ? { problem: plan.problem } : { steps: plan.groups[0]!.steps };
     });
     if ('steps' in found) return found.steps;
-    await brake(ctx, `plan-${nth}-${turn}`, found.problem);
+    await holdJob(ctx, `plan-${nth}-${turn}`, found.problem);
   }
 }
 

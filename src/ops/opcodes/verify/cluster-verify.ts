@@ -24,7 +24,7 @@ import {
   verifyNodes,
   verifyPolicies,
 } from './verify-checks.ts';
-import { askNodes, finding_params, node_check_params, tellFindings } from './verify-run.ts';
+import { askNodes, finding_params, node_check_params, reportFindings } from './verify-run.ts';
 
 const parse = parser({ ...finding_params, ...node_check_params, group_name: nullable(name) });
 const parseConfig = parser(finding_params);
@@ -51,7 +51,7 @@ export const clusterVerify: Opcode<ReturnType<typeof parse>> = {
       clusterOf(ctx.state);
       return given.group_name === null ? null : needGroup(ctx.state, given.group_name).uuid;
     });
-    const { good, findings } = await tellFindings(ctx, given, async () => [
+    const { good, findings } = await reportFindings(ctx, given, async () => [
       ...verifyConfiguration(ctx.state),
       ...verifyPolicies(ctx.state),
       ...(await nodeFindings(ctx, reports, given.skip_checks)),
@@ -67,7 +67,7 @@ export const clusterVerifyConfig: Opcode<ReturnType<typeof parseConfig>> = {
   summary: () => summary('OP_CLUSTER_VERIFY_CONFIG', null),
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
-    const { good } = await tellFindings(ctx, given, () => [
+    const { good } = await reportFindings(ctx, given, () => [
       ...verifyConfiguration(ctx.state),
       ...verifyPolicies(ctx.state),
     ]);
@@ -89,7 +89,7 @@ export const clusterVerifyGroup: Opcode<ReturnType<typeof parseGroup>> = {
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
     const reports = await askNodes(ctx, () => needGroup(ctx.state, given.group_name).uuid);
-    const { good } = await tellFindings(ctx, given, () => nodeFindings(ctx, reports, given.skip_checks));
+    const { good } = await reportFindings(ctx, given, () => nodeFindings(ctx, reports, given.skip_checks));
     return good;
   },
 };

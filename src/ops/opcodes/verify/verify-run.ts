@@ -3,7 +3,7 @@
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { flag, listOf, oneOf, only, optional, text } from '../../params.ts';
-import { awaitFirstWords } from '../../planning/await-node-reports.ts';
+import { awaitNodeReports } from '../../planning/await-node-reports.ts';
 import { OpError } from '../../types.ts';
 import type { Finding } from './finding.ts';
 import type { NodeReport } from './verify-checks.ts';
@@ -27,7 +27,7 @@ export async function askNodes(
   ctx: RunContext,
   groupOf: () => string | null,
 ): Promise<readonly NodeReport[]> {
-  await awaitFirstWords(ctx, () =>
+  await awaitNodeReports(ctx, () =>
     ctx.state.list('nodes').flatMap((node) => (node.offline || node.health !== 'member' ? [] : [node.uuid])),
   );
   const nodes = await ctx.learn('nodes', () => {
@@ -71,7 +71,7 @@ async function askNode(
 }
 
 /** Records what `find` finds, and tells it in the job's log. */
-export async function tellFindings(
+export async function reportFindings(
   ctx: RunContext,
   given: { readonly error_codes: boolean; readonly ignore_errors: readonly string[] },
   find: () => readonly Finding[] | Promise<readonly Finding[]>,
