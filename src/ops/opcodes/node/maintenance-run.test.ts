@@ -1,7 +1,10 @@
 /** The maintenance job: order, brake, hold, cancellation. Leader deaths are in resume.test.ts. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../../config/model.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { holdJob } from '../../maintenance/hold.ts';
 import { createFakeWorld, type FakeWorld, type Hooks, node_uuid } from '../../testing/fake-world.ts';
 import { ended, lead, runOp, settle } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
@@ -84,6 +87,20 @@ test('a node that does not come back is a reason to wait', async () => {
   await settle(world, () => ended(world, job));
   assert.equal(world.job(job).status, 'success');
   engine.stop();
+});
+
+test('a hold that is replayed keeps its recorded reason, however this release would word it', async () => {
+  const { world, engine, job } = begin({ nodes: ['n1'] }, {}, (w) => w.silent.add(node_uuid(3)));
+  await settle(world, () => hold(world, job) !== undefined);
+  engine.stop();
+  const step = world.state.list('steps').find(({ name }) => name.startsWith('hold-'))!;
+  const committed: unknown[] = [];
+  const ctx = {
+    ...{ job, op: 0, state: world.state, wall: () => 9, log: async () => {}, until: async () => true },
+    commit: async (_name: string, commands: readonly unknown[]) => committed.push(...commands),
+  };
+  await holdJob(ctx as unknown as RunContext, step.name.replace('hold-', ''), 'another wording');
+  assert.deepEqual(committed, [{ type: 'job-hold', time: 9, job, why: hold(world, job) }]);
 });
 
 test('it does not begin while a node is not well', async () => {
