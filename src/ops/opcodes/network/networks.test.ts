@@ -171,6 +171,7 @@ test('the cluster’s NICs do not become routed while one that inherits it has n
   const world = createFakeWorld();
   const routed = { OP_ID: 'OP_CLUSTER_SET_PARAMS', nicparams: { mode: 'routed' } };
   const nics = [{ ip: '192.0.2.7' }, { mode: 'bridged' }, { network: 'net1' }, {}];
+  await run(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['fake', 'kvm'] });
   world.addInstance('web1', { hypervisor: 'kvm', up: false });
   const change = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: 'web1' };
   await run(world, add, connect, ...nics.map((nic) => ({ ...change, nics: [['add', -1, nic]] })));
