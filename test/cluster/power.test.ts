@@ -45,7 +45,7 @@ describe('power', { timeout: 480_000 }, () => {
     assert.deepEqual(all.trim().split('\n'), ['n1 powered', 'n2 powered', 'n3 powered']);
     const refused = await cli(lab, leader, ['node', 'power', 'off', '-f', target]);
     assert.equal(refused.code, 1);
-    assert.match(refused.stderr, /is not marked offline, .*skein node modify n\d --offline yes/);
+    assert.match(refused.stderr, /is not marked offline; .*skein node modify n\d --offline yes/);
     const itself = await cli(lab, leader, ['node', 'power', 'cycle', '-f', leader]);
     assert.match(itself.stderr, /is the leader and cannot power-cycle itself/);
     const unasked = await cli(lab, leader, ['node', 'power', 'off', target]);
@@ -155,7 +155,7 @@ describe('power', { timeout: 480_000 }, () => {
     );
     const unasked = await cli(lab, other, ['node', 'vouch-off', home]);
     assert.equal(unasked.code, 13);
-    assert.match(unasked.stderr, /started elsewhere: bare1\./);
+    assert.match(unasked.stderr, /after the failover timeout: bare1\./);
     await cliOk(lab, leader, ['node', 'vouch-off', home, '--yes', '--by', 'ann', '--reason', 'plug pulled']);
     await waitUntil(async () => (await runsOnce(lab, leader, 'bare1')).node !== home, 'it to run elsewhere');
     const why = await cliOk(lab, leader, ['instance', 'why', 'bare1']);
