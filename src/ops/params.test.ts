@@ -26,15 +26,11 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   [
     'OP_INSTANCE_CREATE',
     { ...create, mode: 'remote-import' },
-    /expected source_instance_name, source_handshake/,
+    /needs source_instance_name, and source_handshake/,
   ],
-  [
-    'OP_INSTANCE_CREATE',
-    { ...create, compress: 'gzip' },
-    /compress is given: expected it in mode remote-import/,
-  ],
-  ['OP_BACKUP_EXPORT', { instance_name: 'web', mode: 'remote', target_node: 'n1' }, /expected x509_key_name/],
-  ['OP_BACKUP_EXPORT', { instance_name: 'web', target_node: [['h', 1]] }, /expected it in mode remote only/],
+  ['OP_INSTANCE_CREATE', { ...create, compress: 'gzip' }, /compress is valid only in mode remote-import/],
+  ['OP_BACKUP_EXPORT', { instance_name: 'web', mode: 'remote', target_node: 'n1' }, /needs x509_key_name/],
+  ['OP_BACKUP_EXPORT', { instance_name: 'web', target_node: [['h', 1]] }, /valid only in mode remote/],
   [
     'OP_INSTANCE_CREATE',
     { ...create, file_storage_dir: '../x' },

@@ -119,7 +119,7 @@ describe('between two clusters', { timeout: 900_000 }, () => {
     assert.equal(offer, 'failed');
     assert.match(
       JSON.stringify((await ended(to, creating)).opresult),
-      /handshake is signed with another secret/,
+      /handshake is signed with a different secret/,
     );
     await assertNothingThere();
     await shareSecret(to, secret);

@@ -40,7 +40,7 @@ describe('conversion of disks', { timeout: 900_000 }, () => {
 
   test('file, mirror, detached and back, file, sharedfile: the same bytes each time', async () => {
     const refused = await cli(lab, leader, ['instance', 'modify', '-t', 'mirror', instance]);
-    assert.match(refused.stderr, /web1 is up: expected it to be down while its disks are converted/);
+    assert.match(refused.stderr, /web1 is running and must be stopped before its disks are converted/);
 
     const as_file = await countAndStop(0);
     await convert('-t', 'mirror', '-n', second);

@@ -91,7 +91,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     await inSync(lab, leader);
     const well = await verify();
     assert.equal(well.code, 0, well.stderr);
-    assert.match(well.stdout + well.stderr, /disk 0: both copies are the same, 67108864 bytes/);
+    assert.match(well.stdout + well.stderr, /disk 0: the replicas are identical \(67108864 bytes compared\)/);
     const dir = join(lab.node(second).disk_dir!, instance);
     const image = openSync(join(dir, readdirSync(dir)[0]!), 'r+');
     const at = 60 << 20;
@@ -102,7 +102,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     closeSync(image);
     const wrong = await verify();
     assert.notEqual(wrong.code, 0);
-    assert.match(wrong.stderr, new RegExp(`disk 0: 4096 bytes differ, at ${at} \\(4096 bytes\\)`));
+    assert.match(wrong.stderr, new RegExp(`disk 0: 4096 bytes differ, at offset ${at} \\(4096 bytes\\)`));
     await cliOk(lab, leader, ['instance', 'replace-disks', '-s', instance]);
     await inSync(lab, leader);
     assert.equal((await verify()).code, 0);

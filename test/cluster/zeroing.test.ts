@@ -64,7 +64,7 @@ test('the guest is back after a helper that ends, is late, or is canceled', {
     ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', target_node: via },
     ...{ shutdown_timeout: 0, compress: 'gzip', zero_free_space: true },
   };
-  assert.match(await run(backup, 'error'), /has no zeroing_image/);
+  assert.match(await run(backup, 'error'), /has no zeroing image/);
   await run({ OP_ID: 'OP_CLUSTER_SET_PARAMS', zeroing_image });
 
   const image = helperImage(true);

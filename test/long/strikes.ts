@@ -188,7 +188,7 @@ async function fillHome(round: Round, then: 'room' | 'lost'): Promise<void> {
     full_timeout_ms,
   );
   say(`${home} was full`);
-  await isTold(round, new RegExp(`stands still, since there is no room for disk/0 on node ${home}`));
+  await isTold(round, new RegExp(`is paused because there is no free space for disk/0 on node ${home}`));
   if (then === 'lost') {
     await labPowerOff(lab, home);
     await waitUntil(

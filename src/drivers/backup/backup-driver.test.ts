@@ -61,5 +61,5 @@ test('a backup is there once it is complete, and the former one until then, whoe
   assert.deepEqual([await driver.remove('web2'), await driver.remove('web2')], [true, false]);
   await driver.remove('web1');
   assert.deepEqual(await readdir(dir), []);
-  assert.throws(() => driver.imageOf('../etc', uuid, true), /expected the name of an instance/);
+  assert.throws(() => driver.imageOf('../etc', uuid, true), /expected an instance name/);
 });

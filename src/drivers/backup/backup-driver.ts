@@ -31,7 +31,10 @@ export function createBackupDriver(dir: string): BackupDriver {
 
   function placeOf(name: string): { readonly path: string; readonly fresh: string; readonly former: string } {
     if (!name_rule.test(name))
-      throw new DriverError('invalid', `backup ${JSON.stringify(name)}: expected the name of an instance`);
+      throw new DriverError(
+        'invalid',
+        `invalid backup name ${JSON.stringify(name)}: expected an instance name`,
+      );
     return { path: join(dir, name), fresh: join(dir, `.${name}.new`), former: join(dir, `.${name}.old`) };
   }
 

@@ -1,5 +1,7 @@
 /** A controller of the gate: JSON lines over its control socket (docs/mirror.md). Every command has a bound. */
+
 import { connect, type Socket } from 'node:net';
+import { seconds } from '../../text/quantities.ts';
 import { DriverError } from '../types.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -43,7 +45,7 @@ export async function connectGate(path: string, timeout_ms: number): Promise<Gat
     try {
       message = JSON.parse(line) as Fields;
     } catch {
-      end(`it said something that is not JSON: ${line.slice(0, 80)}`);
+      end(`it sent invalid JSON: ${line.slice(0, 80)}`);
       return;
     }
     const waiter = message['type'] === 'reply' ? waiters.get(message['id'] as number) : undefined;
@@ -62,7 +64,7 @@ export async function connectGate(path: string, timeout_ms: number): Promise<Gat
     if (rest.length > max_line_bytes) end(`it sent a line of more than ${max_line_bytes} bytes`);
   });
   socket.on('error', (error) => end(error.message));
-  socket.on('close', () => end('it hung up'));
+  socket.on('close', () => end('it closed the connection'));
 
   return {
     ask(type, fields = {}) {
@@ -71,13 +73,18 @@ export async function connectGate(path: string, timeout_ms: number): Promise<Gat
       return new Promise((resolve, reject) => {
         const timer = setTimeout(() => {
           waiters.delete(id);
-          reject(new DriverError('timeout', `gate: ${type} was not answered within ${timeout_ms} ms`));
+          reject(
+            new DriverError(
+              'timeout',
+              `the disk gate did not answer the command ${type} within ${seconds(timeout_ms)}`,
+            ),
+          );
         }, timeout_ms);
         waiters.set(id, { type, timer, resolve, reject });
         socket.write(`${JSON.stringify({ type, id, ...fields })}\n`);
       });
     },
-    close: () => end('closed by us'),
+    close: () => end('the agent closed the connection'),
   };
 }
 
@@ -86,7 +93,7 @@ function open(path: string, timeout_ms: number): Promise<Socket> {
     const socket = connect(path);
     const timer = setTimeout(() => {
       socket.destroy();
-      reject(new DriverError('timeout', `nobody took the connection to ${path} within ${timeout_ms} ms`));
+      reject(new DriverError('timeout', `connecting to ${path} timed out after ${seconds(timeout_ms)}`));
     }, timeout_ms);
     socket.once('connect', () => {
       clearTimeout(timer);

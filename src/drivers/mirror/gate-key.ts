@@ -48,7 +48,7 @@ export async function gateKey(dir: string): Promise<GateKey> {
   await rename(fresh[0], cert);
   await syncDirectory(dir);
   const fingerprint = await fingerprintOf(cert);
-  if (fingerprint === null) throw new Error(`${cert} was made and is not there`);
+  if (fingerprint === null) throw new Error(`${cert} is missing although it was just created`);
   return { cert, key, fingerprint };
 }
 

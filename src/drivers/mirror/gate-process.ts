@@ -74,9 +74,9 @@ export function createGateProcess(options: GateOptions): GateProcess {
           continue;
         }
         const why = gone
-          ? `it ended at once: see ${join(options.log_dir, 'gate.log')}`
+          ? `it exited immediately; see ${join(options.log_dir, 'gate.log')}`
           : (error as Error).message;
-        throw new DriverError('failed', `the gate of mirrored disks does not answer: ${why}`);
+        throw new DriverError('failed', `the disk gate does not respond: ${why}`);
       }
       try {
         return await act(gate);

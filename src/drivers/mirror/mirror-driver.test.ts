@@ -176,7 +176,7 @@ test('mirrored disks between two hosts', { skip: await missing() }, async (t) =>
     const asked = pair.write(6);
     await pair.waits();
     two.again();
-    await assert.rejects(pair.follow(1), /door of epoch 1 was closed/);
+    await assert.rejects(pair.follow(1), /fenced up to epoch 1/);
     assert.equal(pair.replicated(), 5);
     // The log goes on without it, and later with it again.
     await one.driver.lead(pair.spec(2, one), null);

@@ -83,7 +83,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         if (epoch <= withdrawn_epoch)
           throw new DriverError(
             'invalid',
-            `disk ${disk}: the release of epoch ${withdrawn_epoch} was withdrawn, expected one above it, not ${epoch}`,
+            `disk ${disk}: the release of epoch ${withdrawn_epoch} was withdrawn: expected a higher epoch, not ${epoch}`,
           );
         await withGate((gate) => gate.ask('mode', { disk, mode: 'release', epoch }));
       }),
@@ -106,7 +106,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         if (spec.epoch <= closed_epoch)
           throw new DriverError(
             'invalid',
-            `disk ${spec.disk}: the door of epoch ${closed_epoch} was closed, expected one above it, not ${spec.epoch}`,
+            `disk ${spec.disk}: the replica is fenced up to epoch ${closed_epoch}: expected a higher epoch, not ${spec.epoch}`,
           );
         const { size } = await filesFor(spec.path).stat(spec.path);
         if (size !== spec.size_bytes)

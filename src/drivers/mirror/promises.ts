@@ -55,7 +55,7 @@ export function openPromises(dir: string): Promises {
         if (after.withdrawn_epoch === before.withdrawn_epoch && after.closed_epoch === before.closed_epoch)
           return;
         if (!all.has(disk) && all.size >= most_disks)
-          throw new DriverError('failed', `${path}: ${all.size} disks are known, expected fewer`);
+          throw new DriverError('failed', `${path}: too many disks (${all.size})`);
         await store(new Map(all).set(disk, after));
       }),
     forget: (disk) =>
@@ -73,9 +73,6 @@ function parse(path: string, value: unknown): ReadonlyMap<string, Promised> {
   const isEpoch = (epoch: unknown) => Number.isSafeInteger(epoch) && (epoch as number) >= 0;
   const good = entries.every(([, each]) => isEpoch(each?.withdrawn_epoch) && isEpoch(each?.closed_epoch));
   if (version !== 1 || disks === undefined || !good)
-    throw new DriverError(
-      'failed',
-      `${path} is not what was written: expected version 1 and epochs of disks`,
-    );
+    throw new DriverError('failed', `${path} is corrupt: expected format version 1 with the epochs of disks`);
   return new Map(entries as [string, Promised][]);
 }

@@ -61,7 +61,7 @@ async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<st
     if ((await runningExport(keeper, spec.disk)) === undefined || Date.now() > deadline_ms) {
       await endExport(keeper, spec.disk);
       const log = join(options.log_dir, `export-${spec.disk}.log`);
-      throw new DriverError('failed', `the copy ${spec.path} could not be exported: see ${log}`);
+      throw new DriverError('failed', `cannot export the replica ${spec.path}; see ${log}`);
     }
     await pause(poll_ms);
   }

@@ -1,4 +1,7 @@
-/** Whether a copy that could not be written may be tried again. */
+/**
+ * Checks whether a replica that could not be written is worth another attempt. The primary's agent, which can be of another
+ * release, matches the text of these errors (src/node/mirror/write-problem.ts), so it must not change.
+ */
 import { constants } from 'node:fs';
 import { filesFor } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';

@@ -8,7 +8,7 @@ export function checkSocketPath(path: string): string {
   if (length <= max_socket_path_bytes) return path;
   throw new DriverError(
     'invalid',
-    `a socket of mirrored disks, ${path}, has a path of ${length} bytes, expected at most ${max_socket_path_bytes}`,
+    `the socket path ${path} is too long: ${length} bytes, expected at most ${max_socket_path_bytes}`,
     'choose a shorter run directory',
   );
 }

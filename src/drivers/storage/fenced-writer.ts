@@ -33,11 +33,11 @@ export async function withFencedWriter<T>(fence: WriteFence, use: (write: Write)
     },
   })
     .then(
-      () => 'its writer has ended',
-      (error: Error) => error.message.replace(`"/bin/sh -c ${script}"`, 'its writer'),
+      () => 'the writer process exited',
+      (error: Error) => error.message.replace(`"/bin/sh -c ${script}"`, 'the writer process'),
     )
     .then((why) => {
-      failure = new DriverError('failed', `the disk was not written: ${why}`);
+      failure = new DriverError('failed', `cannot write the disk: ${why}`);
       for (const { reject } of waiting.splice(0)) reject(failure);
     });
   try {
@@ -47,7 +47,7 @@ export async function withFencedWriter<T>(fence: WriteFence, use: (write: Write)
       if (/\n|\s$/.test(path))
         throw new DriverError(
           'invalid',
-          `disk path ${JSON.stringify(path)}: expected one line, and no blank at its end`,
+          `invalid disk path ${JSON.stringify(path)}: it must not contain a line break or end with white space`,
         );
       if (bytes.byteLength === 0) return;
       input.write(`${offset} ${bytes.byteLength} ${path}\n`);

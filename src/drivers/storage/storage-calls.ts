@@ -54,7 +54,7 @@ function startHelper(): ChildProcess {
     if (helper !== child) return;
     helper = null;
     for (const id of [...sent.keys()])
-      answered({ id, error: { message: `the storage helper ended (${why})`, code: undefined } });
+      answered({ id, error: { message: `the storage helper exited (${why})`, code: undefined } });
   };
   child.on('message', answered);
   child.on('exit', (code, signal) => ended(signal ?? `status ${code}`));
@@ -149,7 +149,10 @@ export function callStorage<N extends keyof Calls>(
     const [overdue] = lane.overdue;
     if (overdue !== undefined) refuse(call, hangs(overdue));
     else if (lane.waiting.size > most_waiting)
-      refuse(call, new DriverError('failed', `more than ${most_waiting} calls wait for "${directory}"`));
+      refuse(
+        call,
+        new DriverError('failed', `more than ${most_waiting} requests are waiting for "${directory}"`),
+      );
     else advance(lane);
   });
 }

@@ -55,7 +55,7 @@ test('a helper that is killed fails its calls and is replaced', async (t) => {
   const { dir, pipe } = directory(t);
   const read = filesIn(dir).readFile(pipe);
   process.kill(helperOf(process.pid), 'SIGKILL');
-  await assert.rejects(read, /the storage helper ended \(SIGKILL\)/);
+  await assert.rejects(read, /the storage helper exited \(SIGKILL\)/);
   await assert.rejects(filesIn(dir).stat(join(dir, 'none')), { code: 'ENOENT' });
 });
 

@@ -24,31 +24,31 @@ test('what was signed is read again, and by nobody with another secret', async (
   assert.deepEqual(readTarget(secret, 3, signTarget(secret, 3, target)), target);
 
   const other = 'beef';
-  assert.throws(() => checkHandshake(other, makeHandshake(secret)), /another secret: expected both clusters/);
+  assert.throws(() => checkHandshake(other, makeHandshake(secret)), /a different secret: both clusters/);
   assert.throws(() => readName(other, signName(secret, 'x509-1')), /not signed with this cluster's/);
-  assert.throws(() => readCertificate(other, signed), /another secret/);
-  assert.throws(() => readTarget(other, 3, signTarget(secret, 3, target)), /another secret/);
+  assert.throws(() => readCertificate(other, signed), /a different secret/);
+  assert.throws(() => readTarget(other, 3, signTarget(secret, 3, target)), /a different secret/);
 });
 
 test('what was changed on its way, or is nothing at all, is refused', async () => {
   const { cert } = await makeKey();
   const [, ...rest] = signTarget(secret, 0, target);
-  assert.throws(() => readTarget(secret, 0, ['192.0.2.8', ...rest]), /another secret/);
-  assert.throws(() => readTarget(secret, 1, signTarget(secret, 0, target)), /where disk 1 goes/);
+  assert.throws(() => readTarget(secret, 0, ['192.0.2.8', ...rest]), /a different secret/);
+  assert.throws(() => readTarget(secret, 1, signTarget(secret, 0, target)), /the target of disk 1/);
   for (const [wrong, message] of [
     [{ ...target, port: 0 }, /expected an address and a port/],
     [{ ...target, magic: 'a b c d e' }, /expected 5 to 100 letters/],
   ] as const)
     assert.throws(() => readTarget(secret, 0, signTarget(secret, 0, wrong)), message);
   const [, ...signature] = makeHandshake(secret);
-  assert.throws(() => checkHandshake(secret, [1, ...signature]), /another secret/);
+  assert.throws(() => checkHandshake(secret, [1, ...signature]), /a different secret/);
   for (const nothing of [[], [null, null, null], [0, 7, {}]])
-    assert.throws(() => checkHandshake(secret, nothing), /another secret/);
+    assert.throws(() => checkHandshake(secret, nothing), /a different secret/);
   const { cert: another } = await makeKey();
   const signed = signCertificate(secret, cert);
-  assert.throws(() => readCertificate(secret, signed.replace(cert, another)), /another secret/);
+  assert.throws(() => readCertificate(secret, signed.replace(cert, another)), /a different secret/);
   for (const text of ['', cert, signed.slice(0, 200)])
-    assert.throws(() => readCertificate(secret, text), /none, or not signed/);
+    assert.throws(() => readCertificate(secret, text), /invalid or not signed/);
 });
 
 test('it is read and written as the protocol has it', () => {

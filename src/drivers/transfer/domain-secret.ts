@@ -23,7 +23,7 @@ const signed_certificate = new RegExp(
   'i',
 );
 const magic_rule = /^[-_.a-zA-Z0-9]{5,100}$/;
-const other_secret = 'expected both clusters to have the same domain secret';
+const other_secret = 'both clusters must have the same domain secret';
 
 const digestOf = (secret: string, text: string, salt: string): string =>
   createHmac('sha1', secret)
@@ -51,9 +51,9 @@ export const makeHandshake = (secret: string): readonly [version: number, digest
 /** @throws Error that says what is wrong with it */
 export function checkHandshake(secret: string, [version, digest, salt]: readonly unknown[]): void {
   if (!isSigned(secret, `${version}:${greeting}`, digest, salt))
-    throw new Error(`the handshake is signed with another secret: ${other_secret}`);
+    throw new Error(`the handshake is signed with a different secret: ${other_secret}`);
   if (version !== protocol)
-    throw new Error(`the other cluster speaks version ${version} of the protocol: expected ${protocol}`);
+    throw new Error(`the other cluster uses protocol version ${version}: expected ${protocol}`);
 }
 
 export const signName = (
@@ -65,7 +65,7 @@ export const signName = (
 export function readName(secret: string, [name, digest, salt]: readonly unknown[]): string {
   if (typeof name === 'string' && isSigned(secret, name, digest, salt)) return name;
   throw new Error(
-    `the name of the key is not signed with this cluster's domain secret: expected it as prepared`,
+    `the key name is not signed with this cluster's domain secret; pass it unchanged from the prepared export`,
   );
 }
 
@@ -80,10 +80,10 @@ export function signCertificate(secret: string, cert: string): string {
 export function readCertificate(secret: string, text: string): string {
   const [, salt = '', digest, cert] = signed_certificate.exec(text) ?? [];
   if (cert === undefined)
-    throw new Error('the certificate is none, or not signed: expected it as the other cluster gave it');
+    throw new Error('the certificate is invalid or not signed; pass it unchanged from the other cluster');
   const pem = new X509Certificate(cert).toString();
   if (!isSigned(secret, pem, digest, salt))
-    throw new Error(`the certificate is signed with another secret: ${other_secret}`);
+    throw new Error(`the certificate is signed with a different secret: ${other_secret}`);
   return pem;
 }
 
@@ -107,13 +107,13 @@ export function readTarget(
   [host, port, magic, digest, salt]: readonly unknown[],
 ): TransferTarget {
   if (!isSigned(secret, targetText(index, host, port, magic), digest, salt))
-    throw new Error(`where disk ${index} goes is signed with another secret: ${other_secret}`);
+    throw new Error(`the target of disk ${index} is signed with a different secret: ${other_secret}`);
   const number = Number(port);
   if (typeof host !== 'string' || !(Number.isInteger(number) && number > 0 && number < 65_536))
-    throw new Error(`disk ${index} is to go to ${host}:${port}: expected an address and a port`);
+    throw new Error(`invalid target ${host}:${port} for disk ${index}: expected an address and a port`);
   if (typeof magic !== 'string' || !magic_rule.test(magic))
     throw new Error(
-      `the data of disk ${index} are to begin with ${JSON.stringify(magic)}: expected 5 to 100 letters`,
+      `invalid magic string ${JSON.stringify(magic)} for disk ${index}: expected 5 to 100 letters`,
     );
   return { host, port: number, magic };
 }

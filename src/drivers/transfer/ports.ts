@@ -57,7 +57,7 @@ export async function openPort(
       // Whoever reads it next hears of the error, too.
       socket.on('error', () => undefined);
       socket.setTimeout(idle_timeout_ms, () =>
-        socket.destroy(new DriverError('timeout', `nothing was heard for ${idle_timeout_ms / 1000} s`)),
+        socket.destroy(new DriverError('timeout', `no data received for ${idle_timeout_ms / 1000} s`)),
       );
       stop();
       resolve(socket);
@@ -66,7 +66,12 @@ export async function openPort(
   peer.catch(() => undefined);
   const timer = setTimeout(() => {
     stop();
-    give_up(new DriverError('timeout', `nobody who may has connected within ${timeout_ms / 1000} s`));
+    give_up(
+      new DriverError(
+        'timeout',
+        `the source cluster did not connect with a valid certificate within ${timeout_ms / 1000} s`,
+      ),
+    );
   }, timeout_ms);
   function stop(): void {
     clearTimeout(timer);
@@ -78,7 +83,7 @@ export async function openPort(
     close() {
       stop();
       connected?.destroy();
-      give_up(new DriverError('failed', 'the transfer was given up'));
+      give_up(new DriverError('failed', 'the transfer was canceled'));
     },
   };
 }

@@ -70,10 +70,7 @@ export function diskSink(
     held = [];
     held_bytes = 0;
     if (offset + bytes.length > most_bytes)
-      throw new DriverError(
-        'invalid',
-        `more came for ${what} than its ${disk.size} MiB: expected exactly as much`,
-      );
+      throw new DriverError('invalid', `received too much data for ${what}: expected ${disk.size} MiB`);
     if (!bytes.equals(zeros.subarray(0, bytes.length))) await storage.write(disk, offset, bytes);
     offset += bytes.length;
     moved(bytes.length);
@@ -86,7 +83,7 @@ export function diskSink(
   async function take(chunk: Buffer): Promise<void> {
     const here = Math.min(head_left.length, chunk.length);
     if (!chunk.subarray(0, here).equals(head_left.subarray(0, here)))
-      throw new DriverError('invalid', `the data for ${what} do not begin with what was agreed on`);
+      throw new DriverError('invalid', `the data for ${what} does not begin with the agreed magic string`);
     head_left = head_left.subarray(here);
     let rest = chunk.subarray(here);
     while (rest.length > 0) {
@@ -103,7 +100,7 @@ export function diskSink(
     if (offset < size_bytes)
       throw new DriverError(
         'invalid',
-        `${offset} bytes came for ${what}: expected ${size_bytes}, the whole disk as it is`,
+        `received ${offset} bytes for ${what}: expected ${size_bytes}, the complete raw disk`,
       );
     await storage.sync(disk);
     ended(Math.ceil(offset / bytes_per_mib));

@@ -75,7 +75,7 @@ for (const compress of [false, true])
       assert.ok(disk.seen.syncs > 0);
     }
     assert.equal(told.at(-1), 8 * mib);
-    await assert.rejects(driver.receive('web', to, options()), /no transfer is expected here/);
+    await assert.rejects(driver.receive('web', to, options()), /not waiting for a transfer/);
   });
 
 const failures: readonly {
@@ -85,9 +85,13 @@ const failures: readonly {
   readonly breaks?: boolean;
   readonly receiver: RegExp;
 }[] = [
-  { what: 'too little', size: 2, receiver: /2097152 bytes came for disk 0: expected 3145728/ },
-  { what: 'too much', size: 4, receiver: /more came for disk 0 than its 3 MiB/ },
-  { what: 'the data of another disk', magic: 'other', receiver: /do not begin with what was agreed on/ },
+  { what: 'too little', size: 2, receiver: /received 2097152 bytes for disk 0: expected 3145728/ },
+  { what: 'too much', size: 4, receiver: /too much data for disk 0: expected 3 MiB/ },
+  {
+    what: 'the data of another disk',
+    magic: 'other',
+    receiver: /does not begin with the agreed magic string/,
+  },
   { what: 'a disk that takes nothing', breaks: true, receiver: /no space left/ },
 ];
 for (const { what, size = 3, magic, breaks = false, receiver } of failures)
@@ -149,7 +153,10 @@ test("a volume of Ganeti's that is larger than it says is taken whole, within bo
   // Once before the end is on its way, and once at the end.
   assert.equal(to.seen.syncs, 2);
   const { received: too_much } = await transfer(1, Buffer.alloc(130 * mib));
-  assert.match(String((too_much as PromiseRejectedResult).reason), /more came for disk 0 than its 1 MiB/);
+  assert.match(
+    String((too_much as PromiseRejectedResult).reason),
+    /too much data for disk 0: expected 1 MiB/,
+  );
 });
 
 test('only who was told of is let in, and only by who was told of', async (t) => {
@@ -162,21 +169,21 @@ test('only who was told of is let in, and only by who was told of', async (t) =>
     timeout_ms: 30_000,
   });
   const from = { ...memoryDisk(0, 1, Buffer.alloc(mib, 'x')), to: { host, ...ports[0]! } };
-  await assert.rejects(driver.send(other.name, cert, [from], options()), /disk 0 was not taken at/);
+  await assert.rejects(driver.send(other.name, cert, [from], options()), /cannot send disk 0 to/);
   await assert.rejects(
     driver.send(key.name, other.cert, [from], options()),
-    /cannot be reached for a transfer/,
+    /cannot connect to .* for the transfer/,
   );
   await assert.rejects(
     driver.send('x509-1-0000000000000000', cert, [from], options()),
-    /this host has no key/,
+    /this host has no transfer key/,
   );
   // Nobody of these has taken the place of the one who may.
   const to = memoryDisk(0, 1);
   await Promise.all([driver.receive('web', [to], options()), driver.send(key.name, cert, [from], options())]);
   assert.ok(to.content.equals(from.content));
   await driver.removeKey(key.name);
-  await assert.rejects(driver.needKey(key.name), /this host has no key/);
+  await assert.rejects(driver.needKey(key.name), /this host has no transfer key/);
 });
 
 test('ports are closed when nobody comes, when one disk fails, and when the transfer is given up', async (t) => {
@@ -189,7 +196,10 @@ test('ports are closed when nobody comes, when one disk fails, and when the tran
     await assert.rejects(driver.send(key.name, cert, [from], options()), /ECONNREFUSED/);
   };
   const late = await listen(1, 50);
-  await assert.rejects(driver.receive('web', [memoryDisk(0, 1)], options()), /nobody who may has connected/);
+  await assert.rejects(
+    driver.receive('web', [memoryDisk(0, 1)], options()),
+    /did not connect with a valid certificate/,
+  );
   await refused(late.ports[0]!.port, late.cert);
 
   const half = await listen(2, 30_000);
@@ -205,6 +215,6 @@ test('ports are closed when nobody comes, when one disk fails, and when the tran
   const cancel = new AbortController();
   const waiting = driver.receive('web', [memoryDisk(0, 1)], { ...options(), signal: cancel.signal });
   cancel.abort();
-  await assert.rejects(waiting, /given up/);
+  await assert.rejects(waiting, /was canceled/);
   await refused(ended.ports[0]!.port, ended.cert);
 });

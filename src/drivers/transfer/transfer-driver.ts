@@ -80,7 +80,10 @@ export function createTransferDriver(keys_dir: string): TransferDriver {
       const { ports = [], magics = [], from_ganeti = false } = opened.get(id) ?? {};
       const sizes = disks.map(() => 0);
       if (ports.length !== disks.length)
-        throw new DriverError('not-found', 'no transfer is expected here: was the agent restarted?');
+        throw new DriverError(
+          'not-found',
+          'this node is not waiting for a transfer; its agent may have been restarted',
+        );
       try {
         await together(disks.length, options, async (at, signal, moved) => {
           signal.throwIfAborted();
@@ -114,10 +117,10 @@ export function createTransferDriver(keys_dir: string): TransferDriver {
             signal,
           });
           if ((await answer) !== receipt && isSkeins(peer_cert))
-            throw new Error('it does not say that it has all');
+            throw new Error('the destination did not confirm that it received all data');
         } catch (error) {
-          const text = `disk ${from.disk.index} was not taken at ${to.host}:${to.port}: ${(error as Error).message}`;
-          throw new DriverError('failed', text, 'the job of the other cluster may say why');
+          const text = `cannot send disk ${from.disk.index} to ${to.host}:${to.port}: ${(error as Error).message}`;
+          throw new DriverError('failed', text, 'check the job log on the destination cluster');
         } finally {
           socket.destroy();
         }
@@ -138,16 +141,18 @@ function connectTo(
       ...{ host, port, ...own, ca: [peer_cert], rejectUnauthorized: true, allowHalfOpen: true },
       // Certificates are for one transfer, and say nothing of addresses.
       checkServerIdentity: (_host, { raw }) =>
-        raw.equals(new X509Certificate(peer_cert).raw) ? undefined : new Error('it has another certificate'),
+        raw.equals(new X509Certificate(peer_cert).raw)
+          ? undefined
+          : new Error('it presented an unexpected certificate'),
     });
     const timer = setTimeout(
       () => socket.destroy(new DriverError('timeout', `no answer within ${connect_timeout_ms / 1000} s`)),
       connect_timeout_ms,
     );
-    const giveUp = (): void => void socket.destroy(new DriverError('failed', 'the transfer was given up'));
+    const giveUp = (): void => void socket.destroy(new DriverError('failed', 'the transfer was canceled'));
     signal.addEventListener('abort', giveUp, { once: true });
     socket.on('error', (error) =>
-      reject(new DriverError('failed', `${where} cannot be reached for a transfer: ${error.message}`)),
+      reject(new DriverError('failed', `cannot connect to ${where} for the transfer: ${error.message}`)),
     );
     socket.on('close', () => {
       clearTimeout(timer);
@@ -156,7 +161,9 @@ function connectTo(
     socket.once('secureConnect', () => {
       clearTimeout(timer);
       socket.setTimeout(idle_timeout_ms, () =>
-        socket.destroy(new DriverError('timeout', `${where} took nothing for ${idle_timeout_ms / 1000} s`)),
+        socket.destroy(
+          new DriverError('timeout', `${where} accepted no data for ${idle_timeout_ms / 1000} s`),
+        ),
       );
       resolve(socket);
     });

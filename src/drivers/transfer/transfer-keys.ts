@@ -41,7 +41,7 @@ export async function makeKey(): Promise<TransferKey> {
 function split(text: string): TransferKey {
   const part = (what: string): string => {
     const found = new RegExp(`-----BEGIN ${what}-----[^-]+-----END ${what}-----\n`).exec(text);
-    if (found === null) throw new DriverError('failed', `openssl made no ${what.toLowerCase()}`);
+    if (found === null) throw new DriverError('failed', `openssl did not create a ${what.toLowerCase()}`);
     return found[0];
   };
   return { cert: part('CERTIFICATE'), key: part('PRIVATE KEY') };
@@ -80,8 +80,8 @@ export function createTransferKeys(dir: string): TransferKeys {
       }
       throw new DriverError(
         'not-found',
-        `this host has no key ${JSON.stringify(name)}`,
-        'it is kept for a day, where the instance was when its export was prepared: prepare it again',
+        `this host has no transfer key ${JSON.stringify(name)}`,
+        'prepare the export again; a key is kept for one day, on the node that had the instance at that time',
       );
     },
     remove: (name) => rm(join(dir, name), { force: true }),

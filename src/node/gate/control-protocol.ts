@@ -121,7 +121,7 @@ const matching = (expected: string, pattern: RegExp) =>
 const most = Number.MAX_SAFE_INTEGER;
 const epoch = whole(1, most);
 const known_epoch = whole(0, most);
-const text = matching('a text of 1 to 255 characters', /^[^\0]{1,255}$/s);
+const text = matching('a string of 1 to 255 characters', /^[^\0]{1,255}$/s);
 const uuid = matching('a uuid', /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
 const fingerprint = matching('64 hexadecimal digits', /^[0-9a-f]{64}$/);
 const socket_path = matching('an absolute path of at most 107 bytes', /^\/[\x01-\x7f]{1,106}$/);

@@ -27,7 +27,7 @@ export class ControlServer {
   async listen(path: string, fd: number | undefined): Promise<void> {
     if (fd === undefined && (await isAnswered(path))) throw new Error(`${path} is served by another process`);
     await listenUnix(this.#server, path, fd, (error) =>
-      this.#env.log('error', 'the control socket', { error: error.message }),
+      this.#env.log('error', 'error on the control socket', { error: error.message }),
     );
     if (fd === undefined) await chmod(path, 0o600);
   }
@@ -72,7 +72,7 @@ export class ControlServer {
           id: null,
           ok: false,
           value: null,
-          error: `not a command: ${(error as Error).message}`,
+          error: `invalid command: ${(error as Error).message}`,
         });
         socket.destroySoon();
       }

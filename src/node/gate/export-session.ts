@@ -26,9 +26,9 @@ export async function openExport(at: {
     const size_bytes = await new Promise<number>((resolve, reject) => {
       const handshake = new ClientHandshake(at.name);
       socket.on('error', reject);
-      socket.once('close', () => reject(new Error('the export hung up')));
+      socket.once('close', () => reject(new Error('the export closed the connection')));
       socket.setTimeout(gate_limits.export_timeout_ms, () =>
-        reject(new Error(`no answer within ${gate_limits.export_timeout_ms} ms`)),
+        reject(new Error(`no answer within ${gate_limits.export_timeout_ms / 1000} s`)),
       );
       socket.on('data', (chunk: Buffer) => {
         try {
@@ -83,10 +83,10 @@ export class ExportSession {
       this.#checkFault('export');
       this.#endIfSettled();
     });
-    link.on('close', () => void this.cut('the primary hung up'));
+    link.on('close', () => void this.cut('the primary closed the connection'));
     socket.on('close', () => {
       this.#ended.resolve(this.#guard.settled);
-      void this.cut('the export hung up');
+      void this.cut('the export closed the connection');
     });
     resumeOnDrain(link, socket);
     socket.resume();

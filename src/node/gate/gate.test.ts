@@ -185,10 +185,13 @@ test('closing the door: answered when what the export had got was carried out, a
   assert.equal(rig.storage.sockets.size, 1);
   rig.storage.held[0]?.answer();
   assert.equal((await closed)['closed_epoch'], 4);
-  assert.equal((await rig.primary.event('refused')).reason, 'door-closed: the door of epoch 4 is closed');
+  assert.equal(
+    (await rig.primary.event('refused')).reason,
+    'door-closed: the replica is fenced up to epoch 4',
+  );
   assert.ok(await isPending(rig, written));
   await waitFor('the export is left', timeout_ms, () => rig.storage.sockets.size === 0);
-  await assert.rejects(rig.tellReplica(), /epoch is 4, expected more than 4, whose door was closed/);
+  await assert.rejects(rig.tellReplica(), /epoch is 4, expected more than 4, which is fenced/);
 
   await rig.tellReplica({ epoch: 5 });
   await rig.tellPrimary({ epoch: 5 });
@@ -196,7 +199,7 @@ test('closing the door: answered when what the export had got was carried out, a
   assert.equal(await written, 0);
   assert.equal((await rig.closeDoor(4))['closed_epoch'], 4);
   assert.equal(await qemu.write(0, block(1)), 0, 'the door of another epoch');
-  await assert.rejects(rig.replica.ask('remove', { role: 'replica', disk: identity.disk }), /is not closed/);
+  await assert.rejects(rig.replica.ask('remove', { role: 'replica', disk: identity.disk }), /is not fenced/);
   await rig.closeDoor(5);
   await rig.replica.ask('remove', { role: 'replica', disk: identity.disk });
 });
@@ -206,9 +209,12 @@ test('an export that hangs up with requests unanswered is not used again until a
   const qemu = rig.qemu();
   const { written } = await rig.heldWrite(qemu);
   for (const socket of rig.storage.sockets) socket.destroy();
-  assert.match((await rig.primary.event('refused')).reason, /^export: the export hung up with requests/);
+  assert.match(
+    (await rig.primary.event('refused')).reason,
+    /^export: the export closed the connection with requests/,
+  );
   assert.equal((await rig.replica.disk('replica'))['unsettled'], true);
-  await assert.rejects(rig.closeDoor(3), /end its process, then say so/);
+  await assert.rejects(rig.closeDoor(3), /kill its process, then repeat with export_gone/);
   const other = await FakeExport.start(rig.path('other'), size_bytes);
   t.after(() => other.close());
   await rig.tellReplica({ export: { socket: rig.path('other'), name: 'e' } });
@@ -220,7 +226,7 @@ test('an export that hangs up with requests unanswered is not used again until a
   await waitFor('the write at the export', timeout_ms, () => other.held.length > 0);
   for (const socket of other.sockets) socket.destroy();
   await waitFor('unsettled', timeout_ms, async () => (await rig.replica.disk('replica'))['unsettled']);
-  await assert.rejects(rig.closeDoor(4), /end its process, then say so/);
+  await assert.rejects(rig.closeDoor(4), /kill its process, then repeat with export_gone/);
   assert.equal((await rig.closeDoor(4, true))['unsettled'], false);
 });
 
@@ -282,7 +288,7 @@ test('bad commands name field, value and expectation, and change nothing', async
     [
       'mode',
       { disk: identity.instance, mode: 'hold', epoch: 4 },
-      /disk is 6f1.*, expected one that was told/,
+      /disk is 6f1.*, expected a disk that is configured/,
     ],
     ['replica', {}, /replica: cluster is missing/],
     ['close-door', { disk: identity.disk, epoch: 1, export_gone: 'no' }, /"no", expected true or false/],
@@ -292,7 +298,7 @@ test('bad commands name field, value and expectation, and change nothing', async
   for (const [fields, message] of [
     [at('peer', []), /primary: peer is \[\], expected an object/],
     [at('peer', { ...rig.peer('ab'), port: 5 }), /peer.fingerprint is "ab", expected 64 hexadecimal digits/],
-    [at('peer', { ...rig.peer(keys.replica.fingerprint), host: '' }), /peer.host is "", expected a text/],
+    [at('peer', { ...rig.peer(keys.replica.fingerprint), host: '' }), /peer.host is "", expected a string/],
     [at('size_bytes', 0.5), /size_bytes is 0.5, expected a whole number from 1 to/],
     [at('socket', 'relative'), /socket is "relative", expected an absolute path of at most 107 bytes/],
     [at('socket', '/tmp/elsewhere'), /socket is \/tmp\/elsewhere, expected .*disk as before/],
@@ -310,7 +316,7 @@ test('bad commands name field, value and expectation, and change nothing', async
 
   const rude = await Controller.connect(rig.path('primary.control'));
   rude.send('no json\n');
-  assert.match((await rude.reply(null)).error, /not a command/);
+  assert.match((await rude.reply(null)).error, /invalid command/);
   await waitFor('hung up on', timeout_ms, () => rude.closed);
   await rig.primary.ask('status');
 });

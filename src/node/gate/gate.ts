@@ -138,7 +138,7 @@ export async function startGate(options: GateOptions): Promise<Gate> {
 
   function removeReplica(uuid: string): null {
     if (!known(replicas, 'replica', uuid).doorIsClosed)
-      throw new CommandError(`remove: the door of ${uuid} is not closed: expected close-door before`);
+      throw new CommandError(`remove: the replica of ${uuid} is not fenced: send close-door first`);
     replicas.delete(uuid);
     return null;
   }
@@ -163,7 +163,8 @@ export async function startGate(options: GateOptions): Promise<Gate> {
 
 function known<T>(disks: ReadonlyMap<string, T>, role: string, uuid: string): T {
   const disk = disks.get(uuid);
-  if (disk === undefined) throw new CommandError(`disk is ${uuid}, expected one that was told as ${role}`);
+  if (disk === undefined)
+    throw new CommandError(`disk is ${uuid}, expected a disk that is configured as ${role}`);
   return disk;
 }
 

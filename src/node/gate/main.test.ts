@@ -44,7 +44,7 @@ test('bad arguments are named, and nothing is started', async (t) => {
     [[...good, '--listen', '127.0.0.1:65536'], /--listen "127.0.0.1:65536": expected ADDRESS:PORT/],
     [[...good, '--fd', '2=/tmp/x'], /--fd "2=\/tmp\/x": expected N=PATH, N from 3/],
     [[...good, '--fd', '3=x'], /--fd "3=x": expected N=PATH/],
-    [pair('good.cert', 'other.key'), /the private key is not that of the certificate/],
+    [pair('good.cert', 'other.key'), /the private key does not match the certificate/],
     [pair('rsa.cert', 'rsa.key'), /the key's type is rsa, expected ed25519 or ec/],
     [pair('good.key', 'good.cert'), /expected a certificate and its private key as PEM/],
     [pair('good.cert', 'none.key'), /ENOENT.*none\.key/],

@@ -14,9 +14,9 @@ import { tlsIdentity } from './tls-identity.ts';
 const usage =
   'usage: gate --control PATH --cert FILE --key FILE [--listen ADDRESS:PORT] [--fd N=PATH]...\n' +
   '  --control PATH         unix socket for commands\n' +
-  '  --cert FILE --key FILE PEM, Ed25519 or ECDSA; who we are to other gates\n' +
+  '  --cert FILE --key FILE PEM, Ed25519 or ECDSA; the identity shown to other gates\n' +
   '  --listen ADDRESS:PORT  where the gates of other nodes connect; without it no replicas are held here\n' +
-  '  --fd N=PATH            descriptor N listens on the socket at PATH: used instead of making it\n';
+  '  --fd N=PATH            descriptor N listens on the socket at PATH: use it instead of creating the socket\n';
 
 const exit_usage = 2;
 

@@ -23,7 +23,7 @@ for (const [what, replica, primary, reason] of [
     'export: size_bytes is 1048576, expected 2097152',
   ],
   ['no export', { export: { socket: '/nowhere/export' } }, {}, 'export: connect ENOENT /nowhere/export'],
-  ['another export', { export: { name: 'f' } }, {}, 'export: the export hung up'],
+  ['another export', { export: { name: 'f' } }, {}, 'export: the export closed the connection'],
   ['a primary that is not expected', { peer_fingerprint: keys.stranger.fingerprint }, {}, null],
 ] as const) {
   test(`${what}: refused before the first byte, and let in when it is right`, async (t) => {

@@ -34,5 +34,5 @@ test('only a plain answer with the right size is an acceptance', () => {
   assert.throws(() => read(acceptance(512)), /the replica's size_bytes is 512, expected 1048576/);
   assert.throws(() => read({ ...acceptance(size_bytes), v: 2 }), /answer has version 2, expected 1/);
   for (const answer of [{ v: 1 }, { v: 1, ok: 'true', size_bytes }, { v: 1, ok: false, code: 3 }])
-    assert.throws(() => read(answer), /neither takes nor refuses/);
+    assert.throws(() => read(answer), /neither accepts nor refuses/);
 });

@@ -37,7 +37,7 @@ const identity_fields = ['cluster', 'instance', 'disk', 'epoch', 'replica', 'siz
 export function parseObject(frame: Uint8Array): Readonly<Record<string, unknown>> {
   const value: unknown = JSON.parse(new TextDecoder().decode(frame));
   if (value === null || typeof value !== 'object' || Array.isArray(value))
-    throw new Error('a frame that holds no JSON object');
+    throw new Error('the frame is not a JSON object');
   return value as Record<string, unknown>;
 }
 
@@ -85,7 +85,7 @@ export function readAnswer(answer: Readonly<Record<string, unknown>>, size_bytes
   }
   const { code, reason } = answer;
   if (answer['ok'] !== false || typeof code !== 'string' || typeof reason !== 'string')
-    throw new Error('an answer that neither takes nor refuses');
+    throw new Error('the answer neither accepts nor refuses the connection');
   return { code: code as RefusalCode, reason };
 }
 

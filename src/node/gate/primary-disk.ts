@@ -105,10 +105,10 @@ export class PrimaryDisk {
     this.#spec = spec;
     this.#watch.patience_ms = spec.patience_ms;
     if (same) return;
-    this.#watch.idle('the disk was told anew');
+    this.#watch.idle('the disk was reconfigured');
     this.#backoff.reset();
     this.#last_refusal = '';
-    this.#restart('the disk was told anew');
+    this.#restart('the disk was reconfigured');
   }
 
   /** Resolves when the mode is in effect: after a release, when no EIO can be sent any more. @throws CommandError */
@@ -125,7 +125,7 @@ export class PrimaryDisk {
       this.#parts.env.after,
       closed(client.socket),
       gate_limits.close_timeout_ms,
-      `mode ${mode} is set; closing QEMU's former connection`,
+      `mode ${mode} is set; closing QEMU's previous connection`,
     );
   }
 
@@ -158,8 +158,8 @@ export class PrimaryDisk {
     socket.on('close', () => {
       if (!client.dropped) {
         // QEMU is through with this disk, or dead: nobody waits.
-        this.#drop(client, 'QEMU hung up');
-        this.#watch.idle('QEMU hung up');
+        this.#drop(client, 'QEMU closed the connection');
+        this.#watch.idle('QEMU closed the connection');
       }
       this.#client = null;
       const next = this.#waiting.shift();
@@ -213,7 +213,7 @@ export class PrimaryDisk {
       return;
     }
     this.#link = link;
-    let reason = 'the peer hung up';
+    let reason = 'the peer closed the connection';
     link.on('error', (error) => {
       reason = `link: ${error.message}`;
     });

@@ -73,8 +73,8 @@ export class ReplicaDisk {
     this.#spec = spec;
     if (same) return;
     this.#turn += 1;
-    if (same_export) void this.#session?.cut('the disk was told anew');
-    else this.#forgetExport('another export');
+    if (same_export) void this.#session?.cut('the disk was reconfigured');
+    else this.#forgetExport('the export was replaced');
   }
 
   /** Whether those who are let in from now on may ask for checksums; until another export is named. */
@@ -92,9 +92,13 @@ export class ReplicaDisk {
     const refusal = preambleRefusal(preamble, this.#spec);
     if (refusal !== null) return refusal;
     if (epoch <= this.#closed_epoch)
-      return { code: 'door-closed', reason: `the door of epoch ${this.#closed_epoch} is closed` };
+      return { code: 'door-closed', reason: `the replica is fenced up to epoch ${this.#closed_epoch}` };
     return this.#unsettled
-      ? { code: 'export', reason: 'the export hung up with requests unanswered and no other was named' }
+      ? {
+          code: 'export',
+          reason:
+            'the export closed the connection with requests unanswered, and no new export is configured',
+        }
       : null;
   }
 
@@ -104,12 +108,13 @@ export class ReplicaDisk {
     const turn = this.#turn;
     const spec = this.#spec;
     try {
-      await this.#settle('the primary came again');
-      if (this.#turn !== turn) return this.refuse(link, { code: 'busy', reason: 'something came between' });
+      await this.#settle('the primary reconnected');
+      if (this.#turn !== turn)
+        return this.refuse(link, { code: 'busy', reason: 'the replica changed during the handshake' });
       const opened = await openExport(spec.export);
       if (this.#turn !== turn || link.destroyed) {
         opened.socket.destroy();
-        return this.refuse(link, { code: 'busy', reason: 'something came between' });
+        return this.refuse(link, { code: 'busy', reason: 'the replica changed during the handshake' });
       }
       if (opened.size_bytes !== spec.size_bytes) {
         opened.socket.destroy();
@@ -138,13 +143,13 @@ export class ReplicaDisk {
     if (this.#spec.epoch <= epoch) this.#turn += 1;
     if (export_gone) this.#forgetExport('the export is gone');
     const session = this.#session;
-    if (session === null || session.epoch <= epoch) await this.#settle('the door was closed');
+    if (session === null || session.epoch <= epoch) await this.#settle('the replica was fenced');
   }
 
   /** For the end of the process, which ends every connection. */
   abandon(): void {
     this.#turn += 1;
-    this.#forgetExport('the gate ends');
+    this.#forgetExport('the gate is stopping');
   }
 
   get doorIsClosed(): boolean {
@@ -176,7 +181,9 @@ export class ReplicaDisk {
       await within(this.#parts.env.after, session.cut(reason), gate_limits.settle_timeout_ms, what);
     }
     if (this.#unsettled)
-      throw new CommandError('the export hung up with requests unanswered: end its process, then say so');
+      throw new CommandError(
+        'the export closed the connection with requests unanswered: kill its process, then repeat with export_gone',
+      );
   }
 
   #forgetExport(reason: string): void {
@@ -194,8 +201,6 @@ export class ReplicaDisk {
 
 function checkDoor(spec: ReplicaSpec, closed_epoch: number): number {
   if (spec.epoch <= closed_epoch)
-    throw new CommandError(
-      `epoch is ${spec.epoch}, expected more than ${closed_epoch}, whose door was closed`,
-    );
+    throw new CommandError(`epoch is ${spec.epoch}, expected more than ${closed_epoch}, which is fenced`);
   return closed_epoch;
 }

@@ -82,7 +82,7 @@ async function openLink(spec: PrimarySpec, identity: TlsIdentity, signal: AbortS
     await new Promise<void>((resolve, reject) => {
       // Also the listener that an error after this needs; what it means is seen at the close.
       socket.on('error', reject);
-      socket.once('close', () => reject(new Error('the peer hung up')));
+      socket.once('close', () => reject(new Error('the peer closed the connection')));
       socket.once('secureConnect', resolve);
     });
     socket.setNoDelay(true);

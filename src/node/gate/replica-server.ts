@@ -41,7 +41,7 @@ export class ReplicaServer {
     this.#server.maxConnections = gate_limits.max_links;
     this.#server.on('secureConnection', (link) => void this.#greet(link));
     this.#server.on('tlsClientError', (error) =>
-      parts.env.log('debug', 'a peer failed at TLS', { error: error.message }),
+      parts.env.log('debug', 'TLS handshake with a peer failed', { error: error.message }),
     );
   }
 
@@ -55,7 +55,7 @@ export class ReplicaServer {
       });
     });
     this.#server.on('error', (error) =>
-      this.#parts.env.log('error', "the peers' socket", { error: error.message }),
+      this.#parts.env.log('error', 'error on the replication socket', { error: error.message }),
     );
     const address = this.#server.address();
     return { host, port: typeof address === 'object' && address !== null ? address.port : port };
@@ -76,7 +76,7 @@ export class ReplicaServer {
     try {
       const fingerprint = peerFingerprint(link);
       const known = [...this.#parts.disks.values()].some((disk) => disk.peer_fingerprint === fingerprint);
-      if (!known) throw new Error(`nobody expects the fingerprint ${fingerprint || 'of no certificate'}`);
+      if (!known) throw new Error(`unknown peer fingerprint: ${fingerprint || 'no certificate'}`);
       const preamble = await within(
         this.#parts.env.after,
         receiveObject(link),
@@ -92,7 +92,7 @@ export class ReplicaServer {
       if (refusal !== null) return disk.refuse(link, refusal);
       await disk.admit(link);
     } catch (error) {
-      this.#parts.env.log('warn', 'a peer was turned away', { error: (error as Error).message });
+      this.#parts.env.log('warn', 'rejected a peer', { error: (error as Error).message });
       link.destroy();
     }
   }

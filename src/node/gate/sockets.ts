@@ -54,7 +54,7 @@ export function receiveObject(socket: Socket): Promise<Readonly<Record<string, u
         settle(() => reject(error as Error));
       }
     };
-    const onClose = (): void => settle(() => reject(new Error('the peer hung up')));
+    const onClose = (): void => settle(() => reject(new Error('the peer closed the connection')));
     socket.on('data', onData).on('close', onClose).resume();
   });
 }

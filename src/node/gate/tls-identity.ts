@@ -32,7 +32,7 @@ export function tlsIdentity(cert: string, key: string, origin: string): TlsIdent
   if (!key_types.includes(type))
     throw new Error(`${origin}: the key's type is ${type}, expected ${key_types.join(' or ')}`);
   if (!certificate.checkPrivateKey(private_key))
-    throw new Error(`${origin}: the private key is not that of the certificate`);
+    throw new Error(`${origin}: the private key does not match the certificate`);
   return { cert, key, fingerprint: fingerprintOf(certificate) };
 }
 

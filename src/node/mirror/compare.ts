@@ -128,9 +128,11 @@ export function serveHashes(deps: {
   mesh.handle(hash_method, async (_from, { disk: uuid, offset, length, block_bytes: each }) => {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     const found = instance && mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
-    if (!found?.mirror.nodes.includes(node_uuid)) throw new Error(`disk ${uuid} has no copy here`);
+    if (!found?.mirror.nodes.includes(node_uuid)) throw new Error(`disk ${uuid} has no replica on this node`);
     if (!(length > 0 && length <= chunk_bytes && each > 0 && length / each <= chunk_bytes / block_bytes))
-      throw new Error(`a range of ${length} bytes in blocks of ${each}: expected at most ${chunk_bytes}`);
+      throw new Error(
+        `invalid range of ${length} bytes in blocks of ${each}: expected at most ${chunk_bytes}`,
+      );
     return await storageOf(drivers, found.disk.dev_type).hash(found.spec, offset, length, each);
   });
 }

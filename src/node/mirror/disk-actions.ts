@@ -53,7 +53,7 @@ export async function carryOut(
     case 'resume':
       return resumeResync(deps, target);
     case 'alone': {
-      env.log('warn', 'a replica does not answer: asks the log to go on without it', {
+      env.log('warn', 'a secondary replica does not respond; marking it out of sync', {
         instance: instance.name,
         disk: uuid,
         node: otherNode(mirrored, deps.node_uuid),

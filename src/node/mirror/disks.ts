@@ -52,7 +52,7 @@ export function otherNode(
   const other = mirror.nodes.find((node) => node !== node_uuid);
   if (!mirror.nodes.includes(node_uuid) || other === undefined)
     throw new Error(
-      `disk ${disk.uuid} is kept on ${mirror.nodes.join(' and ')}, not on ${node_uuid} and another`,
+      `disk ${disk.uuid} has replicas on ${mirror.nodes.join(' and ')}: expected ${node_uuid} and one other node`,
     );
   return other;
 }

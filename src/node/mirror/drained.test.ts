@@ -34,5 +34,5 @@ test('both copies are the same once nothing is left, unless the own one has answ
 
 test('a write that is on one copy only keeps the guest from being given away', async () => {
   for (const state of ['copying', 'stopped', 'none'] as const)
-    await assert.rejects(proven({ ...even, state }), /not all that it wrote is on its second copies/);
+    await assert.rejects(proven({ ...even, state }), /have not reached its secondary replicas/);
 });

@@ -25,7 +25,7 @@ export async function checkReplicas(world: ActionWorld, instance: Instance): Pro
   for (const { disk } of disks) {
     const gate = statuses.find((one) => one.role === 'primary' && one.disk === disk.uuid);
     if (gate?.role === 'primary' && gate.mode === 'relay' && gate.waiting_ms < slow_ms) continue;
-    throw new Error(`the second copy of ${disk.iv_name} of ${instance.name} does not answer`);
+    throw new Error(`the secondary replica of ${disk.iv_name} of ${instance.name} does not respond`);
   }
 }
 
@@ -45,7 +45,7 @@ export async function proveDrained(
     const even = jobs.filter(({ state }) => state === 'in-sync').length;
     if (even === written.length) return jobs.some(({ own_failed }) => own_failed === true);
     if (waited_ms >= proof_timeout_ms || jobs.some(({ state }) => state === 'stopped' || state === 'none'))
-      throw new Error(`${instance.name}: not all that it wrote is on its second copies`);
+      throw new Error(`some writes of ${instance.name} have not reached its secondary replicas`);
     await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
   }
 }

@@ -32,9 +32,12 @@ export async function recordEven(
     if_epoch: guest.epoch,
     disks: disks.map(({ disk, mirror }) => ({ uuid: disk.uuid, if_epoch: mirror.epoch })),
   });
-  await within(world.env.after, said, propose_timeout_ms, 'saying that both copies are the same').catch(
+  await within(world.env.after, said, propose_timeout_ms, 'recording that the replicas are identical').catch(
     (error: Error) =>
-      world.env.log('info', 'the next start copies all', { instance: instance.name, error: error.message }),
+      world.env.log('info', 'the next start will need a full resync', {
+        instance: instance.name,
+        error: error.message,
+      }),
   );
 }
 
@@ -47,9 +50,9 @@ async function recordFailed(
     world.propose({ type: 'mirror-failed', time: world.env.wall_s(), uuid, if_epoch: epoch, disk }),
   );
   // The guest is gone whatever becomes of this, which is what the job has to be told.
-  await within(world.env.after, Promise.all(said), propose_timeout_ms, 'saying that a copy has failed').catch(
+  await within(world.env.after, Promise.all(said), propose_timeout_ms, 'recording a replica failure').catch(
     (error: Error) =>
-      world.env.log('error', 'a copy has failed, and the log may not know', {
+      world.env.log('error', 'a replica has failed, and the failure may not be recorded in the Raft log', {
         instance: uuid,
         error: error.message,
       }),

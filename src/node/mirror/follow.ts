@@ -39,17 +39,19 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
   function followed(from: number, { disk: uuid, epoch }: FollowAsk): MirroredDisk {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
     const mirrored = instance && mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
-    if (!mirrored) throw new Error(`disk ${uuid} is not known here, or not mirrored`);
+    if (!mirrored) throw new Error(`disk ${uuid} is unknown on this node or is not mirrored`);
     const { mirror } = mirrored;
     const { name, owner } = mirrored.instance;
     if (state.get('nodes', owner.node)?.member !== from)
-      throw new Error(`member ${from} does not own ${name}`);
+      throw new Error(`member ${from} is not the primary node of ${name}`);
     if (owner.node === node_uuid || !mirror.nodes.includes(node_uuid))
-      throw new Error(`disk ${uuid} of ${name} has no replica here`);
+      throw new Error(`disk ${uuid} of ${name} has no replica on this node`);
     if (mirror.epoch !== epoch)
       throw new Error(`disk ${uuid} of ${name} is in epoch ${mirror.epoch} here, not in ${epoch}`);
     if (contestedCopy(mirrored.instance, (one) => state.get('disks', one)) !== null)
-      throw new Error(`the copy of ${name} here may be the better one: skein instance why ${name}`);
+      throw new Error(
+        `the replica of ${name} on this node may be the only good one, so it is not overwritten; see skein instance why ${name}`,
+      );
     return mirrored;
   }
 
@@ -71,7 +73,7 @@ export function serveFollow({ env, state, drivers, mesh, node_uuid }: FollowDeps
     const { instance, spec } = mirrored;
     const storage = storageOf(drivers, mirrored.disk.dev_type);
     const { exists, path, size } = await storage.info(spec);
-    if (!exists) throw new Error(`the copy of disk ${spec.index} of ${instance.name} is missing: ${path}`);
+    if (!exists) throw new Error(`the replica of disk ${spec.index} of ${instance.name} is missing: ${path}`);
     const active = await activateDisk({ drivers }, { template: mirrored.disk.dev_type, spec });
     if (size < spec.size) await storage.grow(spec);
     const copy = { failed: ask.failed === true, behind: !mirrored.mirror.in_sync.includes(node_uuid) };

@@ -65,14 +65,19 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
 
   async function poll(): Promise<void> {
     await removeStaleReplicas(deps).catch((error: Error) => {
-      if (!stopped) env.log('warn', 'a copy that is of no use is not removed yet', { error: error.message });
+      if (!stopped) env.log('warn', 'cannot remove a stale replica yet', { error: error.message });
     });
     const owned = ownMirrored(deps);
     const known = new Set(owned.flatMap(({ disks }) => disks));
     for (const disk of memories.keys()) if (!known.has(disk)) memories.delete(disk);
     const found = await runningGuests(deps, owned, memoryOf);
     if (found.length === 0) return;
-    const statuses = await within(env.after, drivers.mirror.status(), poll_timeout_ms, 'asking the gate');
+    const statuses = await within(
+      env.after,
+      drivers.mirror.status(),
+      poll_timeout_ms,
+      'querying the disk gate',
+    );
     turns = whoseTurn(found.flatMap(({ disks }) => outOfSync(disks, statuses, memoryOf)));
     await Promise.all(found.map((guest) => reconcileGuest(guest, statuses)));
   }
@@ -106,9 +111,9 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
 
   /** null if the hypervisor does not answer. Stopping a guest waits for its writes, and blocks the whole hypervisor meanwhile. */
   const jobsOf = (driver: HypervisorDriver, name: string): Promise<readonly MirrorJob[] | null> =>
-    within(env.after, mirrorJobs(driver, name), poll_timeout_ms, `asking ${name} for its mirrors`).catch(
+    within(env.after, mirrorJobs(driver, name), poll_timeout_ms, `querying the mirror jobs of ${name}`).catch(
       (error: Error) => {
-        if (!stopped) env.log('info', 'mirrored disks', { instance: name, error: error.message });
+        if (!stopped) env.log('info', 'cannot query mirror jobs', { instance: name, error: error.message });
         return null;
       },
     );
@@ -124,7 +129,7 @@ export function createMirrorLoop(deps: MirrorLoopDeps): MirrorLoop {
     cancel();
     poll()
       .catch((error: Error) => {
-        if (!stopped) env.log('warn', 'mirrored disks', { error: error.message });
+        if (!stopped) env.log('warn', 'cannot check mirrored disks', { error: error.message });
       })
       .finally(() => {
         polling = false;

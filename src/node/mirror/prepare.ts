@@ -84,7 +84,9 @@ async function aloneWithAll(
     for (const one of disks) if (!(await mayRelease(world, one))) others.push(one);
     if (!instance || others.length === 0) return { disks, even_in };
     if (attempt > attempts)
-      throw new Error(`the log does not let ${instance.name} go on with this host's copies alone${why}`);
+      throw new Error(
+        `the cluster did not allow ${instance.name} to run on this node's replicas alone${why}`,
+      );
     const command: Command = {
       type: 'mirror-alone',
       time: world.env.wall_s(),
@@ -99,7 +101,10 @@ async function aloneWithAll(
       },
       (error: Error) => {
         why = `: ${error.message}`;
-        world.env.log('info', 'mirrored disks', { instance: instance.name, error: error.message });
+        world.env.log('info', 'cannot mark the secondary replicas out of sync', {
+          instance: instance.name,
+          error: error.message,
+        });
       },
     );
     await new Promise<void>((resolve) => void world.env.after(attempt === 1 ? 0 : retry_ms, resolve));

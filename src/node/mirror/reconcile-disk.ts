@@ -42,7 +42,7 @@ export function reconcileDisk(
       noteProblem(mirrored, memory, followProblem(error.message), env.now_ms());
       if (loop.isStopped() || error.message === memory.last_error) return;
       memory.last_error = error.message;
-      env.log('warn', 'a mirrored disk', {
+      env.log('warn', 'replication of a disk failed', {
         instance: mirrored.instance.name,
         disk: mirrored.disk.uuid,
         error: error.message,
@@ -70,12 +70,22 @@ async function decideAndAct(
   else if (mirrored.mirror.in_sync.length > 1) memory.problem = '';
   const rate_bytes_s = resyncRate(state, deps.node_uuid);
   if (job?.state === 'copying' && memory.rate_bytes_s !== null && memory.rate_bytes_s !== rate_bytes_s) {
-    await within(env.after, resumeResync(deps, target), act_timeout_ms, `the rate of disk ${uuid}`);
+    await within(
+      env.after,
+      resumeResync(deps, target),
+      act_timeout_ms,
+      `setting the resync rate of disk ${uuid}`,
+    );
   }
   const view = await viewOf(deps, loop, target, seen);
   const wanted = decideMirror(view);
   if (wanted === null || (wanted === 'ask' && env.now_ms() < memory.ask_at_ms)) return;
-  await within(env.after, carryOut(deps, wanted, target), act_timeout_ms, `${wanted} of disk ${uuid}`);
+  await within(
+    env.after,
+    carryOut(deps, wanted, target),
+    act_timeout_ms,
+    `replication action "${wanted}" on disk ${uuid}`,
+  );
   memory.last_error = '';
   loop.wake();
 }

@@ -20,7 +20,12 @@ export async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'ask' | 'bo
     const spec = instance && diskSpecs(state, instance).find(({ uuid }) => uuid === disk.uuid);
     // Only a current state proves that the replica is stale.
     if (!spec || deps.mayStart() !== null) return;
-    await within(env.after, drivers.mirror.forget(disk.uuid), act_timeout_ms, `forgetting disk ${disk.uuid}`);
+    await within(
+      env.after,
+      drivers.mirror.forget(disk.uuid),
+      act_timeout_ms,
+      `stopping replication of disk ${disk.uuid}`,
+    );
     // An earlier proposal with an unknown outcome may have been applied, and a new replica may be in its place.
     if (state.get('disks', disk.uuid)?.mirror?.stale?.includes(deps.node_uuid) !== true) return;
     await within(

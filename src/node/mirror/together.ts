@@ -43,11 +43,11 @@ export async function leadTogether(world: ActionWorld, uuid: string): Promise<Mi
     await Promise.all(disks.map((disk) => begin(disk, fingerprint)));
   };
   try {
-    await within(world.env.after, all(), mirror_patience_ms, 'having the second copies follow');
+    await within(world.env.after, all(), mirror_patience_ms, 'connecting the secondary replicas');
     return sockets;
   } catch (error) {
     // What is left of it acts under an epoch that is over as soon as the log lets this host go on alone.
-    world.env.log('warn', 'a guest goes on without its second copies', {
+    world.env.log('warn', 'a guest continues without its secondary replicas', {
       instance: instance.name,
       error: (error as Error).message,
     });

@@ -51,7 +51,7 @@ export class ClientHandshake {
       if (done === null) return { send: nothing, size_bytes: null };
       if (!done) continue;
       if (this.#size_bytes === null) throw new NbdFault('the export was acknowledged without its size');
-      if (this.#buffered.length > 0) throw new NbdFault('the export talks before it was asked');
+      if (this.#buffered.length > 0) throw new NbdFault('the export sent data before any request');
       return { send: nothing, size_bytes: this.#size_bytes };
     }
   }
@@ -64,7 +64,7 @@ export class ClientHandshake {
     const flags = bytes.readUInt16BE(16);
     if ((flags & needed_flags) !== needed_flags)
       throw new NbdFault(`server flags are ${hex(flags)}, expected ${hex(needed_flags)} among them`);
-    if (bytes.length > greeting_bytes) throw new NbdFault('the server talks before it was asked');
+    if (bytes.length > greeting_bytes) throw new NbdFault('the server sent data before any request');
     this.#buffered = nothing;
     this.#greeted = true;
     const name = Buffer.from(this.#name);

@@ -160,7 +160,7 @@ for (const [what, bytes, message] of [
   [
     'an early reply',
     Buffer.concat([optionReply(3, exportInfo(0x6d)), ack, Buffer.from('x')]),
-    /talks before it was asked/,
+    /sent data before any request/,
   ],
 ] as const) {
   test(`an export with ${what} is at fault`, () => {

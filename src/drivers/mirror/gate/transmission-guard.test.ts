@@ -116,8 +116,8 @@ test('a gate that has another before it lets error replies pass; they carry no d
 const structured = Buffer.from('668e33ef00010000000000000000000100000000', 'hex');
 for (const [what, bytes, message] of [
   ['a structured reply', structured, /reply magic is 0x668e33ef, expected 0x67446698/],
-  ['a reply that was not asked for', reply(99n), /reply to 0x63, which was not asked/],
-  ['a second reply to one request', Buffer.concat([reply(3n), reply(3n)]), /reply to 0x3, which was not/],
+  ['a reply that was not asked for', reply(99n), /reply to 0x63, which matches no request/],
+  ['a second reply to one request', Buffer.concat([reply(3n), reply(3n)]), /reply to 0x3, which matches no/],
 ] as const) {
   test(`${what} is a fault`, () => {
     const guard = asking();
@@ -141,7 +141,7 @@ for (const [what, bytes, message] of [
     request({ type: 'read', handle: 9n, length: 0x2000001 }),
     /request for 33554433 bytes, expected at most 33554432/,
   ],
-  ['a handle in flight', request({ type: 'flush', handle: 3n }), /request handle 0x3 is in flight already/],
+  ['a handle in flight', request({ type: 'flush', handle: 3n }), /request handle 0x3 is already in flight/],
 ] as const) {
   test(`a request with ${what} is a fault, and what came before it passes`, () => {
     const guard = guardFor();

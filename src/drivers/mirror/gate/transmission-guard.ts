@@ -89,7 +89,7 @@ export class TransmissionGuard {
     }
     const handle = bytes.readBigUInt64BE(at + 8);
     if (this.#in_flight.has(handle))
-      return new NbdFault(`request handle ${hex(handle)} is in flight already`);
+      return new NbdFault(`request handle ${hex(handle)} is already in flight`);
     if (this.#in_flight.size >= this.#options.max_in_flight)
       return new NbdFault(`more than ${this.#options.max_in_flight} requests in flight`);
     this.#in_flight.set(handle, type === command.read ? bytes.readUInt32BE(at + 24) : 0);
@@ -103,7 +103,7 @@ export class TransmissionGuard {
       return new NbdFault(`reply magic is ${hex(magic)}, expected ${hex(simple_reply_magic)}`);
     const handle = bytes.readBigUInt64BE(at + 8);
     const payload = this.#in_flight.get(handle);
-    if (payload === undefined) return new NbdFault(`reply to ${hex(handle)}, which was not asked`);
+    if (payload === undefined) return new NbdFault(`reply to ${hex(handle)}, which matches no request`);
     if (this.#requests.inData && handle === this.#last_handle)
       return new NbdFault(`reply to ${hex(handle)} before its data was sent`);
     const error = bytes.readUInt32BE(at + 4);

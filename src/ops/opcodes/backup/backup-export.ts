@@ -4,6 +4,7 @@
  * In mode `remote` the disks go to another cluster instead, which was told to expect them (backup-send.ts).
  */
 
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
 import type { ExportTarget } from '../../node-verbs.ts';
@@ -43,7 +44,7 @@ import { compression, signedText, targets } from './transfer-params.ts';
 import { checkZeroing, zeroing_params } from './zero-free-space.ts';
 
 const nodeOrTargets: Param<string | readonly (readonly unknown[])[]> = {
-  expected: 'the name of a node, or a list of where another cluster takes each disk',
+  expected: 'a node name, or the list of disk targets from the destination cluster',
   required: true,
   read: (value) => name.read(value) ?? targets.read(value),
 };
@@ -102,22 +103,19 @@ export const backupExport: Opcode<ExportParams> = {
   },
   parse(input) {
     const { instance_name, instance_uuid, mode, long_sleep, ...others } = parse(input);
-    if (long_sleep && !others.shutdown)
-      throw wrongInput('OP_BACKUP_EXPORT: long_sleep is given, and shutdown is false: expected true');
+    if (long_sleep && !others.shutdown) throw wrongInput('long_sleep cannot be used when shutdown is false');
     checkZeroing(others);
     const { target_node, target_node_uuid, x509_key_name, destination_x509_ca, ...rest } = others;
     const instance = refOf('instance_name', instance_name, instance_uuid);
     if (mode === 'remote') {
       if (x509_key_name === null || destination_x509_ca === null || !Array.isArray(target_node))
         throw wrongInput(
-          'OP_BACKUP_EXPORT: expected x509_key_name, destination_x509_ca and target_node in mode remote: what OP_BACKUP_PREPARE and the other cluster answered',
+          'mode remote needs x509_key_name (from preparing the export), and destination_x509_ca and target_node (from the destination cluster)',
         );
       return { ...rest, instance, target: { x509_key_name, destination_x509_ca, disks: target_node } };
     }
     if (x509_key_name !== null || destination_x509_ca !== null || Array.isArray(target_node))
-      throw wrongInput(
-        'OP_BACKUP_EXPORT: where another cluster takes disks is given: expected it in mode remote only',
-      );
+      throw wrongInput('parameters for an export to another cluster are valid only in mode remote');
     return {
       ...rest,
       instance,
@@ -151,7 +149,9 @@ async function writeBackup(ctx: RunContext, given: ExportSource, ref: string): P
   ctx.foretell({ target: target.uuid });
   const facts = await readyForExport(ctx, planned, given);
   const { uuid, owner } = facts;
-  await ctx.log(`copying ${facts.disks.length} disks of instance ${facts.name} to node ${target.name}`);
+  await ctx.log(
+    `copying ${counted(facts.disks.length, 'disk')} of instance ${facts.name} to node ${target.name}`,
+  );
   const args = { instance: uuid, from: owner.node, ...(given.compress && { compress: true }) };
   const written = await ctx.step('write', target.uuid, 'backup.write', args, {
     commit: () => staysDown(ctx, facts, given),
@@ -159,7 +159,7 @@ async function writeBackup(ctx: RunContext, given: ExportSource, ref: string): P
   if (given.remove_instance) ctx.pointOfNoReturn();
   else await startAfterExport(ctx, facts);
   const mib = Math.round(written.copied_bytes / (1 << 20));
-  await ctx.log(`backup ${facts.name} is on node ${target.name}: ${mib} MiB`);
+  await ctx.log(`created backup ${facts.name} on node ${target.name}: ${mib} MiB`);
   if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);
   return facts;
 }

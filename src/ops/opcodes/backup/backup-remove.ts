@@ -36,7 +36,7 @@ export const backupRemove: Opcode<string> = {
       ),
     );
     if (!removed.some((each: { readonly was_there: boolean } | null) => each?.was_there === true))
-      await ctx.log(`there is no backup ${name}: see skein backup list`, 'warning');
+      await ctx.log(`backup ${name} does not exist; see skein backup list`, 'warning');
     return null;
   },
 };

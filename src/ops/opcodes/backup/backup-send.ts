@@ -3,6 +3,7 @@
  * meanwhile. If anything fails it runs on here as before; once all disks are there it can be removed here, and is never
  * started again in that case.
  */
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { ExportTarget } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
@@ -25,17 +26,19 @@ export async function sendElsewhere(
     const found = exportFacts(ctx, given);
     if (found.disks.length === target.disks.length) return found;
     throw wrongInput(
-      `instance ${found.name} has ${found.disks.length} disks, and the other cluster expects ${target.disks.length}`,
+      `instance ${found.name} has ${counted(found.disks.length, 'disk')}, but the destination cluster expects ${target.disks.length}`,
     );
   });
   const { uuid, owner } = planned;
   await ctx.step('check', owner.node, 'transfer.check', target);
   const facts = await readyForExport(ctx, planned, given);
-  await ctx.log(`sending ${facts.disks.length} disks of instance ${facts.name} to another cluster`);
+  await ctx.log(
+    `sending ${counted(facts.disks.length, 'disk')} of instance ${facts.name} to another cluster`,
+  );
   const args = { ...target, instance: uuid, compress: given.compress };
   await ctx.step('send', owner.node, 'transfer.send', args, { commit: () => staysDown(ctx, facts, given) });
   if (given.remove_instance) ctx.pointOfNoReturn();
-  await ctx.log(`the other cluster has all disks of instance ${facts.name}`);
+  await ctx.log(`the destination cluster received all disks of instance ${facts.name}`);
   if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);
   else await startAfterExport(ctx, facts);
   return facts;

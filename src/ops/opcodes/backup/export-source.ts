@@ -29,12 +29,12 @@ export function exportFacts({ state }: RunContext, { instance, shutdown }: Expor
   if (unfit !== null) throw new OpError('OpPrereqError', unfit, 'wrong_state');
   if (facts.admin_state === 'up' && !shutdown)
     throw wrongInput(
-      `instance ${facts.name} is up, and shutdown is false: expected true, since a disk that is written has no copy of one moment`,
+      `instance ${facts.name} is running and cannot be backed up without a shutdown, because the backup would be inconsistent`,
     );
   if (facts.admin_state === 'up' && facts.node_boot !== facts.owner.boot)
     throw new OpError(
       'OpPrereqError',
-      `node ${facts.node_name} was restarted, and instance ${facts.name} is not up again yet`,
+      `node ${facts.node_name} was restarted, and instance ${facts.name} has not been started again yet`,
       'wrong_state',
     );
   return facts;
@@ -61,7 +61,7 @@ async function stopForExport(ctx: RunContext, facts: InstanceFacts, timeout_s: n
   if (await stopGuest(ctx, facts, timeout_s, facts.owner.epoch)) return;
   throw new OpError(
     'OpExecError',
-    `node ${facts.node_name} was lost while instance ${facts.name} was stopped there`,
+    `node ${facts.node_name} went down while instance ${facts.name} was being stopped on it`,
     'environment_error',
   );
 }

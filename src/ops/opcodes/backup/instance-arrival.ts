@@ -37,11 +37,11 @@ export function senderOf(mode: string, given: SenderParams): Sender | null {
       .filter(([, value]) => value !== null && value !== false)
       .map(([key]) => key);
     if (extra === undefined) return null;
-    throw wrongInput(`OP_INSTANCE_CREATE: ${extra} is given: expected it in mode remote-import only`);
+    throw wrongInput(`${extra} is valid only in mode remote-import`);
   }
   if (source_instance_name === null || source_handshake === null || source_x509_ca === null)
     throw wrongInput(
-      'OP_INSTANCE_CREATE: expected source_instance_name, source_handshake and source_x509_ca in mode remote-import: what OP_BACKUP_PREPARE answered there',
+      'mode remote-import needs source_instance_name, and source_handshake and source_x509_ca (from preparing the export on the source cluster)',
     );
   return {
     instance_name: source_instance_name,
@@ -94,11 +94,11 @@ export async function takeDisks(
   const args = { instance: uuid, compress: from.compress };
   const { sizes_mib } = await ctx.step('receive', primary_node, 'transfer.receive', args);
   ctx.pointOfNoReturn();
-  await ctx.log(`all disks of instance ${from.instance_name} are here`);
+  await ctx.log(`received all disks of instance ${from.instance_name}`);
   for (const [at, disk] of disks.entries()) {
     const size = sizes_mib[at]!;
     if (size <= disk.size) continue;
-    await ctx.log(`disk ${at} had ${size} MiB there, not ${disk.size}`);
+    await ctx.log(`disk ${at} had ${size} MiB on the source cluster, not ${disk.size} MiB`);
     await ctx.commit(`grow-${at}`, [
       { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: 1, disk: disk.uuid, size },
     ]);

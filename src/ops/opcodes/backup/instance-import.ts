@@ -31,10 +31,12 @@ export async function findBackup(ctx: RunContext, { node, name }: BackupSource):
       .filter((each) => ctx.ports.live(each.uuid)?.backups?.includes(name) === true);
     if (having.length === 1) return having[0]!.uuid;
     const where =
-      having.length === 0 ? 'no node has one' : `${having.map((each) => each.name).join(', ')} have one`;
+      having.length === 0
+        ? 'was not found on any node'
+        : `exists on several nodes (${having.map((each) => each.name).join(', ')})`;
     throw new OpError(
       'OpPrereqError',
-      `backup ${name}: ${where}; expected src_node to name the node that has it`,
+      `backup ${name} ${where}; specify the node with --src-node`,
       'unknown_entity',
     );
   });
@@ -51,11 +53,13 @@ export async function findBackup(ctx: RunContext, { node, name }: BackupSource):
 export function disksOf(asked: readonly DiskRequest[], { disks }: InstanceBackup): readonly DiskRequest[] {
   if (asked.length === 0) return disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
   if (asked.length < disks.length)
-    throw wrongInput(`${asked.length} disks are given: expected at least the ${disks.length} of the backup`);
+    throw wrongInput(`too few disks: ${asked.length} specified, but the backup has ${disks.length}`);
   for (const [at, { size }] of disks.entries()) {
     const { size_mib } = asked[at]!;
     if (size_mib < size)
-      throw wrongInput(`disk ${at} is to have ${size_mib} MiB: expected at least the ${size} of the backup`);
+      throw wrongInput(
+        `disk ${at} is too small: ${size_mib} MiB specified, but the backup needs at least ${size} MiB`,
+      );
   }
   return asked;
 }
@@ -72,7 +76,7 @@ export function nicsOf(
   return backup.nics.map(({ name, mac, ips, network, nicparams }) => {
     if (network !== null && findNetwork(state, network) === undefined)
       throw wrongInput(
-        `the backup has a NIC in network ${network}, which is gone: expected other NICs to be named`,
+        `the backup has a NIC in network ${network}, which no longer exists; specify the NICs with --net, or use --no-nics`,
       );
     const same = instance_name === backup.name && state.find('instances', `mac ${mac}`).length === 0;
     const fresh = network !== null && ips.length > 0 ? ['pool'] : [];

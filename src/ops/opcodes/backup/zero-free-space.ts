@@ -38,9 +38,9 @@ export interface Zeroing {
 /** @throws OpError for what does not go together, as in Ganeti */
 export function checkZeroing(given: Zeroing & { shutdown: boolean; compress: boolean }): void {
   if (given.zero_free_space && !(given.shutdown && given.compress))
-    throw wrongInput('OP_BACKUP_EXPORT: zero_free_space is given: expected it with shutdown and compress');
+    throw wrongInput('zero_free_space needs both shutdown and compress');
   if (!given.zero_free_space && (given.zeroing_timeout_fixed ?? given.zeroing_timeout_per_mib) !== null)
-    throw wrongInput('OP_BACKUP_EXPORT: a zeroing timeout is given: expected it with zero_free_space only');
+    throw wrongInput('a zeroing timeout is valid only with zero_free_space');
 }
 
 interface ZeroingPlan {
@@ -58,15 +58,15 @@ export async function planZeroing(
   const { uuid, name, hypervisor, admin_state } = facts;
   const image = clusterOf(ctx.state).zeroing_image;
   if (!image)
-    throw wrongInput('the cluster has no zeroing_image: expected gnt-cluster modify --zeroing-image first');
+    throw wrongInput('the cluster has no zeroing image; set one with gnt-cluster modify --zeroing-image');
   if (!hypervisorHas(hypervisor, 'helper'))
     throw wrongInput(
-      `instance ${name} has hypervisor ${hypervisor}: expected ${hypervisorsWith('helper')} for zero_free_space`,
+      `instance ${name} uses hypervisor ${hypervisor}, but zeroing free space needs ${hypervisorsWith('helper')}`,
     );
   if (admin_state === 'offline')
     throw new OpError(
       'OpPrereqError',
-      `instance ${name} is marked offline: expected it up or down for zero_free_space`,
+      `instance ${name} is marked offline, so its free space cannot be zeroed`,
       'wrong_state',
     );
   const instance = needInstance(ctx.state, uuid);
@@ -95,5 +95,5 @@ export async function zeroFreeSpace(
   const { in_time } = await ctx.step('zero', owner.node, 'helper.run', args, {
     undo: { verb: 'helper.end', args: { name, hypervisor, id } },
   });
-  if (!in_time) await ctx.log('the zeroing image had not powered off in time, and was shut down', 'warning');
+  if (!in_time) await ctx.log('the zeroing image did not power off in time and was shut down', 'warning');
 }

@@ -88,5 +88,5 @@ test('a token gets at the disks of its own instances only, also when its job run
   const late = permit('a', 'instance:modify:a');
   assert.match(await run(permit('b', 'instance:modify:b', 'instance:modify,export:a')), /attach:size=128/);
   await run(change('b', detach));
-  assert.match(await run(late), /another instance's meanwhile/);
+  assert.match(await run(late), /attached to another instance in the meantime/);
 });

@@ -20,7 +20,7 @@ export function needDetached(state: StateView, ref: string): Disk {
   if (found.length === 1) return found[0]!;
   if (found.length > 1)
     throw wrongInput(
-      `${found.length} detached disks are called ${shorten(ref)}: expected the UUID of one; see skein disk list`,
+      `${found.length} detached disks are named ${shorten(ref)}: specify the UUID instead; see skein disk list`,
     );
   throw wrongInput(`there is no detached disk ${shorten(ref)}; see skein disk list`);
 }
@@ -31,11 +31,15 @@ export function diskToAttach(state: StateView, fields: Readonly<Record<string, u
   const ref = uuid ?? name;
   if (typeof ref !== 'string' || Object.keys(others).length > 0)
     throw wrongInput(
-      `attach is given ${shorten(fields)}: expected the uuid or the name of a disk, and no more`,
+      `invalid parameters for attach, ${shorten(fields)}: expected only the uuid or the name of a disk`,
     );
   const disk = needDetached(state, ref);
   if (skein_from !== undefined && skein_from !== disk.detached?.from)
-    throw new OpError('OpPrereqError', `disk ${disk.uuid} was another instance's meanwhile`, 'wrong_state');
+    throw new OpError(
+      'OpPrereqError',
+      `disk ${disk.uuid} has been attached to another instance in the meantime`,
+      'wrong_state',
+    );
   return disk;
 }
 

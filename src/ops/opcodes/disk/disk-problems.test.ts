@@ -23,10 +23,7 @@ test('a full disk and a copy that could not be written are named, with the node 
   assert.equal(troubles.length, 2);
   assert.match(
     troubles[0]!,
-    /^stands still, since there is no room for disk\/0 on node node1: it goes on by itself/,
+    /^is paused because there is no free space for disk\/0 on node node1: it resumes automatically/,
   );
-  assert.match(
-    troubles[1]!,
-    /disk\/0 that counts, since node node2 could not write it \(input\/output error\)/,
-  );
+  assert.match(troubles[1]!, /disk\/0, because node node2 could not write it \(input\/output error\)/);
 });

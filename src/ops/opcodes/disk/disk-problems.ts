@@ -1,4 +1,4 @@
-/** What the disks of an instance suffer from, as its node said last: in words that say which, where, and what becomes of it. Pure. */
+/** Describes the disk problems of an instance, from the last report of its node. Pure. */
 import type { StateView } from '../../../config/api.ts';
 import type { DiskMirror, Instance } from '../../../config/model.ts';
 import type { LiveNode } from '../../types.ts';
@@ -15,24 +15,24 @@ export function diskTroubles(
   const troubles: string[] = [];
   if (guest?.full_disks !== undefined)
     troubles.push(
-      `stands still, since there is no room for ${full.join(' and ') || 'a disk'} on node ${name(instance.owner.node)}: ` +
-        'it goes on by itself, with nothing lost, once there is',
+      `is paused because there is no free space for ${full.join(' and ') || 'a disk'} on node ${name(instance.owner.node)}: ` +
+        'it resumes automatically, without data loss, when space is available',
     );
   for (const [index, uuid] of instance.disks.entries()) {
     const problem = live?.mirrors?.find(({ disk }) => disk === uuid)?.problem;
     const { nodes = [], in_sync = [], own_failed } = state.get('disks', uuid)?.mirror ?? {};
     if (own_failed)
       troubles.push(
-        `has a copy of disk/${index} that has answered an error, on node ${name(instance.owner.node)}: ` +
+        `had an I/O error on the replica of disk/${index} on node ${name(instance.owner.node)}: ` +
           (in_sync.length > 1
-            ? 'it is not started there again; a failover takes it to the other copy'
-            : 'no other copy is up to date'),
+            ? 'it will not be started there again; fail it over to use the other replica'
+            : 'no other replica is in sync'),
       );
     const behind = nodes.find((node) => !in_sync.includes(node));
     if (problem === undefined || behind === undefined) continue;
     troubles.push(
-      `has no second copy of disk/${index} that counts, since node ${name(behind)} could not write it (${problem}): ` +
-        'it is brought up to date by itself once that can',
+      `has an out-of-sync secondary replica of disk/${index}, because node ${name(behind)} could not write it (${problem}): ` +
+        'it resyncs automatically when that node can write again',
     );
   }
   return troubles;

@@ -24,7 +24,7 @@ export async function announceRemoval(
     if (told) continue;
     const name = ctx.state.get('nodes', node)?.name ?? node;
     await ctx.log(
-      `node ${name} is lost: its copy of the former disks stays there; skein cluster verify names the files once it is back`,
+      `node ${name} is down, so the old disks remain on it; when it is back, skein cluster verify lists the files`,
       'warning',
     );
   }
@@ -53,7 +53,10 @@ export async function removeFormer(
       return done === true;
     } catch (error) {
       if (!(error instanceof OpError)) throw error;
-      await ctx.log(`a former disk is not removed yet, and will be later: ${error.message}`, 'warning');
+      await ctx.log(
+        `an old disk could not be removed and will be removed later: ${error.message}`,
+        'warning',
+      );
       return false;
     }
   };

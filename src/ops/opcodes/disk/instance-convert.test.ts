@@ -29,9 +29,9 @@ async function run(world: FakeWorld, op: OpInput, hooks: Hooks = {}) {
 
 test('refused, and nothing is touched', async () => {
   const cases: readonly (readonly [string, boolean, Readonly<Record<string, unknown>>, RegExp])[] = [
-    ['file', true, { disk_template: 'mirror' }, /web is up: expected it to be down/],
+    ['file', true, { disk_template: 'mirror' }, /web is running and must be stopped/],
     ['file', false, { disk_template: 'file' }, /has disk template file already.*wrong_input/],
-    ['diskless', false, { disk_template: 'file' }, /template diskless, and no disks/],
+    ['diskless', false, { disk_template: 'file' }, /template diskless, so it has no disks/],
     ['file', false, { disk_template: 'diskless' }, /"diskless.*expected one of file, sharedfile, mirror/],
     ['file', false, { disk_template: 'plain' }, /"plain.*expected one of file, sharedfile, mirror/],
     ['mirror', false, { disk_template: 'file', remote_node: 'n2' }, /n2 is only valid when/],
@@ -40,7 +40,7 @@ test('refused, and nothing is touched', async () => {
       'file',
       false,
       { disk_template: 'mirror', remote_node: 'n1' },
-      /is on node n1: expected another.*wrong_state/,
+      /n1 is the primary node .*choose another.*wrong_state/,
     ],
     ['file', false, { disk_template: 'mirror', remote_node: 'n9' }, /there is no node .*n9/],
     [
@@ -107,7 +107,10 @@ test('N+1: told, or refused where the cluster says so; a second node without the
   const disk = { uuid: 'inst-web', if_epoch: 1, disk: 'disk-web', size: 60_000 };
   large.apply({ type: 'disk-grow', time: 1, ...disk });
   const full = await run(large, op);
-  assert.match(full.result, /no room for the second copy of instance web: n2: needs 60000 MiB of disk/);
+  assert.match(
+    full.result,
+    /no node can hold the secondary replica of instance web: n2: needs 60000 MiB of disk/,
+  );
   assert.deepEqual(large.calls, []);
 });
 

@@ -83,7 +83,7 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   ]);
   ctx.pointOfNoReturn();
   if (facts.forthcoming) return;
-  await ctx.log(`instance ${name} has disk template ${disk_template} now; its former disks are removed`);
+  await ctx.log(`converted instance ${name} to disk template ${disk_template} and removed its old disks`);
   await removeFormer(ctx, former, node, others);
 }
 
@@ -95,15 +95,12 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     throw new OpError('OpPrereqError', `instance ${facts.name} ${what}`, 'wrong_state');
   };
   if (facts.disk_template === disk_template)
-    throw wrongInput(`instance ${facts.name} has disk template ${disk_template} already`);
+    throw wrongInput(`instance ${facts.name} already has disk template ${disk_template}`);
   if (facts.disks.length === 0)
     throw wrongInput(
-      `instance ${facts.name} has disk template ${facts.disk_template}, and no disks to be converted`,
+      `instance ${facts.name} has disk template ${facts.disk_template}, so it has no disks to convert`,
     );
-  if (facts.admin_state === 'up')
-    refuse(
-      `is up: expected it to be down while its disks are converted (skein instance shutdown ${facts.name})`,
-    );
+  if (facts.admin_state === 'up') refuse(`is running and must be stopped before its disks are converted`);
   const enabled = clusterOf(state).enabled_disk_templates;
   if (!enabled.includes(disk_template))
     refuse(
@@ -111,8 +108,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     );
   const instance = needInstance(state, facts.uuid);
   const sound = soundNodeIn(state, instance);
-  if (sound !== null)
-    refuse(`has a disk that has failed on its node: expected a failover to ${sound.name} first`);
+  if (sound !== null) refuse(`has a failed disk on its primary node; fail it over to ${sound.name} first`);
   const choice = openChoice(state, instance);
   if (choice !== null) throw new OpError('OpPrereqError', choice, 'wrong_state');
   const changed = { ...instance, disk_template };
@@ -146,7 +142,7 @@ async function secondFor(ctx: RunContext, instance: Instance, wanted: string | n
   if (named.uuid !== node) return named;
   throw new OpError(
     'OpPrereqError',
-    `instance ${instance.name} is on node ${named.name}: expected another one for its copy`,
+    `node ${named.name} is the primary node of instance ${instance.name}; choose another node as its secondary`,
     'wrong_state',
   );
 }
@@ -181,7 +177,7 @@ async function admit(ctx: RunContext, changed: Instance, second: Node | null): P
   if (answer.refused.some(({ node }) => node === second?.uuid))
     throw new OpError(
       'OpPrereqError',
-      `no room for the second copy of instance ${changed.name}: ${explainRefusals(answer.refused)}`,
+      `no node can hold the secondary replica of instance ${changed.name}: ${explainRefusals(answer.refused)}`,
       'insufficient_resources',
     );
   // That it has no room where it is now is for its next start to say.

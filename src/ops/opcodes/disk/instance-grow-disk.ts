@@ -50,7 +50,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
   parse(input) {
     const { instance_name, instance_uuid, ...rest } = parse(input);
     if (!rest.absolute && rest.amount === 0)
-      throw wrongInput('OP_INSTANCE_GROW_DISK: amount is 0: expected by how many MiB the disk is to grow');
+      throw wrongInput('invalid amount 0: a disk must grow by at least 1 MiB');
     return { ...rest, instance: refOf('instance_name', instance_name, instance_uuid) };
   },
   summary: (given) => summary('OP_INSTANCE_GROW_DISK', given.instance),
@@ -69,7 +69,7 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     ctx.pointOfNoReturn();
     for (const [at, node] of nodes.entries())
       await ctx.step(`grow-${at}`, node, 'disk.grow', { disk }, { tolerate_lost: true });
-    await ctx.log(`disk ${given.disk} of instance ${facts.name} has ${size} MiB now`);
+    await ctx.log(`disk ${given.disk} of instance ${facts.name} is now ${size} MiB`);
     if (given.wait_for_sync) await waitForSync(ctx, facts);
     return null;
   },
@@ -82,14 +82,14 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
   if (!templateOf(disk_template).grow)
     throw new OpError(
       'OpPrereqError',
-      `instance ${name} has disk template ${disk_template}: expected one of ${templatesWhere((each) => templateOf(each).grow).join(', ')}`,
+      `instance ${name} has disk template ${disk_template}, whose disks cannot grow: expected one of ${templatesWhere((each) => templateOf(each).grow).join(', ')}`,
       'wrong_state',
     );
   const found = facts.disks[given.disk];
   if (found === undefined)
     throw new OpError(
       'OpPrereqError',
-      `instance ${name} has no disk ${given.disk}: expected one from 0 to ${facts.disks.length - 1}`,
+      `instance ${name} has no disk ${given.disk}: expected an index from 0 to ${facts.disks.length - 1}`,
       'wrong_input',
     );
   const before = found.spec.size;
@@ -97,7 +97,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
   if (size < before)
     throw new OpError(
       'OpPrereqError',
-      `disk ${given.disk} of instance ${name} has ${before} MiB already: expected at least that, not ${size}`,
+      `disk ${given.disk} of instance ${name} is ${before} MiB and cannot shrink to ${size} MiB`,
       'wrong_state',
     );
   const second = state
@@ -135,7 +135,7 @@ function checkRoom({ state, ports }: RunContext, nodes: readonly string[], more_
     if (free_mib === undefined || free_mib >= more_mib) continue;
     throw new OpError(
       'OpPrereqError',
-      `node ${state.get('nodes', uuid)?.name ?? uuid} has ${free_mib} MiB free for disks, expected ${more_mib}`,
+      `node ${state.get('nodes', uuid)?.name ?? uuid} has ${free_mib} MiB free for disks, but ${more_mib} MiB are needed`,
       'insufficient_resources',
     );
   }
@@ -158,7 +158,7 @@ async function checkSharedRoom(
   if (room === null || room.free >= more_mib) return;
   throw new OpError(
     'OpPrereqError',
-    `${directory} has ${room.free} MiB free for disks, expected ${more_mib}`,
+    `${directory} has ${room.free} MiB free for disks, but ${more_mib} MiB are needed`,
     'insufficient_resources',
   );
 }

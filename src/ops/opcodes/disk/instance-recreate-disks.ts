@@ -5,6 +5,7 @@
 
 import { isReplicated } from '../../../config/disk-templates.ts';
 import { isDataLost } from '../../../config/ha/protected.ts';
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { listOf, name, nullable, optional, type Param, parser, wrongInput } from '../../params.ts';
@@ -25,7 +26,7 @@ import { makeThere, planPlace } from '../move/instance-remake.ts';
 
 /** Ganeti's `[0, 2]`, or `[[0, {}]]`. */
 const indices: Param<readonly number[]> = {
-  expected: 'a list of indices from 0 to 15 (size and mode stay as they are)',
+  expected: 'a list of disk indices from 0 to 15 (size and mode cannot be changed)',
   required: false,
   fallback: [],
   read(value) {
@@ -62,12 +63,10 @@ export const instanceRecreateDisks: Opcode<RecreateParams> = {
     const { instance_name, instance_uuid, disks, iallocator, ...named } = parse(input);
     const nodes = named.node_uuids?.length ? named.node_uuids : named.nodes;
     if (nodes.length > 0 && iallocator !== null)
-      throw wrongInput('OP_INSTANCE_RECREATE_DISKS: nodes and iallocator are given: expected one of the two');
+      throw wrongInput('specify either nodes or an iallocator, not both');
     const elsewhere = nodes.length > 0 || iallocator !== null;
     if (elsewhere && disks.length > 0)
-      throw wrongInput(
-        'OP_INSTANCE_RECREATE_DISKS: disks are named: expected none, all of them are made on the other node',
-      );
+      throw wrongInput('single disks cannot be selected: all disks are re-created on the new node');
     const instance = refOf('instance_name', instance_name, instance_uuid);
     return { instance, disks, nodes: elsewhere ? nodes : null };
   },
@@ -85,7 +84,9 @@ export const instanceRecreateDisks: Opcode<RecreateParams> = {
     }
     ctx.pointOfNoReturn();
     const which = lost.map(({ spec }) => spec.index).join(', ');
-    await ctx.log(`made anew, and empty, of instance ${facts.name}: disk ${which}`);
+    await ctx.log(
+      `re-created ${lost.length === 1 ? 'disk' : 'disks'} ${which} of instance ${facts.name}, empty`,
+    );
     return null;
   },
 };
@@ -98,24 +99,24 @@ async function makeElsewhere(ctx: RunContext, ref: string, nodes: readonly strin
       new OpError('OpPrereqError', `instance ${facts.name} ${why}`, 'wrong_state');
     if (facts.admin_state === 'up')
       throw refuse(
-        `is up: expected it to be down; stop it first: skein instance shutdown --ignore-offline ${facts.name}`,
+        `is marked as running; stop it first: skein instance shutdown --ignore-offline ${facts.name}`,
       );
     const disks = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []);
     if (!isDataLost(instance, disks, (uuid) => ctx.state.get('nodes', uuid)))
       throw refuse(
-        `has its disks on node ${facts.node_name}, and they are not given up: expected every node that has any of them to be vouched off (skein node vouch-off) and marked offline`,
+        `has its disks on node ${facts.node_name}, and they may still be recoverable; to give them up, every node that holds them must be confirmed as powered off (skein node confirm-off) and marked offline`,
       );
     const copies = isReplicated(instance.disk_template) ? 2 : 1;
     if (nodes.length > 0 && nodes.length !== copies)
       throw wrongInput(
-        `${nodes.length} nodes are given for disk template ${instance.disk_template}: expected ${copies}`,
+        `disk template ${instance.disk_template} needs ${counted(copies, 'node')}, not ${nodes.length}`,
       );
     return planPlace(ctx, instance, nodes);
   });
   const { facts, target } = plan;
   const { epoch } = await makeThere(ctx, plan, false);
   await ctx.log(
-    `instance ${facts.name} has empty disks on node ${target.name}, epoch ${epoch}; install it: skein instance reinstall ${facts.name}`,
+    `instance ${facts.name} now has empty disks on node ${target.name} (epoch ${epoch}); install an OS: skein instance reinstall ${facts.name}`,
     'warning',
   );
   return null;
@@ -127,14 +128,14 @@ function checked(ctx: RunContext, { instance, disks }: RecreateParams): Instance
   if (isReplicated(facts.disk_template))
     throw new OpError(
       'OpPrereqError',
-      `instance ${facts.name} has disk template mirror: expected file or sharedfile; a copy that is lost is made anew from the other one: skein instance replace-disks`,
+      `instance ${facts.name} has disk template ${facts.disk_template}, so a lost replica is rebuilt from the other one: skein instance replace-disks`,
       'wrong_state',
     );
   const unknown = disks.find((index) => facts.disks[index] === undefined);
   if (unknown === undefined && facts.disks.length > 0) return facts;
   throw new OpError(
     'OpPrereqError',
-    `instance ${facts.name} has no disk ${unknown ?? 0}: it has ${facts.disks.length}`,
+    `instance ${facts.name} has no disk ${unknown ?? 0}: it has ${counted(facts.disks.length, 'disk')}`,
     'wrong_input',
   );
 }
@@ -154,10 +155,10 @@ async function lostDisks(
     else if (wanted.length > 0)
       throw new OpError(
         'OpPrereqError',
-        `disk ${index} of instance ${facts.name} is there: ${path}: expected one that is gone`,
+        `disk ${index} of instance ${facts.name} still exists (${path}); only missing disks can be re-created`,
         'wrong_state',
       );
   }
   if (lost.length > 0) return lost;
-  throw new OpError('OpPrereqError', `instance ${facts.name} has all of its disks`, 'wrong_state');
+  throw new OpError('OpPrereqError', `instance ${facts.name} has no missing disks`, 'wrong_state');
 }

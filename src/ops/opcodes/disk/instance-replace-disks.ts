@@ -3,7 +3,7 @@
  * they are up to date is the owner's copies alone; a guest that runs goes on meanwhile, and its host brings them up to date.
  */
 
-import { isReplicated } from '../../../config/disk-templates.ts';
+import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
@@ -85,15 +85,11 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     } = parse(input);
     const node = remote_node_uuid ?? remote_node;
     if (mode !== 'replace_new_secondary' && (node !== null || iallocator !== null))
-      throw wrongInput(`OP_INSTANCE_REPLACE_DISKS: a node is given: expected none with mode ${mode}`);
+      throw wrongInput(`a node cannot be specified in mode ${mode}`);
     if (node !== null && iallocator !== null)
-      throw wrongInput(
-        'OP_INSTANCE_REPLACE_DISKS: remote_node and iallocator are given: expected one of the two',
-      );
+      throw wrongInput('specify either a new secondary node or an iallocator, not both');
     if (mode === 'replace_new_secondary' && disks.length > 0)
-      throw wrongInput(
-        'OP_INSTANCE_REPLACE_DISKS: disks are named: expected none, all of them go to the new node',
-      );
+      throw wrongInput('single disks cannot be selected: all disks move to the new secondary node');
     return {
       instance: refOf('instance_name', instance_name, instance_uuid),
       mode,
@@ -108,18 +104,14 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
   async run(ctx: RunContext, given) {
     if (given.mode === 'replace_auto') {
       await ctx.learn('instance', () => needInstance(ctx.state, given.instance).uuid);
-      await ctx.log(
-        'second copies that fall behind are brought up to date by themselves: nothing is replaced',
-      );
+      await ctx.log('nothing to replace: out-of-sync replicas resync automatically');
       return null;
     }
     if (given.mode === 'replace_new_secondary' && !given.skein_repair && isReserved(ctx, given.instance))
       return moveReservation(ctx, { ...given, target: given.node }, 'second');
     const plan = await ctx.learn('plan', () => makePlan(ctx, given));
     if (plan === null) {
-      await ctx.log(
-        'the host of the second copy is back, and has it brought up to date: nothing is replaced',
-      );
+      await ctx.log('nothing to replace: the secondary node is back, and its replica resyncs automatically');
       return null;
     }
     const { facts, from, to } = plan;
@@ -138,7 +130,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     if (problems.length > 0)
       throw new OpError(
         'OpPrereqError',
-        `node ${to.name} cannot keep the second copy of instance ${facts.name}: ${problems.join('; ')}`,
+        `node ${to.name} cannot hold the secondary replica of instance ${facts.name}: ${problems.join('; ')}`,
         'environment_error',
       );
     if (from === to.uuid) await removeFormer(ctx, facts, to);
@@ -155,7 +147,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     ]);
     ctx.pointOfNoReturn();
     await ctx.log(
-      `the second copy of instance ${facts.name} is on node ${to.name}; it counts once it is up to date (skein instance list -o name,mirror)`,
+      `the secondary replica of instance ${facts.name} is now on node ${to.name}; it can be used for failover when it is in sync (skein instance list -o name,mirror)`,
     );
     return null;
   },
@@ -181,12 +173,12 @@ async function removeFormer(
       (disk) => ctx.state.get('disks', disk)?.mirror?.stale?.includes(to.uuid) !== true,
     );
   const gone = await ctx.learn('gone', () =>
-    ctx.until(isGone, remove_timeout_ms, `node ${to.name} to remove its former copy`),
+    ctx.until(isGone, remove_timeout_ms, `node ${to.name} to remove its old replica`),
   );
   if (gone) return;
   throw new OpError(
     'OpExecError',
-    `node ${to.name} has not removed its copy of instance ${instance}, which has no second copy now; \`skein instance replace-disks -n ${to.name} ${instance}\` makes one when it has`,
+    `node ${to.name} has not removed its old replica of instance ${instance} yet, so the instance has no secondary replica; create one later with: skein instance replace-disks -n ${to.name} ${instance}`,
     'environment_error',
   );
 }
@@ -203,7 +195,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   if (facts.disks.length === 0 || !isReplicated(facts.disk_template))
     throw new OpError(
       'OpPrereqError',
-      `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, which has second copies`,
+      `instance ${facts.name} has disk template ${facts.disk_template}, which has no replicas: expected ${listTemplates(isReplicated)}`,
       'wrong_state',
     );
   const instance = needInstance(ctx.state, facts.uuid);
@@ -214,7 +206,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   if (given.skein_repair && !fails && from !== null && ctx.ports.evidence(from) === null) return null;
   if (given.mode === 'replace_on_secondary') {
     if (from === null)
-      throw new OpError('OpPrereqError', `instance ${facts.name} has no second copies`, 'wrong_state');
+      throw new OpError('OpPrereqError', `instance ${facts.name} has no secondary replica`, 'wrong_state');
     const { uuid, name: node_name } = needUsableNode(needNode(ctx.state, from));
     return { facts, from, to: { uuid, name: node_name } };
   }
@@ -224,7 +216,7 @@ async function makePlan(ctx: RunContext, given: ReplaceParams): Promise<Plan | n
   if (named !== null && taken.includes(named.uuid))
     throw new OpError(
       'OpPrereqError',
-      `instance ${facts.name} has a copy on node ${named.name} already`,
+      `instance ${facts.name} already has a replica on node ${named.name}`,
       'wrong_state',
     );
   const to = named === null ? await pickSecond(ctx, instance, taken) : needUsableNode(named);

@@ -2,6 +2,7 @@
  * Compares the copies of an instance's mirrored disks, byte by byte, while its guest runs, and fails naming what differs. It
  * mends nothing: which copy is wrong no comparison tells. (Ours; Ganeti has nothing like it.)
  */
+import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -26,18 +27,19 @@ export const instanceVerifyDisks: Opcode<{ readonly instance: string }> = {
       const found = await ctx.step(`compare-${index}`, facts.owner.node, 'disk.compare', { disk });
       const { differing, differing_bytes, restless_bytes, compared_bytes } = found;
       const places = differing.map(({ offset, length }) => `${offset} (${length} bytes)`).join(', ');
-      if (differing_bytes > 0) wrong.push(`disk ${index}: ${differing_bytes} bytes differ, at ${places}`);
-      else await ctx.log(`disk ${index}: both copies are the same, ${compared_bytes} bytes`);
+      if (differing_bytes > 0)
+        wrong.push(`disk ${index}: ${differing_bytes} bytes differ, at offset ${places}`);
+      else await ctx.log(`disk ${index}: the replicas are identical (${compared_bytes} bytes compared)`);
       if (restless_bytes > 0)
         await ctx.log(
-          `disk ${index}: ${restless_bytes} bytes were written whenever they were looked at, and are not compared`,
+          `disk ${index}: ${restless_bytes} bytes were not compared, because the guest kept writing to them`,
           'warning',
         );
     }
     if (wrong.length === 0) return null;
     throw new OpError(
       'OpExecError',
-      `the copies of instance ${facts.name} are not the same: ${wrong.join('; ')}. If the one on node ${facts.node_name} is good, replace-disks --on-secondary makes the other anew`,
+      `the replicas of instance ${facts.name} differ: ${wrong.join('; ')}. If the replica on node ${facts.node_name} is good, rebuild the other one with: skein instance replace-disks --on-secondary ${facts.name}`,
       'wrong_state',
     );
   },
@@ -52,8 +54,8 @@ function makePlan({ state }: RunContext, ref: string) {
     throw new OpError(
       'OpPrereqError',
       mirror === undefined
-        ? `instance ${facts.name} has disk template ${facts.disk_template}: expected mirror, which has two copies`
-        : `disk ${index} of instance ${facts.name} has one copy that is up to date: expected two`,
+        ? `instance ${facts.name} has disk template ${facts.disk_template}, which has no replicas to compare: expected ${listTemplates(isReplicated)}`
+        : `disk ${index} of instance ${facts.name} has only one replica that is in sync, so there is nothing to compare`,
       'wrong_state',
     );
   }

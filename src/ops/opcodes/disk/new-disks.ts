@@ -29,7 +29,7 @@ export function planNewDisks(
   if (usesDiskGate(template) && disks.some(({ mode }) => mode === 'ro'))
     throw new OpError(
       'OpPrereqError',
-      `instance ${instance.name} has a disk of mode ro: expected rw with the disk template mirror`,
+      `instance ${instance.name} has a read-only disk (mode ro), which disk template ${template} does not support`,
       'wrong_state',
     );
   const requests = disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
@@ -92,7 +92,7 @@ async function checkStorage(
   if (problems.length === 0) return;
   throw new OpError(
     'OpPrereqError',
-    `node ${needNode(ctx.state, node).name} cannot keep the new disks of instance ${instance}: ${problems.join('; ')}`,
+    `node ${needNode(ctx.state, node).name} cannot hold the new disks of instance ${instance}: ${problems.join('; ')}`,
     'environment_error',
   );
 }

@@ -117,7 +117,7 @@ test('a node of which nothing was heard yet is waited for; one that stays silent
   assert.deepEqual(silent.asked, []);
   assert.match(
     silent.warnings[0]!,
-    /n2 is lost; disk\.remove did not run there or on another node: no other node of its group is well$/,
+    /n2 is lost; disk\.remove did not run there or on another node: no other node in its group is healthy$/,
   );
 
   const heard = await run('sharedfile', (world) => {

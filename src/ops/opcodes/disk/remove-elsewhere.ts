@@ -65,7 +65,7 @@ function stepsOfOp(session: Session, { job, op }: Step): readonly Step[] {
 /** Why the last try failed: from the log, since an earlier leader may have made it. */
 function problemOf(session: Session, tries: readonly Step[]): string {
   const last = tries.toSorted((a, b) => a.step - b.step).at(-1);
-  if (last === undefined) return 'no other node of its group is well';
+  if (last === undefined) return 'no other node in its group is healthy';
   return `${nodeName(session.ports.state, last.node)}: ${(last.result as { error: string }).error}`;
 }
 

@@ -67,17 +67,17 @@ test('a job that waits for a copy says so, and fails where a later op needs one 
   let mirrors: LiveNode['mirrors'] = [{ disk: 'disk-web', left_bytes: 3 << 20 }];
   const engine = lead(world, 1, { live: (node) => ({ ...live(node)!, ...(mirrors && { mirrors }) }) });
   const id = await waiting(world, { OP_ID: 'OP_INSTANCE_AWAIT_SYNC' });
-  assert.equal(engine.doing(id), 'waits for the second copy of instance web: 3 MiB are left');
+  assert.equal(engine.doing(id), 'resyncing the secondary replica of instance web: 3 MiB left');
   mirrors = [{ disk: 'disk-web', left_bytes: 1, problem: 'no room' }];
   await settle(world, () => ended(world, id), 31_000);
-  assert.match(JSON.stringify(world.job(id).ops[0]!.result), /not up to date yet \(no room\)/);
+  assert.match(JSON.stringify(world.job(id).ops[0]!.result), /not in sync yet \(no room\)/);
 });
 
 test('it keeps no repair waiting when the guest ends', async () => {
   const world = withWeb();
   const id = await waiting(world, grow);
   world.nodes.get(node_uuid(1))!.guests.clear();
-  assert.match(await warningsOf(world, id), /not up to date yet/);
+  assert.match(await warningsOf(world, id), /not in sync yet/);
 });
 
 for (const [op, said] of [

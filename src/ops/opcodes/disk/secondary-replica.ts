@@ -47,18 +47,18 @@ export function awaitSecondCopy(
     };
     const end = await untilOrStuck(ctx, isOver, {
       timeout_ms,
-      what: `the second copy of instance ${ctx.state.get('instances', uuid)?.name ?? uuid} to be in sync`,
+      what: `the secondary replica of instance ${ctx.state.get('instances', uuid)?.name ?? uuid} to be in sync`,
       isStuck: isEnough,
       stuck_ms: enough_ms,
     });
     if (isInSync(ctx, uuid)) return null;
     if (end === 'late')
       return {
-        text: `its second copy is not up to date after ${Math.round(timeout_ms / 60_000)} min`,
+        text: `its secondary replica is still out of sync after ${Math.round(timeout_ms / 60_000)} min`,
         late: true,
       };
     const [problem] = reported(ctx, uuid).flatMap((one) => one.problem ?? []);
-    const not_yet = `its second copy is not up to date yet${problem ? ` (${problem})` : ''}`;
+    const not_yet = `its secondary replica is not in sync yet${problem ? ` (${problem})` : ''}`;
     return { text: hindrance(ctx, uuid) ?? not_yet, late: false };
   });
 }
@@ -78,10 +78,10 @@ function reported({ state, ports }: RunContext, uuid: string): NonNullable<LiveN
 function waitingText(ctx: RunContext, uuid: string): string {
   const left_mib = Math.ceil(reported(ctx, uuid).reduce((sum, one) => sum + one.left_bytes, 0) / 2 ** 20);
   const { name } = ctx.state.get('instances', uuid)!;
-  return `waits for the second copy of instance ${name}${left_mib > 0 ? `: ${left_mib} MiB are left` : ''}`;
+  return `resyncing the secondary replica of instance ${name}${left_mib > 0 ? `: ${left_mib} MiB left` : ''}`;
 }
 
-/** What a node reports of mirrored disks whose guests never open them. */
+/** What a node reports for mirrored disks whose guests never open them. Other nodes match this text, so it must not change. */
 export const copiesNoDisks = (hypervisor: string): string => `hypervisor ${hypervisor} copies no disks`;
 
 /** Why its second copy will never be up to date, however long one waits; null: it may be. */
@@ -96,12 +96,12 @@ function hindrance(ctx: RunContext, uuid: string): string | null {
   if (instance === undefined) return 'it was removed';
   const disks = disksOf(ctx, uuid);
   if (nodesInSync(disks) === null || disks.some(({ mirror }) => mirror?.nodes.length === 1))
-    return 'it has no second copy';
+    return 'it has no secondary replica';
   if (instance.admin_state !== 'up')
-    return 'it is down, and its second copy is brought up to date only while it runs';
-  if (cancelWanted(ctx)) return 'the job was canceled before its second copy was up to date';
+    return 'it is stopped, and its secondary replica resyncs only while it runs';
+  if (cancelWanted(ctx)) return 'the job was canceled before its secondary replica was in sync';
   const never = neverCopied(ctx, uuid);
-  return never && `its second copy is not up to date yet (${never})`;
+  return never && `its secondary replica is not in sync yet (${never})`;
 }
 
 /**
@@ -115,7 +115,7 @@ export async function waitForSync(
   if (!isReplicated(disk_template)) return;
   ctx.pointOfNoReturn();
   const behind = await awaitSecondCopy(ctx, 'asked', uuid, () => !canCopy(ctx, uuid), idle_ms);
-  if (behind !== null) await ctx.log(`not waited for any longer: ${behind.text}`, 'warning');
+  if (behind !== null) await ctx.log(`not waiting for the resync of the instance: ${behind.text}`, 'warning');
 }
 
 /** Whether its guest runs, both hosts are there, and none has said that it cannot. */

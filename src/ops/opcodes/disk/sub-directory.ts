@@ -9,7 +9,7 @@ import { clusterOf } from '../common/lookup.ts';
 /** The parameter. */
 export const sub_directory: Param<string> = {
   ...name,
-  expected: 'the name of one directory in the storage directory of the cluster, such as ssd',
+  expected: 'the name of a subdirectory of the storage directory, such as ssd',
   read: (value) => (typeof value === 'string' && /^\w[\w.-]{0,254}$/.test(value) ? value : undefined),
 };
 

@@ -114,7 +114,7 @@ test('an import is reserved as its backup says, and fills a reservation that hol
   await runOp(world, { OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', target_node: 'n2', ...how });
   assert.equal(await restore('web', { forthcoming: true, pnode: 'n3' }), 'n3');
   await add('small', { forthcoming: true });
-  assert.match(await restore('small', { commit: true }), /at least the 256 of the backup/);
+  assert.match(await restore('small', { commit: true }), /the backup needs at least 256 MiB/);
   assert.equal(restored(), 0);
   assert.equal(await restore('web', { commit: true, compress: 'gzip' }), 'n3');
   assert.equal(restored(), 1);
@@ -126,6 +126,6 @@ test('a shared disk grows only as far as there is room, once it is made', async 
   await add('web', { disk_template: 'sharedfile', forthcoming: true });
   assert.equal(await grow(901), 'null');
   await add('web', { disk_template: 'sharedfile', disks: [], commit: true });
-  assert.match(await grow(901), /has 900 MiB free for disks, expected 901/);
+  assert.match(await grow(901), /has 900 MiB free for disks, but 901 MiB are needed/);
   assert.equal(await grow(900), 'null');
 });

@@ -66,13 +66,13 @@ test('a disk may be asked for the size that it has, but not for less', async () 
   const { size } = world.state.get('disks', 'disk-web')!;
   const grow = (amount: number) => run('INSTANCE_GROW_DISK', { disk: 0, absolute: true, amount });
   assert.equal(await grow(size), 'null');
-  assert.match(await grow(size - 1), /MiB already/);
+  assert.match(await grow(size - 1), /cannot shrink/);
 });
 
 test('removing a backup that is not there is a warning', async () => {
   const { world, run } = setUp({});
   assert.equal(await run('BACKUP_REMOVE'), 'null');
-  assert.match(String(world.job(1).ops[0]!.log), /warning,there is no backup web/);
+  assert.match(String(world.job(1).ops[0]!.log), /warning,backup web does not exist/);
 });
 
 test('a rename to the same name runs the script again', async () => {

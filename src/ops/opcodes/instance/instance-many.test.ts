@@ -170,12 +170,15 @@ test('a disk that is there is never made anew', async () => {
   const world = led(['web', { template: 'file', up: false }], ['both', { template: 'mirror', up: false }]);
   const recreate = (more: Record<string, unknown> = {}) =>
     runOp(world, { OP_ID: 'OP_INSTANCE_RECREATE_DISKS', instance_name: 'web', ...more });
-  assert.match(String(await recreate()), /web has all of its disks/);
-  assert.match(String(await recreate({ disks: [0] })), /disk 0 of instance web is there: .*expected one/);
+  assert.match(String(await recreate()), /web has no missing disks/);
+  assert.match(
+    String(await recreate({ disks: [0] })),
+    /disk 0 of instance web still exists .*only missing disks/,
+  );
   assert.match(String(await recreate({ disks: [[1, {}]] })), /no disk 1: it has 1/);
-  assert.match(String(await recreate({ disks: [[0, { size: 9 }]] })), /size and mode stay as they are/);
+  assert.match(String(await recreate({ disks: [[0, { size: 9 }]] })), /size and mode cannot be changed/);
   assert.match(String(await recreate({ instance_name: 'both' })), /replace-disks/);
-  assert.match(String(await recreate({ nodes: ['n2'] })), /on node n1, and they are not given up/);
-  assert.match(String(await recreate({ nodes: ['n2'], disks: [0] })), /disks are named: expected none/);
+  assert.match(String(await recreate({ nodes: ['n2'] })), /on node n1, and they may still be recoverable/);
+  assert.match(String(await recreate({ nodes: ['n2'], disks: [0] })), /single disks cannot be selected/);
   assert.equal(world.calls.filter(({ verb }) => verb === 'disk.create').length, 0);
 });

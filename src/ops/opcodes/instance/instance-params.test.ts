@@ -75,7 +75,7 @@ test('an import takes larger and more disks, no NICs, and the defaults of the cl
   await create('web', { beparams: { vcpus: default_beparams.vcpus, maxmem: 300 } });
   await run('BACKUP_EXPORT', 'web', { target_node: 'n2' });
   const from = { mode: 'import', src_node: 'n2', src_path: 'web', nics: [] };
-  assert.match(await create('copy', { ...from, disks: [{ size: 64 }] }), /at least the 128 of the backup/);
+  assert.match(await create('copy', { ...from, disks: [{ size: 64 }] }), /the backup needs at least 128 MiB/);
   await create('copy', {
     ...from,
     disks: [{ size: 256 }, { size: 64 }],

@@ -184,7 +184,7 @@ test('second copies are made anew elsewhere, one after the other, each waited fo
   for (const name of ['db', 'shop', 'idle']) assert.ok(!mirrorOf(name).nodes.includes(n2), name);
   assert.match(
     logOf(world, job!).join('\n'),
-    /instance idle: it is down, and its second copy is brought up to date only/,
+    /instance idle: it is stopped, and its secondary replica resyncs only/,
   );
   assert.deepEqual(leftovers(world), []);
 });
