@@ -132,7 +132,8 @@ async function needEvidence(lab: Lab, via: string, kind: string): Promise<void> 
 /** When the host's keeper last signed a release, by the wall clock. */
 function signedAtMs(lab: Lab, host: string): number {
   const log = readFileSync(logFile(lab.node(host)), 'utf8');
-  const [, time] = [...log.matchAll(/^\{"time":"([^"]+)".*given up for good, and signed/gm)].at(-1) ?? [];
+  const [, time] =
+    [...log.matchAll(/^\{"time":"([^"]+)".*guests stopped and their release signed/gm)].at(-1) ?? [];
   if (time === undefined) throw new Error(`the keeper of ${host} has signed nothing`);
   return Date.parse(time);
 }

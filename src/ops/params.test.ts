@@ -277,7 +277,7 @@ test('a CPU mask with an entry for each virtual CPU has as many as there are', (
   checkCpuMask(cluster, instance);
   assert.throws(
     () => checkCpuMask(cluster, { ...instance, beparams: { vcpus: 3 } }),
-    /cpu_mask="0:1" is for 2 virtual CPUs: expected one entry, or one for each of 3/,
+    /cpu_mask="0:1" has 2 entries: expected one entry, or one for each vCPU \(the instance has 3\)/,
   );
 });
 

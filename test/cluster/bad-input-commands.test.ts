@@ -67,7 +67,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(2, /diskless has no disks/, 'instance', 'add', 'new', '-t', 'diskless', '--disk', '0:size=4m'),
     refused(2, /no operating system was given/, 'instance', 'add', 'new', '-t', 'sharedfile', '-s', '4m'),
     failed(
-      /OS "nosuch" is not known here; known: .*noop/,
+      /OS "nosuch" is not installed on this node; available: .*noop/,
       'instance',
       'add',
       'new',
@@ -79,7 +79,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
       'nosuch',
     ),
     failed(
-      /has no variant "nosuch"; it has: default/,
+      /has no variant "nosuch"; available: default/,
       'instance',
       'add',
       'new',

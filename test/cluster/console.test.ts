@@ -44,6 +44,6 @@ test('the console resumes a paused guest, replays its output and names its scree
   await run('instance modify -H kvm_extra=-nosuch vm');
   assert.match(
     String((await dryStart()).problem),
-    /QEMU refuses its command line: .*-nosuch: invalid option/,
+    /QEMU rejected the command line: .*-nosuch: invalid option/,
   );
 });

@@ -54,7 +54,7 @@ describe('cores of their own', { timeout: 480_000 }, () => {
     await cliOk(lab, leader, ['instance', 'modify', '-H', `cpu_mask=${own}`, 'web1']);
     const refused = await cli(lab, leader, ['instance', 'startup', 'web1']);
     assert.notEqual(refused.code, 0);
-    assert.match(refused.stderr, /none is left for web1 \(alone: db1 has/);
+    assert.match(refused.stderr, /is available for web1 \(exclusive CPUs: db1 has/);
 
     await cliOk(lab, leader, ['instance', 'shutdown', '--timeout', '0', 'db1']);
     await cliOk(lab, leader, ['instance', 'startup', 'web1']);

@@ -145,7 +145,7 @@ describe('live migration', { timeout: 480_000 }, () => {
     mkdirSync(dirname(imageOn(target)), { recursive: true });
     writeFileSync(imageOn(target), 'somebody put this here');
     const refused = await submitAndWait(lab, leader, { ...migrateTo(target), instance_name: 'local1' });
-    assert.match(JSON.stringify(refused.ops[0]?.result), /disk 0 of local1 is there already: .*sharedfile/);
+    assert.match(JSON.stringify(refused.ops[0]?.result), /disk 0 of local1 already exists: .*sharedfile/);
     assert.equal((await runsOnce(lab, leader, 'local1')).pid, pid);
     assert.equal(readFileSync(imageOn(target), 'utf8'), 'somebody put this here');
     await countOnConsole(lab, leader, 'local1');

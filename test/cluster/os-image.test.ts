@@ -28,7 +28,7 @@ test('an image reaches the first disk, and both copies of a mirrored one', {
   ];
 
   const image = newImage();
-  assert.match((await cli(lab, via, add('file', '8'))).stderr, /expected at most the 8388608 of the disk/);
+  assert.match((await cli(lab, via, add('file', '8'))).stderr, /is larger than the disk \(8388608 bytes\)/);
   assert.deepEqual([await rows(lab, via, 'instance'), disksOf('a-file')], [[], []]);
   for (const template of ['file', 'sharedfile', 'mirror']) {
     await cliOk(lab, via, add(template));

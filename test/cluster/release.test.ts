@@ -64,7 +64,7 @@ describe('released', { timeout: 500_000 }, () => {
       200_000,
     );
     const now_ms = Date.now();
-    const signed = /^\{"time":"([^"]+)".*given up for good, and signed/m.exec(
+    const signed = /^\{"time":"([^"]+)".*guests stopped and their release signed/m.exec(
       readFileSync(logFile(lab.node(host)), 'utf8'),
     );
     const since_ms = now_ms - Date.parse(signed?.[1] ?? '');

@@ -33,7 +33,7 @@ test('commands, files and restricted commands reach every host', { timeout: 300_
   assert.equal(await cliOk(lab, 'n1', ['cluster', 'command', '--failure-only', 'true']), '');
   const slow = await cli(lab, 'n1', ['cluster', 'command', '-n', 'n2', '--timeout', '1', 'sleep 600']);
   assert.equal(slow.code, 1);
-  assert.match(slow.stdout, /did not end within 1000 ms and was killed.*\nreturn code = 255/);
+  assert.match(slow.stdout, /did not finish within 1 s and was killed.*\nreturn code = 255/);
 
   // The lab's hosts share their files: what comes from another host is a new file in the place of the old one.
   const file = join(scratch, 'motd');
@@ -44,7 +44,7 @@ test('commands, files and restricted commands reach every host', { timeout: 300_
   assert.equal(readFileSync(file, 'utf8'), 'honk\n');
   const none = await cli(lab, 'n1', ['cluster', 'copyfile', '-n', 'n2', join(scratch, 'none')]);
   assert.equal(none.code, 1);
-  assert.match(none.stderr, /Copy of file .*none to node n2 failed: there is no file/);
+  assert.match(none.stderr, /Copy of file .*none to node n2 failed: file .* does not exist/);
 
   const addresses = await cliOk(lab, 'n1', ['node', 'restricted-command', '-M', 'address', 'n2', 'n3']);
   assert.match(addresses, /^n2: 10\.77\.0\.2\/$/m);

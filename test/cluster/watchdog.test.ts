@@ -170,7 +170,7 @@ test('a keeper that stands still has its host reset within the recorded time; an
   const watchdog = {
     identity: 'Software Watchdog',
     timeout_ms,
-    time_only: 'softdog stands still with the host',
+    time_only: 'softdog is a software watchdog, which stops when the host hangs',
   };
   const [first, second] = valuesOf('welcome') as { watchdog: unknown }[];
   assert.deepEqual(first?.watchdog, watchdog);

@@ -37,7 +37,7 @@ test('auto-converge: a guest that writes faster than it is sent is slowed down',
   await Promise.all([
     assert.rejects(
       source.driver.migration.send(name, door, limits, () => undefined, end.signal),
-      /migration ended/,
+      /migration was canceled/,
     ),
     waitFor('the guest to be slowed down', 30_000, isSlowed).finally(() => end.abort()),
   ]);

@@ -25,7 +25,7 @@ test('a list is written as the kernel writes it', () => {
 test('a mask is for the whole guest, or for each of its virtual CPUs', () => {
   for (const mask of [undefined, null, '', 'all', '1-3', '0:1', 'all:1'])
     assert.equal(cpuMaskProblem(mask, 2), null);
-  assert.match(cpuMaskProblem('0:1', 3) ?? '', /cpu_mask="0:1" is for 2 virtual CPUs: .* one for each of 3/);
-  assert.match(cpuMaskProblem('0:1', 1) ?? '', /one for each of 1/);
+  assert.match(cpuMaskProblem('0:1', 3) ?? '', /cpu_mask="0:1" has 2 entries: .* \(the instance has 3\)/);
+  assert.match(cpuMaskProblem('0:1', 1) ?? '', /the instance has 1/);
   assert.match(cpuMaskProblem('0;1', 2) ?? '', /cpu_mask="0;1": expected all, CPUs such as 1,3-5, or/);
 });

@@ -49,5 +49,5 @@ export function cpuMaskProblem(mask: unknown, vcpus: number): string | null {
   const entries = parseCpuMask(String(mask));
   if (entries === null) return `cpu_mask=${JSON.stringify(mask)}: expected ${cpu_mask_grammar}`;
   if (entries.length === 1 || entries.length === vcpus) return null;
-  return `cpu_mask=${JSON.stringify(mask)} is for ${entries.length} virtual CPUs: expected one entry, or one for each of ${vcpus}`;
+  return `cpu_mask=${JSON.stringify(mask)} has ${entries.length} entries: expected one entry, or one for each vCPU (the instance has ${vcpus})`;
 }

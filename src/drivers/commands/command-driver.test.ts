@@ -34,22 +34,22 @@ test('a restricted command is one that only root can have put there', async () =
     writeFileSync(join(restricted_dir, name), '#!/bin/sh\necho "$# arguments"\n');
     chmodSync(join(restricted_dir, name), mode);
   };
-  await assert.rejects(driver.restricted('good', never), { code: 'invalid', message: /is no directory/ });
+  await assert.rejects(driver.restricted('good', never), { code: 'invalid', message: /is not a directory/ });
   mkdirSync(restricted_dir, { mode: 0o755 });
   put('good', 0o755);
   put('open', 0o777);
   put('off', 0o644);
   assert.equal(await driver.restricted('good', never), '0 arguments\n');
   for (const [name, message] of [
-    ['open', /written by nobody else/],
+    ['open', /writable only by root/],
     ['off', /not executable/],
-    ['none', /is no file/],
+    ['none', /is not a file/],
     ['../restricted/good', /expected letters, digits/],
     ['good -x', /expected letters, digits/],
   ] as const)
     await assert.rejects(driver.restricted(name, never), { code: 'invalid', message }, name);
   chmodSync(restricted_dir, 0o777);
-  await assert.rejects(driver.restricted('good', never), /written by nobody else/);
+  await assert.rejects(driver.restricted('good', never), /writable only by root/);
 });
 
 test('a file goes in parts, and is there when the last one is', async () => {
@@ -74,6 +74,6 @@ test('a file goes in parts, and is there when the last one is', async () => {
   assert.equal(Math.round(statSync(to).mtimeMs), Math.round(statSync(from).mtimeMs));
   const late = { path: to, offset: 5, bytes: new Uint8Array(1), end: null };
   await assert.rejects(driver.writePart(late), /has 0 bytes, not 5/);
-  await assert.rejects(driver.readPart(root, 0), /there is no file/);
+  await assert.rejects(driver.readPart(root, 0), /does not exist/);
   await assert.rejects(driver.readPart('from', 0), /expected an absolute path/);
 });

@@ -37,9 +37,9 @@ async function needOwn(path: string, kind: 'directory' | 'file'): Promise<void> 
     throw new DriverError('invalid', `${path} ${why}`);
   };
   if (found === null || (kind === 'file' ? !found.isFile() : !found.isDirectory()))
-    return refuse(`is no ${kind} on this host`);
+    return refuse(`is not a ${kind} on this host`);
   if (found.uid !== (process.getuid?.() ?? 0) || (found.mode & 0o022) !== 0)
-    return refuse('is not root’s alone: expected it to be owned by root, and written by nobody else');
+    return refuse('must be owned by root and writable only by root');
   if (kind === 'file' && (found.mode & constants.S_IXUSR) === 0) refuse('is not executable');
 }
 
@@ -70,11 +70,11 @@ export function createCommandDriver({ restricted_dir }: CommandDriverOptions): C
       needAbsolute(path);
       const found = await stat(path).catch(() => null);
       if (found === null || !found.isFile())
-        throw new DriverError('not-found', `there is no file ${path} on this host`);
+        throw new DriverError('not-found', `file ${path} does not exist on this host`);
       if (found.size > max_file_bytes)
         throw new DriverError(
           'invalid',
-          `file ${path} has ${found.size} bytes: expected ${max_file_bytes} at most`,
+          `file ${path} has ${found.size} bytes: expected at most ${max_file_bytes} bytes`,
         );
       const file = await open(path, 'r');
       try {
@@ -83,7 +83,7 @@ export function createCommandDriver({ restricted_dir }: CommandDriverOptions): C
         const is_last = offset + bytesRead >= found.size;
         const end = is_last ? { mode: found.mode & 0o7777, mtime_s: found.mtimeMs / 1000 } : null;
         if (bytesRead === 0 && !is_last)
-          throw new DriverError('failed', `file ${path} was changed while it was read`);
+          throw new DriverError('failed', `file ${path} changed while it was being read`);
         return { path, offset, bytes: buffer.subarray(0, bytesRead), end };
       } finally {
         await file.close();
@@ -105,7 +105,7 @@ export function createCommandDriver({ restricted_dir }: CommandDriverOptions): C
         if (size !== offset)
           throw new DriverError(
             'failed',
-            `${temporary} has ${size} bytes, not ${offset}: is it copied twice at once?`,
+            `${temporary} has ${size} bytes, not ${offset}: another copy of the same file may be in progress`,
           );
         const { bytesWritten } = await file.write(bytes, 0, bytes.byteLength, offset);
         // A disk that is nearly full takes a piece: the last part must not make that the file.

@@ -52,7 +52,7 @@ test('memory errors count when they could not be corrected', async () => {
     writeFileSync(join(edac_dir, name, 'ue_count'), count);
     writeFileSync(join(edac_dir, name, 'ce_count'), '9\n');
   }
-  assert.deepEqual(await rig({ edac_dir }).texts(), ['memory errors that could not be corrected (mc1)']);
+  assert.deepEqual(await rig({ edac_dir }).texts(), ['uncorrectable memory errors (mc1)']);
 });
 
 test('a file system that gave up writing is told from one that was mounted read-only', () => {
@@ -70,7 +70,7 @@ test('a file system that gave up writing is told from one that was mounted read-
   assert.deepEqual(found('/with space/x'), ['/with space']);
 });
 
-test('a disk that says that it fails, by the tool that is there; asked once an hour, and not woken', async () => {
+test('a disk that reports that it is failing (SMART), by the tool that is there; asked once an hour, and not woken', async () => {
   const count = join(dir, 'asked');
   const smartctl = program(
     'smartctl',
@@ -83,10 +83,10 @@ case "$*" in
 esac`,
   );
   const { texts, clock, warnings } = rig({ smartctl });
-  assert.deepEqual(await texts(), ['disk /dev/nvme0 says that it fails']);
+  assert.deepEqual(await texts(), ['disk /dev/nvme0 reports that it is failing (SMART)']);
   rmSync(count);
   clock.ms = 3_000_000;
-  assert.deepEqual(await texts(), ['disk /dev/nvme0 says that it fails']);
+  assert.deepEqual(await texts(), ['disk /dev/nvme0 reports that it is failing (SMART)']);
   assert.throws(() => chmodSync(count, 0o600), { code: 'ENOENT' }, 'nobody was asked');
   assert.deepEqual(warnings, []);
 });
@@ -123,6 +123,8 @@ test('a file system that refuses writes counts although the mount table calls it
   const mountinfo = join(dir, 'mountinfo');
   writeFileSync(mountinfo, `1 1 8:1 / / rw - ext4 a rw\n2 1 8:2 / ${at} rw - ext4 b rw,errors=remount-ro\n`);
   const directories = [at, dir, join(dir, 'missing')];
-  assert.deepEqual(await rig({ mountinfo }).texts(directories), [`the file system of ${at} went read-only`]);
+  assert.deepEqual(await rig({ mountinfo }).texts(directories), [
+    `the file system of ${at} has become read-only`,
+  ]);
   assert.deepEqual(await rig().texts(directories), [], 'mounted read-only on purpose');
 });

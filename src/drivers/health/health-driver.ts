@@ -13,7 +13,7 @@ import { filesIn } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
 import { mountOf, wentReadOnly } from './mounts.ts';
 import { tryWrite } from './storage-probe.ts';
-import type { Ailment, HealthDriver } from './types.ts';
+import type { HealthDriver, HealthProblem } from './types.ts';
 
 export interface HealthDriverOptions {
   /** Absolute path of the operator's program; there need be none. It is given the node's name. */
@@ -45,18 +45,17 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     mountinfo = '/proc/self/mountinfo',
     smartctl = 'smartctl',
   } = options;
-  const last = new Map<string, readonly Ailment[]>();
+  const last = new Map<string, readonly HealthProblem[]>();
   const warned = new Map<string, string>();
   let disks_at_ms = Number.NEGATIVE_INFINITY;
 
   /** Errors that could not be corrected, since the host came up or the counters were reset. */
-  async function memory(): Promise<readonly Ailment[]> {
-    const found: Ailment[] = [];
+  async function memory(): Promise<readonly HealthProblem[]> {
+    const found: HealthProblem[] = [];
     for (const name of await entries(edac_dir)) {
       if (!/^mc\d+$/.test(name)) continue;
       const count = Number(await readFile(join(edac_dir, name, 'ue_count'), 'latin1'));
-      if (count > 0)
-        found.push({ source: `memory ${name}`, text: `memory errors that could not be corrected (${name})` });
+      if (count > 0) found.push({ source: `memory ${name}`, text: `uncorrectable memory errors (${name})` });
     }
     return found;
   }
@@ -75,23 +74,23 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     }
   }
 
-  async function mounts(directories: readonly string[]): Promise<readonly Ailment[]> {
+  async function mounts(directories: readonly string[]): Promise<readonly HealthProblem[]> {
     const table = await readFile(mountinfo, 'utf8');
     const refusing = await Promise.all(directories.map((directory) => refusesWrites(table, directory)));
     return [...new Set([...wentReadOnly(table, directories), ...refusing.flat()])].map((at) => ({
       source: `mount ${at}`,
-      text: `the file system of ${at} went read-only`,
+      text: `the file system of ${at} has become read-only`,
     }));
   }
 
-  async function disks(): Promise<readonly Ailment[]> {
+  async function disks(): Promise<readonly HealthProblem[]> {
     const known = last.get('disks') ?? [];
     if (options.now_ms() - disks_at_ms < disks_every_ms) return known;
     disks_at_ms = options.now_ms();
     const program = await findProgram(smartctl);
     if (program === null) return [];
     const { stdout } = await runCommand([program, '--scan'], { timeout_ms: smart_timeout_ms });
-    const found: Ailment[] = [];
+    const found: HealthProblem[] = [];
     for (const line of stdout.split('\n').slice(0, most_disks)) {
       const device = /^(\/dev\/\S+) -d (\S+)/.exec(line);
       if (device === null) continue;
@@ -102,12 +101,12 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
         allow_failure: true,
       });
       if ((code & disk_failing_bit) !== 0)
-        found.push({ source: `disk ${path}`, text: `disk ${path} says that it fails` });
+        found.push({ source: `disk ${path}`, text: `disk ${path} reports that it is failing (SMART)` });
     }
     return found;
   }
 
-  async function operators(node: string): Promise<readonly Ailment[]> {
+  async function operators(node: string): Promise<readonly HealthProblem[]> {
     const program = await findProgram(options.program);
     if (program === null) return [];
     const { code, stdout, stderr } = await runCommand([program, node], {
@@ -117,14 +116,17 @@ export function createHealthDriver(options: HealthDriverOptions): HealthDriver {
     if (code === 0) return [];
     const [said = ''] = outputTail(stdout, 100).split('\n');
     if (code === critical_status)
-      return [{ source: 'program', text: said.trim().slice(0, most_text) || `${program} says so` }];
+      return [{ source: 'program', text: said.trim().slice(0, most_text) || `${program} reports a problem` }];
     throw new DriverError(
       'failed',
-      `${program} ended with status ${code}: expected 0 (well) or ${critical_status} (ailing): ${outputTail(stderr, 3)}`,
+      `${program} exited with status ${code}: expected 0 (healthy) or ${critical_status} (degraded): ${outputTail(stderr, 3)}`,
     );
   }
 
-  async function ask(source: string, look: () => Promise<readonly Ailment[]>): Promise<readonly Ailment[]> {
+  async function ask(
+    source: string,
+    look: () => Promise<readonly HealthProblem[]>,
+  ): Promise<readonly HealthProblem[]> {
     try {
       const found = await look();
       last.set(source, found);

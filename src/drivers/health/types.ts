@@ -1,7 +1,7 @@
 /** The driver interface for host health checks. */
 
 /** Something that is certainly wrong with a host. */
-export interface Ailment {
+export interface HealthProblem {
   /** What said so; the same for as long as it is the same thing. */
   readonly source: string;
   readonly text: string;
@@ -29,5 +29,5 @@ export interface HealthDriver {
    * What is wrong with this host. Ends in bounded time, and never rejects.
    * @param directories whose file systems it needs
    */
-  look(node: string, directories: readonly string[]): Promise<readonly Ailment[]>;
+  look(node: string, directories: readonly string[]): Promise<readonly HealthProblem[]>;
 }

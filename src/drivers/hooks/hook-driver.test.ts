@@ -55,7 +55,7 @@ test('one that hangs is ended, and what it says is cut', async () => {
   script('disk-grow-post.d/talks', 'yes | head -c 3000000 >&2; exit 1');
   const quick = createHookDriver({ dir, data_dir: '/', script_timeout_ms: 300 });
   const [hangs] = await quick.run('disk-grow', 'post', {}, never);
-  assert.match(hangs!.problem, /did not end within 300 ms and was killed/);
+  assert.match(hangs!.problem, /did not finish within 0.3 s and was killed/);
   const [, talks] = await driver.run('disk-grow', 'post', {}, never);
   assert.ok(talks!.problem.length <= 1_000, `${talks!.problem.length} characters`);
 });

@@ -76,7 +76,10 @@ export function createHookDriver(options: HookDriverOptions): HookDriver {
       const reports: HookReport[] = [];
       for (const script of await scriptsIn(directory)) {
         const timeout_ms = Math.min(each_ms, until_ms - performance.now());
-        let problem = timeout_ms > 0 ? '' : `not run: those before it took ${run_timeout_ms / 1000} s`;
+        let problem =
+          timeout_ms > 0
+            ? ''
+            : `not run: the earlier hooks used up the time limit of ${run_timeout_ms / 1000} s`;
         try {
           const run = { timeout_ms, env, signal, max_output_bytes: 16 << 10 };
           if (problem === '') await runCommand([join(directory, script)], run);

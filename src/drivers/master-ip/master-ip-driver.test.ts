@@ -88,7 +88,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     await driver.stop({ ...v4, netmask: 24 });
     assert.match(await ip('-4', '-o', 'addr', 'show', 'dev', 'eth0'), /192\.0\.2\.1\//);
     await ip('addr', 'add', '192.0.2.50/24', 'dev', 'eth0');
-    await assert.rejects(driver.stop(v4), /so it was removed directly/);
+    await assert.rejects(driver.stop(v4), /Skein removed the address directly/);
     assert.equal(await driver.holds(v4), false);
   });
 
@@ -144,14 +144,14 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     const hanging = await script(t, 'sleep 300');
     const hasty = createMasterIpDriver({ timeout_ms: 300 });
     for (const [path, message] of [
-      [failing.path, /status 5: broken; so it was removed directly/],
-      [hanging.path, /did not end within 300 ms and was killed.*so it was removed directly/],
+      [failing.path, /status 5: broken; Skein removed the address directly/],
+      [hanging.path, /did not finish within 0.3 s and was killed.*Skein removed the address directly/],
     ] as const) {
       await driver.start(v4);
       await assert.rejects(hasty.stop({ ...v4, script: path }), message);
       assert.equal(await driver.holds(v4), false);
     }
-    await assert.rejects(hasty.stop({ ...v4, script: failing.path }), /but the address is gone/);
+    await assert.rejects(hasty.stop({ ...v4, script: failing.path }), /the address is no longer configured/);
   });
 
   test('a stop script that hangs does not keep the address up until it is killed', async (t) => {
@@ -161,7 +161,7 @@ await inNamespaces(import.meta.url, ['arping', 'ndptool'], () => {
     await driver.start(v4);
     let ended = false;
     const stopping = assert
-      .rejects(patient.stop({ ...v4, script: path }), /so it was removed directly/)
+      .rejects(patient.stop({ ...v4, script: path }), /Skein removed the address directly/)
       .finally(() => {
         ended = true;
       });

@@ -125,7 +125,10 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
           (count) => {
             removed += count;
           },
-          (error: Error) => options.onWarning?.(`removing ${params.ip} beside the script: ${error.message}`),
+          (error: Error) =>
+            options.onWarning?.(
+              `cannot remove ${params.ip} while the script is still running: ${error.message}`,
+            ),
         );
       }, stop_patience_ms);
       try {
@@ -141,21 +144,21 @@ export function createMasterIpDriver(options: MasterIpDriverOptions): MasterIpDr
       const still = await held(params);
       const why =
         problem === null
-          ? 'it succeeded, but the address was still there'
+          ? 'the script succeeded, but the address was still configured'
           : problem instanceof Error
             ? problem.message
             : String(problem);
       const fate =
         still.length > 0
-          ? `and it could not be removed directly from ${still[0]?.ifname}`
+          ? `the address could not be removed directly from ${still[0]?.ifname}`
           : removed > 0
-            ? 'so it was removed directly'
-            : 'but the address is gone';
+            ? 'Skein removed the address directly'
+            : 'the address is no longer configured';
       const code = problem instanceof DriverError ? problem.code : 'failed';
       throw new DriverError(
         code,
-        `taking the master IP ${params.ip} down by script: ${why}; ${fate}`,
-        'mend the script before this host leads again',
+        `the script failed to remove the master IP ${params.ip}: ${why}; ${fate}`,
+        'fix the script before this host becomes the leader again',
       );
     },
 

@@ -86,7 +86,7 @@ await inNamespaces(import.meta.url, [], () => {
   });
 
   test('a VLAN on a bridge that would not keep it apart is refused', async () => {
-    const refusal = /vlan "10" on bridge "br-test": expected a bridge that filters VLANs/;
+    const refusal = /vlan "10" on bridge "br-test": VLAN filtering is not enabled/;
     await assert.rejects(driver.check({ ...nic, vlan: '10' }), refusal);
     await assert.rejects(driver.up('web1', { ...nic, vlan: '10' }, []), refusal);
     assert.ok(!(await links()).some((one) => one.ifname === tap));

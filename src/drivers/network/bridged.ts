@@ -23,13 +23,13 @@ async function findBridge({ link, vlan = '' }: NicLink): Promise<Link> {
     throw new DriverError(
       'not-found',
       `bridge "${link}" does not exist (${known})`,
-      `make it: ip link add ${link} type bridge; or choose another link`,
+      `create it: ip link add ${link} type bridge; or choose another link`,
     );
   }
   if (vlan !== '' && bridge.linkinfo?.info_data?.vlan_filtering !== 1)
     throw new DriverError(
       'unsupported',
-      `vlan "${vlan}" on bridge "${link}": expected a bridge that filters VLANs`,
+      `vlan "${vlan}" on bridge "${link}": VLAN filtering is not enabled on the bridge`,
       `ip link set ${link} type bridge vlan_filtering 1`,
     );
   return bridge;

@@ -22,7 +22,7 @@ export async function lookUpName(name: string, probe: boolean): Promise<FoundNam
   if (code === no_such_name) return null;
   const [address, , full_name = name] = stdout.split('\n')[0]!.trim().split(/\s+/);
   if (code !== 0 || !address)
-    throw new DriverError('failed', `getent ahosts ${name} ended with status ${code}: expected an address`);
+    throw new DriverError('failed', `getent ahosts ${name} failed with status ${code}`);
   return { full_name, address, in_use: probe && (await answers(address)) };
 }
 

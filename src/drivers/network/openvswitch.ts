@@ -9,7 +9,7 @@ async function check({ link }: NicLink): Promise<void> {
   throw new DriverError(
     'not-found',
     `switch "${link}" does not exist (Open vSwitch has: ${names.join(', ') || 'none'})`,
-    `make it: ovs-vsctl add-br ${link}; or choose another link`,
+    `create it: ovs-vsctl add-br ${link}; or choose another link`,
   );
 }
 

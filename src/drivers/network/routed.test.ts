@@ -15,7 +15,7 @@ await inNamespaces(import.meta.url, guest_programs, () => {
   test('without a table or an address: refused', async () => {
     await network.check(nic);
     await assert.rejects(network.check({ ...nic, link: 'br0' }), /"br0".*routing table/);
-    await assert.rejects(network.up('web1', { ...nic, ip: null, more_ips: [] }, []), /has no ip/);
+    await assert.rejects(network.up('web1', { ...nic, ip: null, more_ips: [] }, []), /needs an IP address/);
   });
 
   test('a guest is reached through its host, by the table of its link; nothing is left of it', async (t) => {

@@ -54,7 +54,7 @@ async function attachToHost(tap: string, addresses: readonly string[]): Promise<
 async function attach(tap: string, nic: NicSpec): Promise<void> {
   const addresses = [nic.ip ?? [], nic.more_ips ?? []].flat();
   if (addresses.length === 0)
-    throw new DriverError('invalid', `NIC ${nic.index} is routed and has no ip: expected an address`);
+    throw new DriverError('invalid', `NIC ${nic.index} is routed, so it needs an IP address`);
   await forget(tap);
   if (nic.link === communication_link) return attachToHost(tap, addresses);
   for (const { flag, conf, proxy } of families()) {

@@ -94,14 +94,16 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
     // Without its tap that carries nothing, and is replaced at the next start: no reason for a stop to fail.
     await wiring
       .forget?.(tap)
-      .catch((error: Error) => options.onWarning?.(`of ${tap} something may be left: ${error.message}`));
+      .catch((error: Error) =>
+        options.onWarning?.(`the cleanup of tap ${tap} may be incomplete: ${error.message}`),
+      );
   }
 
   return {
     mode: wiring.mode,
     async capabilities() {
       const no = (reason: string) => ({ available: false, reason, details: {} });
-      if (process.getuid?.() !== 0) return no('taps need root; use NIC mode user');
+      if (process.getuid?.() !== 0) return no('tap devices need root; use NIC mode user');
       if (!existsSync('/dev/net/tun')) return no('/dev/net/tun is missing; load it: modprobe tun');
       return { available: true, reason: '', details: {} };
     },

@@ -66,7 +66,7 @@ async function pack(definition: OsDefinition, environment: string, signal: Abort
     if (size > max_package_bytes)
       throw new DriverError(
         'invalid',
-        `OS ${definition.name} has ${size} bytes, packed: expected at most ${max_package_bytes}`,
+        `OS definition ${definition.name} is ${size} bytes when packed: expected at most ${max_package_bytes} bytes`,
       );
     return await readFile(file);
   } finally {

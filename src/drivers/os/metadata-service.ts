@@ -111,7 +111,7 @@ export function createMetadataService(): (metadata: Metadata) => Serving {
     return {
       sent() {
         if (guest.failure === null) return guest.sent;
-        throw new DriverError('failed', `the metadata service: ${guest.failure.message}`);
+        throw new DriverError('failed', `the metadata service failed: ${guest.failure.message}`);
       },
       close() {
         guests.delete(guest.ip);

@@ -72,7 +72,7 @@ async function refuseCrlf(path: string): Promise<void> {
       throw new Invalid(`${path}: ${error.message}`);
     });
   if (/^#! *(\S+\/env +)?\S+\r\n/.test(head.toString('latin1')))
-    throw new Invalid('script "create" has Windows line ends (CRLF): convert the scripts with dos2unix');
+    throw new Invalid('script "create" has Windows line endings (CRLF): convert the scripts with dos2unix');
 }
 
 async function apiVersions(directory: string): Promise<readonly number[]> {

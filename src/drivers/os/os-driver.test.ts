@@ -172,7 +172,7 @@ test('wrong names, variants and parameters are refused, telling what is right', 
   const rig = await setUp(t, 'touch @TOP@/created');
   const cases: readonly (readonly [Partial<OsRun>, RegExp])[] = [
     [{ os: 'none' }, /OS "none": no such definition/],
-    [{ os: 'demo' }, /a variant must be named, expected one of demo\+small/],
+    [{ os: 'demo' }, /a variant is required, expected one of demo\+small/],
     [{ os: 'demo+huge' }, /no variant "huge", expected one of demo\+small/],
     [{ os: 'demo+../x', force_variant: true }, /no variant "..\/x"/],
     [{ osparams: { colour: 'red' } }, /OS parameter colour: unknown to demo, expected one of root-size/],
@@ -203,7 +203,7 @@ test('a timeout and a cancellation end all that a script started', { skip: conta
   const rig = await setUp(t, stubborn);
   await assert.rejects(
     rig.driver.create(rig.run({ timeout_ms: 700 }), quiet, idle),
-    (error: DriverError) => error.code === 'timeout' && /did not end within 700 ms/.test(error.message),
+    (error: DriverError) => error.code === 'timeout' && /did not finish within 0.7 s/.test(error.message),
   );
   await waitFor('all gone', 5_000, () => allGone(rig));
   const controller = new AbortController();

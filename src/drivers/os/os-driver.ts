@@ -61,7 +61,7 @@ function checkRun(
   if (!forced && variants.length === 0 && variant !== '')
     throw new DriverError('invalid', `OS "${run.os}": ${name} has no variants`, `use ${name}`);
   if (!forced && variants.length > 0 && !variants.includes(variant)) {
-    const what = variant === '' ? 'a variant must be named' : `no variant "${variant}"`;
+    const what = variant === '' ? 'a variant is required' : `no variant "${variant}"`;
     throw new DriverError('invalid', `OS "${run.os}": ${what}, expected one of ${choices}`, `use ${choices}`);
   }
   const expected = parameters.map((one) => one.name);
@@ -175,7 +175,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     if (definition.untrusted && script.name === 'create')
       throw new DriverError(
         'unsupported',
-        `OS "${name}" has create_untrusted: it installs nothing on a host`,
+        `OS "${name}" is untrusted (it has create_untrusted), so it can only be installed by a helper VM`,
       );
     const log_file =
       run.log_file === ''
@@ -191,14 +191,14 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       const said = log.tail.length === 0 ? (error as Error).message : log.tail.join('\n');
       const how =
         code === 'timeout'
-          ? `did not end within ${run.timeout_ms} ms and was killed`
+          ? `did not finish within ${run.timeout_ms / 1000} s and was killed`
           : signal.aborted
             ? 'was canceled'
             : 'failed';
       throw new DriverError(
         code,
         `OS ${run.os} on ${run.guest.name} ${how}: ${said}`,
-        `the whole log is in ${log_file}`,
+        `the full log is in ${log_file}`,
       );
     } finally {
       await log.end();
@@ -209,8 +209,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
 
   async function offer(run: HelperRun, signal: AbortSignal): Promise<Installation> {
     const ip = run.guest.nics.find(({ uuid }) => uuid === run.nic)?.ip;
-    if (!ip)
-      throw new DriverError('invalid', `NIC ${run.nic} of ${run.guest.name}: expected one with an address`);
+    if (!ip) throw new DriverError('invalid', `NIC ${run.nic} of ${run.guest.name} needs an IP address`);
     const definition = await runWithLog({ name: 'verify', env: {} }, run, () => undefined, signal);
     const answers = await installAnswers(run, definition, signal);
     const { sent, close } = serve({ ip, tap: tapName(run.nic), answers });

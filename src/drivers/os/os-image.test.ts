@@ -70,14 +70,14 @@ test('a download that is cut, stalls or is canceled fails, and its connection en
   await assert.rejects(whole(`${url}/cut`), /terminated/);
   await assert.rejects(
     Readable.from(readOsImage(url, image.length, never, 200)).toArray(),
-    /less than 1 MiB came in 200 ms/,
+    /less than 1 MiB was received in 0.2 s/,
   );
   const job = new AbortController();
   const pieces = readOsImage(url, image.length, job.signal);
   await pieces.next();
   const waiting = pieces.next();
   job.abort();
-  await assert.rejects(waiting, /was ended/);
+  await assert.rejects(waiting, /was canceled/);
   await Promise.all(closed);
 });
 

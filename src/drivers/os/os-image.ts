@@ -39,7 +39,7 @@ async function fromFile(path: string): Promise<Source> {
 async function fromUrl(url: string, signal: AbortSignal): Promise<Source> {
   const answer = await fetch(url, { signal, headers: { 'accept-encoding': 'identity' } });
   if (url.startsWith('https:') && !answer.url.startsWith('https:'))
-    throw new Error(`it leads to ${answer.url}: expected https`);
+    throw new Error(`it redirects to ${answer.url}: expected https`);
   if (answer.status !== 200 || answer.body === null)
     throw new Error(`the server answered ${answer.status}: expected 200`);
   const length = answer.headers.has('content-encoding') ? null : answer.headers.get('content-length');
@@ -49,7 +49,7 @@ async function fromUrl(url: string, signal: AbortSignal): Promise<Source> {
 async function* piecesOf(image: string, most_bytes: number, signal: AbortSignal): AsyncGenerator<ImagePiece> {
   const { size_bytes, chunks } = await (image.startsWith('/') ? fromFile(image) : fromUrl(image, signal));
   const tooLarge = (size: string) =>
-    new Error(`it has ${size} bytes: expected at most the ${most_bytes} of the disk`);
+    new Error(`the image (${size} bytes) is larger than the disk (${most_bytes} bytes)`);
   if (size_bytes !== null && size_bytes > most_bytes) throw tooLarge(String(size_bytes));
   let offset = 0;
   for await (const bytes of inPieces(chunks)) {
@@ -86,8 +86,11 @@ async function* inPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buff
 /** Does not wait for a file system that hangs. */
 function inTime<T>(work: Promise<T>, signal: AbortSignal, patience_ms: number): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
-  const cancel = () => reject(new Error('its reading was ended'));
-  const timer = setTimeout(() => reject(new Error(`less than 1 MiB came in ${patience_ms} ms`)), patience_ms);
+  const cancel = () => reject(new Error('reading was canceled'));
+  const timer = setTimeout(
+    () => reject(new Error(`less than 1 MiB was received in ${patience_ms / 1000} s`)),
+    patience_ms,
+  );
   signal.addEventListener('abort', cancel);
   if (signal.aborted) cancel();
   work.then(resolve, reject);

@@ -49,7 +49,7 @@ function parsePayload(program: string, command: OobCommand, text: string): OobPa
       : '{"powered": true} or {"powered": false}';
   throw new DriverError(
     'failed',
-    `${program} ${command} said ${JSON.stringify(text.slice(0, 200))}: expected ${expected}`,
+    `${program} ${command} printed ${JSON.stringify(text.slice(0, 200))}: expected ${expected}`,
   );
 }
 
@@ -87,7 +87,7 @@ export function createPowerDriver({ reboot_program, timeout_ms }: PowerDriverOpt
     async reboot(node, hard) {
       const program = await need(
         reboot_program,
-        'write a program that reboots the host, for example of the two lines "#!/bin/sh" and "exec systemctl reboot"',
+        'create a program that reboots the host, for example a script with the two lines "#!/bin/sh" and "exec systemctl reboot"',
       );
       await runCommand([program, node, ...(hard ? ['hard'] : [])], { timeout_ms });
     },

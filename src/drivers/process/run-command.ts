@@ -155,7 +155,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
         kill(
           new DriverError(
             'timeout',
-            `"${argv.join(' ')}" did not end within ${options.timeout_ms} ms and was killed`,
+            `"${argv.join(' ')}" did not finish within ${options.timeout_ms / 1000} s and was killed`,
           ),
         ),
       options.timeout_ms,
@@ -175,7 +175,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
       stderr.end();
       const said = outputTail(stderr.text || stdout.text);
       if (verdict instanceof DriverError) {
-        const alive = exit === null ? ' (it does not die: perhaps it waits for a disk)' : '';
+        const alive = exit === null ? ' (the process still exists; it may be blocked on disk I/O)' : '';
         reject(
           new DriverError(
             verdict.code,
@@ -188,7 +188,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
       } else if (exit?.code === 0 || (options.allow_failure === true && typeof exit?.code === 'number')) {
         resolve({ code: exit.code as number, stdout: stdout.text, stderr: stderr.text });
       } else {
-        const how = exit?.signal ? `was ended by ${exit.signal}` : `failed with status ${exit?.code}`;
+        const how = exit?.signal ? `was killed by ${exit.signal}` : `failed with status ${exit?.code}`;
         reject(new DriverError('failed', `"${argv.join(' ')}" ${how}${said === '' ? '' : `: ${said}`}`));
       }
     }

@@ -25,7 +25,7 @@ test('a host that is behind the log catches up before it judges who may read a b
   assert.equal(await askBehind(3, () => [step]), 'bytes');
   await assert.rejects(
     askBehind(4, () => [step]),
-    /no disk is being filled by member 4/,
+    /member 4 is not restoring a disk/,
   );
   await assert.rejects(
     askBehind(3, () => assert.fail('no leader')),

@@ -44,7 +44,7 @@ export function serveBackupReads(deps: {
         return same && state.get('nodes', step.node)?.member === member;
       });
     if (!asked()) await catchUpToJudge(deps.catchUp);
-    if (!asked()) throw new Error(`no disk is being filled by member ${member} from backup ${ask.name}`);
+    if (!asked()) throw new Error(`member ${member} is not restoring a disk from backup ${ask.name}`);
     return readBackup(drivers.backup, ask);
   });
 }

@@ -93,7 +93,7 @@ export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx)
   const more = { name, image, size_mib: spec.size };
   const copied_bytes = await withFencedStorage(world, template, [spec], ctx.signal, (storage) =>
     copyDiskHere(storage, spec, {
-      ...copying(world, ctx, `filling disk ${spec.index}`, spec.size * bytes_per_mib),
+      ...copying(world, ctx, `restoring disk ${spec.index}`, spec.size * bytes_per_mib),
       compress: compress && from !== world.node_uuid,
       ask(params) {
         ctx.signal.throwIfAborted();

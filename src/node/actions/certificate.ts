@@ -3,7 +3,7 @@ import { pemProblem } from '../rapi/make-certificate.ts';
 import type { Actions } from './types.ts';
 
 const timeout_ms = 90_000;
-const look_ms = 200;
+const poll_ms = 200;
 
 /** Waits until it has. Fails when it has not in time, or never will. */
 export const awaitCertificate: Actions['node.certificate'] = async (
@@ -17,9 +17,11 @@ export const awaitCertificate: Actions['node.certificate'] = async (
     const now = await certificate();
     if (now?.state === 'unusable') throw new Error(`${now.path} cannot be used: ${now.problem}`);
     if (now?.state !== 'former') return { given: now?.state === 'given' ? now.path : '' };
-    await new Promise<void>((resolve) => void env.after(look_ms, resolve));
+    await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
   }
-  throw new Error(`it still shows its former certificate after ${timeout_ms / 1000} s: its log says why`);
+  throw new Error(
+    `the remote API still serves the old certificate after ${timeout_ms / 1000} s; see the agent log on that node`,
+  );
 };
 
 /** Only a host can open it. */

@@ -22,16 +22,18 @@ export function serveCommands({ env, mesh, driver, allowed }: CommandServerDeps)
 
   function check(): void {
     if (allowed) return;
-    const why = 'this host takes no commands and files from others (SKEIN_REMOTE_COMMANDS=no)';
+    const why = 'remote commands and file copies are disabled on this host (SKEIN_REMOTE_COMMANDS=no)';
     throw Object.assign(new Error(why), { code: 'denied' });
   }
 
   mesh.handle('command.run', async (from, { command, timeout_ms }, { signal }) => {
     check();
     if (running >= most_running)
-      throw Object.assign(new Error(`${running} commands run here already`), { code: 'busy' });
+      throw Object.assign(new Error(`${running} commands are already running on this host`), {
+        code: 'busy',
+      });
     running += 1;
-    env.log('info', 'a command from another member', { from, command: command.slice(0, 200) });
+    env.log('info', 'running a command for another node', { from, command: command.slice(0, 200) });
     try {
       return await driver.shell(command, timeout_ms, signal);
     } finally {
@@ -41,7 +43,7 @@ export function serveCommands({ env, mesh, driver, allowed }: CommandServerDeps)
 
   mesh.handle('file.put', async (from, part) => {
     check();
-    if (part.offset === 0) env.log('info', 'a file from another member', { from, path: part.path });
+    if (part.offset === 0) env.log('info', 'receiving a file from another node', { from, path: part.path });
     await driver.writePart(part);
     return null;
   });

@@ -20,7 +20,8 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
     return null;
   }
   const instance = instanceOf(world, uuid);
-  if (instance.owner.node !== world.node_uuid) throw new Error(`${instance.name} is not this node's`);
+  if (instance.owner.node !== world.node_uuid)
+    throw new Error(`this node is not the primary node of ${instance.name}`);
   await endWriters(world, instance, from);
   const source = await storageOf(world.drivers, from.template).info(from.spec);
   if (!source.exists)

@@ -61,7 +61,7 @@ export async function copyDiskHere(
         bytes = await packing.unpack(bytes, length);
       if (bytes !== null) {
         if (!(bytes instanceof Uint8Array) || bytes.byteLength !== length)
-          throw new Error(`the other host did not answer with ${length} bytes from ${offset} on`);
+          throw new Error(`the other host did not return ${length} bytes at offset ${offset}`);
         await storage.write(disk, offset, bytes);
         copied_bytes += length;
       }
@@ -133,7 +133,7 @@ function mayRead(state: StateView, instance: Instance, member: number): boolean 
  */
 export async function catchUpToJudge(catchUp: () => Promise<void>): Promise<void> {
   await catchUp().catch((error: Error) => {
-    throw new RpcError('busy', `this host may be behind the log: ${error.message}`);
+    throw new RpcError('busy', `this host may not have the latest configuration yet: ${error.message}`);
   });
 }
 
@@ -154,7 +154,7 @@ export function serveDiskReads(deps: {
     if (!disk || !instance || instance.owner.node !== node_uuid || !mayRead(state, instance, from))
       throw new Error(`disk ${uuid} is not being copied from here to member ${from}`);
     const spec = diskSpecs(state, instance).find((one) => one.uuid === uuid);
-    if (spec === undefined) throw new Error(`instance ${instance.name} does not name disk ${uuid}`);
+    if (spec === undefined) throw new Error(`instance ${instance.name} has no disk ${uuid}`);
     // The reader does not say when it is done, so the disk stays active until its instance is next stopped here.
     await activateDisk(deps, { template: disk.dev_type, spec });
     return readRange(storageOf(drivers, disk.dev_type), spec, range);

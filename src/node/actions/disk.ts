@@ -22,7 +22,7 @@ export const createDisk: Actions['disk.create'] = async (world, args) => {
   if (!instance)
     throw new Error(`disk ${args.disk} belongs to instance ${disk.instance}, which does not exist`);
   const spec = diskSpecs(world.state, instance).find((candidate) => candidate.uuid === args.disk);
-  if (!spec) throw new Error(`instance ${instance.name} does not name disk ${args.disk}`);
+  if (!spec) throw new Error(`instance ${instance.name} has no disk ${args.disk}`);
   await storageOf(world.drivers, disk.dev_type).create(spec);
   return null;
 };

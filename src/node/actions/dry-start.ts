@@ -31,7 +31,7 @@ export function serveDryStarts(
   host.mesh.handle('instance.dry-start', async (_from, params) => {
     await host.catchUp();
     const instance = host.state.get('instances', params.instance);
-    if (!instance) throw new Error('its node does not know the instance');
+    if (!instance) throw new Error('the instance is not in the configuration of its node yet');
     return await dryStartHere(host, instance);
   });
 }

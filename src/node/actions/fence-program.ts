@@ -9,7 +9,7 @@ import { withActiveDisks } from '../guests/disk-activation.ts';
 import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';
 
-const look_ms = 100;
+const poll_ms = 100;
 /** A renewal that is late is no reason to fail. One that does not come ends the step, unless the host is disarmed. */
 const timeout_ms = 60_000;
 
@@ -19,13 +19,13 @@ export async function fenceProgram(
   pid: number,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let waited_ms = 0; !signal.aborted; waited_ms += look_ms) {
+  for (let waited_ms = 0; !signal.aborted; waited_ms += poll_ms) {
     const refusal = world.mayStart();
     if (refusal === null) return world.adopt(pid);
-    if (waited_ms >= timeout_ms) throw new Error(`its program needs a lease: ${refusal}`);
-    await new Promise<void>((resolve) => void world.env.after(look_ms, resolve));
+    if (waited_ms >= timeout_ms) throw new Error(`the script cannot run without a lease: ${refusal}`);
+    await new Promise<void>((resolve) => void world.env.after(poll_ms, resolve));
   }
-  throw new Error('its program was not begun');
+  throw new Error('the script was not started');
 }
 
 /** Activates disks for a step that fills them. If another host can take them over, a fenced process writes them. */

@@ -12,7 +12,7 @@ import { hypervisorOf } from '../host/drivers.ts';
 import { bootInstance, needNoGuest, osRunOf, ownDisks } from './instance.ts';
 import { type ActionContext, type ActionWorld, instanceOf } from './types.ts';
 
-const look_interval_ms = 250;
+const poll_interval_ms = 250;
 /** Its script is told that the disks are /dev/vdb and so on. */
 const hvparams = { disk_type: 'paravirtual' };
 
@@ -49,21 +49,25 @@ async function follow(
     ctx.progress({ text, done: null, total: null, unit: '', eta_s: null });
     const end_ms = env.now_ms() + most_ms;
     for (;;) {
-      if (ctx.signal.aborted) throw new Error('the helper was ended');
+      if (ctx.signal.aborted) throw new Error('the helper VM was stopped');
       if (holds()) return true;
       if (env.now_ms() >= end_ms) return false;
-      await new Promise<void>((resolve) => void env.after(look_interval_ms, resolve));
+      await new Promise<void>((resolve) => void env.after(poll_interval_ms, resolve));
     }
   }
   const hasEnded = () => poweredOff() !== undefined;
-  await until('the helper boots', install.startup_ms, () => installation.isFetched() || hasEnded());
+  await until('booting the helper VM', install.startup_ms, () => installation.isFetched() || hasEnded());
   if (!installation.isFetched()) {
-    const how = hasEnded() ? 'before it ended' : `in ${install.startup_ms / 1000} s (helper_startup_timeout)`;
-    throw new Error(`the helper did not fetch the OS definition from the metadata service ${how}`);
+    const how = hasEnded()
+      ? 'before it stopped'
+      : `within ${install.startup_ms / 1000} s (helper_startup_timeout)`;
+    throw new Error(`the helper VM did not fetch the OS definition from the metadata service ${how}`);
   }
-  if (!(await until('the helper installs', timeout_ms, hasEnded)))
-    throw new Error(`the helper did not power off in ${timeout_ms / 1000} s (helper_shutdown_timeout)`);
-  if (poweredOff() === false) throw new Error('the helper crashed, or was killed');
+  if (!(await until('installing the OS in the helper VM', timeout_ms, hasEnded)))
+    throw new Error(
+      `the helper VM did not power off within ${timeout_ms / 1000} s (helper_shutdown_timeout)`,
+    );
+  if (poweredOff() === false) throw new Error('the helper VM crashed or was killed');
 }
 
 /** After a restart of the agent it begins anew, as a script does: nobody knows what the former helper has fetched. */

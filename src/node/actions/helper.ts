@@ -8,7 +8,7 @@ import { installByHelper } from './helper-install.ts';
 import { bootInstance, stateOfInstance } from './instance.ts';
 import { type Actions, instanceOf } from './types.ts';
 
-const look_interval_ms = 1_000;
+const poll_interval_ms = 1_000;
 /** To unmount what it has mounted; less than an undo waits for an act. */
 const canceled_shutdown_ms = 10_000;
 
@@ -26,12 +26,12 @@ export const runHelper: Actions['helper.run'] = async (world, args, ctx) => {
   const end_ms = world.env.now_ms() + args.timeout_ms;
   const runs = async () => (await stateOfInstance(world, { instance, hypervisor }, ctx)).runs;
   while (!ctx.signal.aborted && world.env.now_ms() < end_ms && (await runs()))
-    await new Promise<void>((resolve) => world.env.after(look_interval_ms, resolve));
+    await new Promise<void>((resolve) => world.env.after(poll_interval_ms, resolve));
   const in_time = !(await runs());
   const grace_ms = ctx.signal.aborted ? Math.min(shutdown_ms, canceled_shutdown_ms) : shutdown_ms;
   await hypervisorOf(world.drivers, hypervisor).endHelper?.(name, helper.id, grace_ms);
   await deactivateInstance(world, instance);
-  if (ctx.signal.aborted) throw new Error('the helper was ended');
+  if (ctx.signal.aborted) throw new Error('the helper VM was stopped');
   return { in_time };
 };
 

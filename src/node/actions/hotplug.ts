@@ -17,7 +17,7 @@ import type { Actions } from './types.ts';
 export const mayPlug: Actions['instance.may-plug'] = async ({ drivers }, args) => {
   const driver = hypervisorOf(drivers, args.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === args.instance);
-  if (guest?.state !== 'running') return { problem: `its guest is ${guest?.state ?? 'not there'}` };
+  if (guest?.state !== 'running') return { problem: `the guest is ${guest?.state ?? 'not running'}` };
   const problem = driver.hotplug
     ? await driver.hotplug.problem(args.name, args.change)
     : unsupportedText(driver, 'hotplug');
@@ -35,8 +35,9 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
   const disks = instance.disks.filter((disk) => wanted({ uuid: disk }) && !has.has(disk));
   const paths = await diskPaths(world, { ...instance, disks });
   const check = () => {
-    const refusal = ours(world, uuid, epoch) === null ? 'it is not ours any more' : world.mayStart();
-    if (refusal !== null) throw new Error(`${instance.name} gets no disk here now: ${refusal}`);
+    const refusal =
+      ours(world, uuid, epoch) === null ? 'this node is no longer its primary node' : world.mayStart();
+    if (refusal !== null) throw new Error(`cannot add a disk to ${instance.name} on this node: ${refusal}`);
   };
   const mirrors = mirrored
     ? await prepareMirrors(world, uuid, check, false, (disk) => disks.includes(disk))
@@ -62,7 +63,7 @@ export const unplugDevices: Actions['instance.unplug'] = async (world, args, { s
 
 export const balloonInstance: Actions['instance.balloon'] = async (world, args) => {
   const instance = ours(world, args.instance, args.epoch);
-  if (instance === null) throw new Error('its guest was moved or started anew meanwhile: try again');
+  if (instance === null) throw new Error('the instance was moved or restarted in the meantime; try again');
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   return { memory_mib: await featureOf(driver, 'balloon').resize(instance.name, args.memory_mib) };
 };

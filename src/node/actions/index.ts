@@ -8,7 +8,7 @@
  *
  * An act belongs to its step in the log, not to the call that began it: a caller that goes away (a leader that died or
  * lost the lead) ends nothing, because the next leader joins the same act. It is ended when the log says that its step
- * is over, when its op is being undone here, and, if it writes disks, when the lease has run out.
+ * is over, when the operation is being rolled back here, and, if it writes disks, when the lease has run out.
  */
 import { cluster_key, stepKey } from '../../config/keys.ts';
 import { DriverError } from '../../drivers/types.ts';
@@ -190,7 +190,8 @@ export function createStepServer(deps: StepServerDeps): StepServer {
   /** Why this call has nothing to do here; null: it has. */
   function refusal(call: StepCall): string | null {
     if (closed !== null) return closed;
-    if (call.term < deps.term()) return `term ${call.term} is over, it is ${deps.term()}`;
+    if (call.term < deps.term())
+      return `the call is from a former leader (term ${call.term}; the current term is ${deps.term()})`;
     const { job, op, step } = call.key;
     const recorded = world.state.get('steps', stepKey(job, op, step));
     if (!recorded) return `job ${job} has no open step ${op}/${step}`;
@@ -198,7 +199,8 @@ export function createStepServer(deps: StepServerDeps): StepServer {
     if (call.key.undo ? recorded.status === 'undone' : recorded.status !== 'open')
       return `step ${op}/${step} of job ${job} is ${recorded.status}`;
     const verb = call.key.undo ? recorded.undo?.verb : recorded.verb;
-    if (verb !== call.verb) return `step ${op}/${step} of job ${job} is ${verb}, the call says ${call.verb}`;
+    if (verb !== call.verb)
+      return `step ${op}/${step} of job ${job} is ${verb}, but the call is for ${call.verb}`;
     if (!needs_lease.has(call.verb) || acts.has(call.key)) return null;
     const no_lease = world.mayStart();
     return no_lease === null ? null : `${call.verb} needs a lease: ${no_lease}`;
@@ -236,11 +238,11 @@ export function createStepServer(deps: StepServerDeps): StepServer {
   async function endForwardActs(key: StepKey): Promise<void> {
     const left = await acts.end(
       (running) => running.job === key.job && running.op === key.op && !running.undo,
-      'its op is being undone',
+      'the operation is being rolled back',
       end_timeout_ms,
     );
     if (left > 0)
-      throw new StepRefused(`${left} acts of job ${key.job} op ${key.op} have not ended yet on this node`);
+      throw new StepRefused(`job ${key.job} op ${key.op} still has unfinished steps on this node (${left})`);
   }
 
   return {

@@ -108,7 +108,7 @@ test('a system is installed where the guest has powered off, and is ended first;
   await createOs(world, install, context);
   assert.deepEqual(acts, ['stop', 'create']);
   guest.state = 'running';
-  await assert.rejects(createOs(world, install, context), /web1 runs on this host/);
+  await assert.rejects(createOs(world, install, context), /web1 is still running on this host/);
   assert.equal(acts.length, 2);
 });
 

@@ -44,16 +44,18 @@ export function checkOwner(world: ActionWorld, instance: Instance, epoch: number
     throw new Error(`${instance.name} belongs to node ${owner.node}, not to this one`);
   if (owner.boot !== world.boot) {
     throw new Error(
-      `${instance.name} was given to boot ${owner.boot} of this node, which is now in boot ${world.boot}`,
+      `${instance.name} was assigned to this node before it rebooted (boot ${owner.boot}; the current boot is ${world.boot})`,
     );
   }
   if (owner.epoch !== epoch)
-    throw new Error(`${instance.name} is under epoch ${owner.epoch}, the call was for ${epoch}`);
+    throw new Error(
+      `${instance.name} was moved or restarted in the meantime (it is in epoch ${owner.epoch}; the call was for epoch ${epoch})`,
+    );
 }
 
 function mayStart(world: ActionWorld, instance: Instance): void {
   const refusal = world.mayStart();
-  if (refusal) throw new Error(`${instance.name} may not start here now: ${refusal}`);
+  if (refusal) throw new Error(`cannot start ${instance.name} on this node now: ${refusal}`);
 }
 
 /** null: it is here already, and its disks are in use. */
@@ -92,7 +94,7 @@ export async function bootInstance(
   const paths = await diskPaths(world, instance);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const check = () => {
-    if (signal?.aborted) throw new Error(`the start of ${instance.name} was given up`);
+    if (signal?.aborted) throw new Error(`the start of ${instance.name} was canceled`);
     checkOwner(world, instanceOf(world, args.instance), args.epoch);
     mayStart(world, instance);
   };
@@ -228,7 +230,8 @@ export async function needNoGuest(
   const driver = hypervisorOf(drivers, hypervisor);
   const guest = (await driver.list()).find((candidate) => candidate.uuid === uuid);
   if (guest?.state === 'shutdown') await driver.stop(guest.name, 0);
-  else if (guest !== undefined) throw new Error(`${name} runs on this host: expected it to be shut down`);
+  else if (guest !== undefined)
+    throw new Error(`${name} is still running on this host and must be shut down first`);
 }
 
 /** What a script of its OS definition is told, with the private and secret parameters opened. */

@@ -30,7 +30,7 @@ test('a host names the links of its group, the OS of its instances and the out-o
   const measures = { isProgram: async (path: string) => path === '/there' };
   assert.deepEqual(await lacksOf({ state, node_uuid: 'u-n1', drivers, measures } as unknown as ActionWorld), {
     links: ['cannot connect instances such as b: no br1'],
-    os: ['cannot install instances such as a: OS "noop" is not known here; known: none'],
+    os: ['cannot install instances such as a: OS "noop" is not installed on this node; available: none'],
     oob_programs: ['/gone'],
   });
 });
@@ -41,5 +41,5 @@ test('a parameter that a definition does not take is named', async () => {
   const world = { drivers: { os: { list } } } as unknown as ActionWorld;
   assert.equal(await osProblem(world, 'demo', ['PIN']), null);
   assert.equal(await osProblem(world, 'old', ['any']), null);
-  assert.equal(await osProblem(world, 'demo', ['pni']), 'OS "demo" has no parameter "pni"; it has: pin');
+  assert.equal(await osProblem(world, 'demo', ['pni']), 'OS "demo" has no parameter "pni"; available: pin');
 });

@@ -34,14 +34,14 @@ export async function osProblem(
   const definitions = await drivers.os.list();
   const definition = definitions.find((candidate) => candidate.name === name);
   if (!definition)
-    return `OS "${name}" is not known here; known: ${definitions.map((known) => known.name).join(', ') || 'none'}`;
+    return `OS "${name}" is not installed on this node; available: ${definitions.map((known) => known.name).join(', ') || 'none'}`;
   if (!definition.valid) return `OS "${name}" is not usable: ${definition.reason}`;
   const taken = definition.parameters.map((one) => one.name);
   const unknown = parameters.find((key) => !takesParameter(definition, key));
   if (unknown !== undefined)
-    return `OS "${name}" has no parameter "${unknown}"; it has: ${taken.join(', ') || 'none'}`;
+    return `OS "${name}" has no parameter "${unknown}"; available: ${taken.join(', ') || 'none'}`;
   if (variant === '' || definition.variants.includes(variant)) return null;
-  return `OS "${name}" has no variant "${variant}"; it has: ${definition.variants.join(', ') || 'none'}`;
+  return `OS "${name}" has no variant "${variant}"; available: ${definition.variants.join(', ') || 'none'}`;
 }
 
 /** Whether that OS definition is installed by a helper guest. */

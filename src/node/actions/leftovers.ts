@@ -119,7 +119,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
   async function remove(template: string, disk: DiskSpec): Promise<void> {
     const driver = storageOf(drivers, template);
     if ((await driver.info(disk)).exists)
-      env.log('warn', 'removing a disk that a job left here: it belongs to no instance of this node', {
+      env.log('warn', 'removing a leftover disk of a job: it belongs to no instance on this node', {
         disk: disk.uuid,
         path: disk.logical_id[1],
       });
@@ -133,7 +133,7 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       for (const undo of journal.undos(job)) await takeBack(undo);
     } catch (error) {
       if (error instanceof NotYet) return again(job, wait_ms);
-      env.log('warn', 'what a job left here could not be removed', { job, error: (error as Error).message });
+      env.log('warn', 'cannot remove the leftovers of a job', { job, error: (error as Error).message });
       again(job, retry_ms);
       return;
     }

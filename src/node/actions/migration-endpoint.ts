@@ -28,16 +28,16 @@ export function serveMigrationEndpoints({
     const instance = state.get('instances', params.instance);
     const migration = instance?.migration;
     if (!instance || migration?.node !== node_uuid || migration.boot !== boot)
-      throw new Error('it is not being migrated here');
+      throw new Error('the instance is not being migrated to this node');
     if (state.get('nodes', instance.owner.node)?.member !== from)
-      throw new Error(`member ${from} does not own ${instance.name}`);
+      throw new Error(`member ${from} is not the primary node of ${instance.name}`);
     return featureOf(hypervisorOf(drivers, instance.hypervisor), 'migration').endpoint(instance.name);
   });
   mesh.handle('migration.listen', async (from, params) => {
     const instance = state.get('instances', params.instance);
     const { owner, memory_from } = instance ?? {};
     if (!instance || !memory_from || owner?.node !== node_uuid || owner.boot !== boot)
-      throw new Error('none of its memory is to come here');
+      throw new Error('no post-copy migration of the instance to this node is in progress');
     if (state.get('nodes', memory_from.node)?.member !== from)
       throw new Error(`member ${from} does not have the memory of ${instance.name}`);
     return featureOf(hypervisorOf(drivers, instance.hypervisor), 'postcopy').listenAgain(instance.name);

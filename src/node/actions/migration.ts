@@ -36,7 +36,9 @@ function migrationHere(world: ActionWorld, uuid: string, epoch: number): Migrati
   const { name, migration } = instanceOf(world, uuid);
   const here = migration?.node === world.node_uuid && migration.boot === world.boot;
   if (here && migration.epoch === epoch) return migration;
-  throw new Error(`${name} is not being migrated to this node and boot under epoch ${epoch}`);
+  throw new Error(
+    `${name} is not being migrated to this node (epoch ${epoch}), or the node has rebooted since`,
+  );
 }
 
 export const describeInstance: Actions['instance.describe'] = async (world, args) => {
@@ -176,7 +178,7 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
   if (state === 'running') return null;
   if (state === 'lost') {
     // It should run and does not: it is started again from its disks, as any guest that has ended.
-    world.env.log('error', 'a guest cannot go on: the connection to its copy broke in post-copy', {
+    world.env.log('error', 'a guest cannot be resumed: the connection broke during post-copy migration', {
       guest: instance.name,
     });
     await driver.stop(instance.name, 0);
@@ -187,9 +189,9 @@ export const stayInstance: Actions['instance.stay'] = async (world, { instance: 
   for (let waited_ms = 0; ; waited_ms += stay_poll_ms) {
     const now = ours(world, uuid, epoch);
     if (!now) return null;
-    const reason = now.migration === undefined ? world.mayStart() : 'its migration is not over';
+    const reason = now.migration === undefined ? world.mayStart() : 'its migration has not finished';
     if (reason === null) break;
-    if (waited_ms >= stay_timeout_ms) throw new Error(`${instance.name} stands still: ${reason}`);
+    if (waited_ms >= stay_timeout_ms) throw new Error(`${instance.name} remains paused: ${reason}`);
     await new Promise<void>((resolve) => void world.env.after(stay_poll_ms, resolve));
   }
   if (await lives()) await driver.resume(instance.name);
@@ -200,13 +202,13 @@ export const sendRest: Actions['instance.send-rest'] = async (world, { instance:
   const instance = instanceOf(world, uuid);
   const { memory_from, owner, name, hypervisor } = instance;
   if (memory_from?.node !== world.node_uuid || memory_from.epoch !== epoch)
-    throw new Error(`nothing of ${name} under epoch ${epoch} is needed here`);
+    throw new Error(`no post-copy migration of ${name} (epoch ${epoch}) from this node is in progress`);
   await featureOf(hypervisorOf(world.drivers, hypervisor), 'postcopy').sendRest(
     name,
     async () => Number(await world.ask(owner.node, 'migration.listen', { instance: uuid })),
     ({ sent_bytes, left_bytes }) =>
       ctx.progress({
-        text: 'memory sent after it',
+        text: 'memory sent (post-copy)',
         done: sent_bytes,
         total: sent_bytes + left_bytes,
         unit: 'bytes',
@@ -245,7 +247,7 @@ export const arriveInstance: Actions['instance.arrive'] = async (world, { instan
   const check = () => {
     checkOwner(world, instanceOf(world, uuid), epoch);
     const refusal = world.mayStart();
-    if (refusal) throw new Error(`${instance.name} may not go on here now: ${refusal}`);
+    if (refusal) throw new Error(`cannot resume ${instance.name} on this node now: ${refusal}`);
   };
   check();
   const driver = hypervisorOf(world.drivers, instance.hypervisor);

@@ -16,7 +16,8 @@ const most_peers_asked = 2;
 
 export function hasMarker({ state, measures }: ActionWorld, name: string): Promise<boolean> {
   const directory = state.get('cluster', 'cluster')?.shared_file_storage_dir ?? '';
-  if (measures.storage === undefined || directory === '') throw new Error('there is no shared directory');
+  if (measures.storage === undefined || directory === '')
+    throw new Error('no shared storage directory is configured');
   return measures.storage.hasMarker(directory, name);
 }
 

@@ -45,8 +45,8 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     await attempt(async () => {
       const { exists, path } = await storageOf(world.drivers, template).info(spec);
       if (!exists) return;
-      const text = `disk ${spec.index} of ${spec.instance_name} is there already: ${path}`;
-      problems.push(`${text} (storage that several nodes mount is for template sharedfile)`);
+      const text = `disk ${spec.index} of ${spec.instance_name} already exists: ${path}`;
+      problems.push(`${text} (use disk template sharedfile for storage that several nodes mount)`);
     });
   }
   const free = (await hostResources(world.drivers.hypervisors, args.hypervisor)).free_memory_mib;

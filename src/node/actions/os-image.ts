@@ -11,7 +11,7 @@ export const writeOsImage: Actions['os.image'] = async (world, { instance: uuid,
   const instance = instanceOf(world, uuid);
   const template = disk?.template ?? instance.disk_template;
   const spec = disk?.spec ?? diskSpecs(world.state, instance)[0];
-  if (spec === undefined) throw new Error(`${instance.name} has no disk: expected one for its image`);
+  if (spec === undefined) throw new Error(`${instance.name} has no disk to write the OS image to`);
   await needNoGuest(world, instance);
   const pieces = world.drivers.os.readImage(image, spec.size * bytes_per_mib, ctx.signal);
   await withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {

@@ -21,7 +21,7 @@ export const runOutOfBand: Actions['node.oob'] = async (
   { program, command, node, boot, timeout_ms },
 ) => {
   const target = world.state.get('nodes', node);
-  if (target === undefined) throw new Error(`node ${node} is not in the configuration any more`);
+  if (target === undefined) throw new Error(`node ${node} is no longer in the configuration`);
   if (boot !== null && target.boot > boot) return { ran: false, payload: null };
   const payload = await world.drivers.power.outOfBand(program, command, target.name, timeout_ms);
   return { ran: true, payload };

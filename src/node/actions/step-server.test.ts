@@ -148,7 +148,7 @@ async function begun(rig: Rig): Promise<void> {
 test('nothing is done for a call that came too late, was meant for another, or has no lease', async (t) => {
   const rig = await createRig(t);
   const cases: readonly (readonly [string, StepCall, () => void])[] = [
-    ['term 2 is over, it is 3', { ...create, term: 2 }, () => undefined],
+    ['term 2; the current term is 3', { ...create, term: 2 }, () => undefined],
     ['job 9 has no open step 0/2', { ...create, key: { ...key, job: 9 } }, () => undefined],
     [
       'step 0/2 of job 5 is for another node',
@@ -161,7 +161,7 @@ test('nothing is done for a call that came too late, was meant for another, or h
       () => rig.steps.set(stepKey(5, 0, 2), { node: 'n1', verb: 'os.create', status: 'failed', undo: null }),
     ],
     [
-      'step 0/2 of job 5 is disk.create, the call says os.create',
+      'step 0/2 of job 5 is disk.create, but the call is for os.create',
       create,
       () => rig.steps.set(stepKey(5, 0, 2), { node: 'n1', verb: 'disk.create', status: 'open', undo: null }),
     ],
@@ -197,7 +197,7 @@ test('an undo ends what its op still does here, and acts only after that', async
   const rig = await createRig(t);
   const forward = assert.rejects(rig.server.serve(create, quiet), {
     code: 'failed',
-    message: 'its op is being undone: killed',
+    message: 'the operation is being rolled back: killed',
   });
   await begun(rig);
   rig.steps.get(stepKey(5, 0, 2))!.status = 'failed';
@@ -218,7 +218,7 @@ test('an undo does not go on beside an act that does not end', async (t) => {
   await begun(rig);
   const refused = assert.rejects(rig.server.serve(undo, quiet), {
     code: 'refused',
-    message: '1 acts of job 5 op 0 have not ended yet on this node',
+    message: 'job 5 op 0 still has unfinished steps on this node',
   });
   await rig.env.advance(20_000);
   await refused;

@@ -31,7 +31,7 @@ function domainSecret({ state, unseal }: ActionWorld): string {
   const sealed = state.get('cluster', cluster_key)?.cluster_domain_secret;
   if (sealed !== undefined) return unseal(sealed);
   throw new Error(
-    'this cluster has no domain secret: skein cluster renew-crypto --cluster-domain-secret FILE, with that of the other cluster',
+    'this cluster has no domain secret; install the secret of the other cluster with: skein cluster renew-crypto --cluster-domain-secret FILE',
   );
 }
 
@@ -81,7 +81,9 @@ export const sendExport: Actions['transfer.send'] = async (world, { instance, co
   const { key_name, peer_cert, targets } = readExport(world, target);
   const disks = disksOf(world, instance);
   if (disks.length !== targets.length)
-    throw new Error(`the instance has ${disks.length} disks, and ${targets.length} are expected there`);
+    throw new Error(
+      `the number of disks differs: the instance has ${disks.length}, the target cluster expects ${targets.length}`,
+    );
   // It may have failed while its guest was stopped for this.
   const unfit = unfitSource(world.state, instanceOf(world, instance));
   if (unfit !== null) throw new Error(unfit);
@@ -102,7 +104,7 @@ export const listenForImport: Actions['transfer.listen'] = async (world, args) =
   // Ganeti would have removed its disks before it is seen that these are of no use.
   if (!transfer.isSkeins(peer_cert) && !raw_os.has(os.split('+')[0]!))
     throw new Error(
-      `Ganeti sends what the scripts of ${os} make of the disks, not the disks: expected the OS noop; there: gnt-instance modify --os-type=noop NAME`,
+      `Ganeti would send the output of the export script of ${os} instead of raw disks; on the Ganeti cluster, set the OS to noop: gnt-instance modify --os-type=noop NAME`,
     );
   const host = world.state.get('nodes', world.node_uuid)!.primary_ip;
   const { cert, ports } = await transfer.listen(instance, {

@@ -20,12 +20,12 @@ export function serveConsoles({ env, state, drivers, mesh }: ConsoleServerDeps):
 
   mesh.handle('console.check', async (_from, params) => {
     const instance = named(params);
-    if (!instance) throw new Error('its node does not know it');
+    if (!instance) throw new Error('the instance is not in the configuration of its node');
     return await checkLocalConsole(env, hypervisorOf(drivers, instance.hypervisor), instance.name);
   });
   mesh.handle('console.log', async (_from, params) => {
     const instance = named(params);
-    if (!instance) throw new Error('its node does not know it');
+    if (!instance) throw new Error('the instance is not in the configuration of its node');
     return await localConsoleLog(hypervisorOf(drivers, instance.hypervisor), instance.name);
   });
   mesh.handleStream('console', (_from, hello, stream) => {

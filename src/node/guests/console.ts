@@ -14,7 +14,7 @@ export { pipeStreams } from '../mesh/flow.ts';
 const connect_timeout_ms = 5_000;
 /** Less than another node waits for the answer. */
 const start_timeout_ms = 8_000;
-const look_ms = 50;
+const poll_ms = 50;
 const monitor_timeout_ms = 1_500;
 /** Several boots of Linux, and well below the size of a message between nodes. */
 const max_log_bytes = 256 * 1024;
@@ -34,14 +34,14 @@ export async function checkLocalConsole(
   instance: string,
 ): Promise<ConsoleCheck> {
   let info = driver.console(instance);
-  for (let waited_ms = 0; info.kind === 'starting' && waited_ms < start_timeout_ms; waited_ms += look_ms) {
-    await new Promise<void>((resolve) => void env.after(look_ms, resolve));
+  for (let waited_ms = 0; info.kind === 'starting' && waited_ms < start_timeout_ms; waited_ms += poll_ms) {
+    await new Promise<void>((resolve) => void env.after(poll_ms, resolve));
     info = driver.console(instance);
   }
   if (info.kind !== 'unix') throw new Error(info.message || `${instance} has no serial console`);
   const guests = await within(env.after, driver.list(), connect_timeout_ms, 'listing guests');
   const guest = guests.find(({ name }) => name === instance);
-  if (!guest) throw new Error(`${instance} does not run there`);
+  if (!guest) throw new Error(`${instance} is not running on its primary node`);
   if (guest.state === 'running' || !driver.isStartedPaused) return { started_paused: false };
   // The console of a guest whose monitor is busy or frozen can be opened all the same.
   const asked = within(env.after, driver.isStartedPaused(instance), monitor_timeout_ms, 'asking QEMU');

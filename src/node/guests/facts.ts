@@ -36,7 +36,7 @@ export function createFacts(
   os: OsDriver,
   backup: Pick<BackupDriver, 'list'>,
   ailing: () => string,
-  lookForEnded: EndedGuests['look'],
+  pollEnded: EndedGuests['look'],
   diskSpace: () => Promise<Space>,
 ): Facts {
   const { now_ms } = env;
@@ -58,7 +58,7 @@ export function createFacts(
         names_at_ms = now_ms();
         names = usableNames(await listOs());
       }
-      const ended = lookForEnded();
+      const ended = pollEnded();
       const guests = [];
       for (const driver of hypervisors.values()) guests.push(...(await driver.list()));
       const { topology, ...resources } = await hostResources(hypervisors, hypervisor);

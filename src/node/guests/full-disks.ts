@@ -36,8 +36,9 @@ export function createFullDisks(deps: FullDisksDeps): (guests: readonly Seen[]) 
     const { owner, migration } = instance ?? {};
     const ours = owner?.node === deps.node_uuid && owner.boot === deps.boot && owner.epoch === epoch;
     if (!driver?.retryWrites || !ours || migration !== undefined || deps.mayStart() !== null) return;
-    await within(env.after, driver.retryWrites(name), act_timeout_ms, 'having it try again').catch(
-      (error: Error) => env.log('warn', 'a guest with a full disk', { guest: name, error: error.message }),
+    await within(env.after, driver.retryWrites(name), act_timeout_ms, 'retrying the write').catch(
+      (error: Error) =>
+        env.log('warn', 'cannot resume a guest whose disk is full', { guest: name, error: error.message }),
     );
   }
 
@@ -45,9 +46,13 @@ export function createFullDisks(deps: FullDisksDeps): (guests: readonly Seen[]) 
     const now = new Map(guests.filter(({ full_disks }) => full_disks).map((guest) => [guest.name, guest]));
     for (const [name, { full_disks }] of now)
       if (!known.has(name))
-        env.log('warn', 'a guest stands still: a disk of it is full', { guest: name, disks: full_disks });
+        env.log('warn', 'a guest is paused because its disk storage is full', {
+          guest: name,
+          disks: full_disks,
+        });
     for (const name of known)
-      if (!now.has(name)) env.log('info', 'a guest stands still no more for a full disk', { guest: name });
+      if (!now.has(name))
+        env.log('info', 'a guest is no longer paused by full disk storage', { guest: name });
     known.clear();
     for (const name of now.keys()) known.add(name);
     if (now.size === 0 || env.now_ms() < next_ms) return;

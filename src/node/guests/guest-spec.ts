@@ -17,7 +17,7 @@ export type FilledParams = Record<string, string | number | boolean | null>;
 export function diskSpecs(state: StateView, instance: Pick<Instance, 'name' | 'disks'>): readonly DiskSpec[] {
   return instance.disks.map((uuid, index) => {
     const disk = state.get('disks', uuid);
-    if (!disk) throw new Error(`instance ${instance.name} names disk ${uuid}, which does not exist`);
+    if (!disk) throw new Error(`instance ${instance.name} refers to disk ${uuid}, which does not exist`);
     return {
       uuid,
       instance_name: instance.name,

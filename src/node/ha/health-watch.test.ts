@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Ailment } from '../../drivers/health/types.ts';
+import type { HealthProblem } from '../../drivers/health/types.ts';
 import { createTestEnv } from '../testing/env.ts';
 import { createHealthWatch } from './health-watch.ts';
 
 test('an ailment is told when it was found twice, in the same words, and until it is gone', async () => {
   const env = createTestEnv();
-  let now: readonly Ailment[] = [];
+  let now: readonly HealthProblem[] = [];
   let looks = 0;
   const watch = createHealthWatch({
     env,

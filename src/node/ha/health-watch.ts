@@ -2,7 +2,7 @@
  * Has this host look at itself now and then, and says what is wrong with it (docs/ha.md, "Ailing"). What was found once is
  * looked at again soon, and told only when it is still there.
  */
-import type { Ailment, HealthDriver } from '../../drivers/health/types.ts';
+import type { HealthDriver, HealthProblem } from '../../drivers/health/types.ts';
 import type { Env } from '../host/env.ts';
 
 export interface HealthWatch {
@@ -29,8 +29,8 @@ export function createHealthWatch({ env, driver, ...deps }: HealthWatchDeps): He
   let stopped = false;
   let cancel: () => void = () => undefined;
   /** Found by the last look, by source. */
-  let found: ReadonlyMap<string, Ailment> = new Map();
-  let told: ReadonlyMap<string, Ailment> = new Map();
+  let found: ReadonlyMap<string, HealthProblem> = new Map();
+  let told: ReadonlyMap<string, HealthProblem> = new Map();
 
   async function look(): Promise<void> {
     const before = found;

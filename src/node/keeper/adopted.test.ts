@@ -25,7 +25,7 @@ test('a program begins only under a lease, and ends with it, the agent or the ke
     };
     await assert.rejects(
       runCommand(['sh', '-c', 'sleep 60 & echo $!; wait'], { ...options, onLine }),
-      /ended by SIGKILL/,
+      /killed by SIGKILL/,
     );
     assert.ok(child > 0);
     await until('its child is gone', () => isDead(child));
@@ -34,7 +34,7 @@ test('a program begins only under a lease, and ends with it, the agent or the ke
   await endsWith(() => process.kill(agent.pid, 'SIGKILL'));
   agent = await harness.agent();
   assert.equal((await runCommand(['cat'], { ...options, input: 'well' })).stdout, 'well');
-  await assert.rejects(agent.client.adopt(agent.pid), /expected a program that leads a session/);
+  await assert.rejects(agent.client.adopt(agent.pid), /expected the pid of a session leader/);
   await until('nothing is kept', async () => (await agent.client.list()).length === 0);
   await endsWith(() => harness.keeper.kill('SIGKILL'));
 });

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { isRunning } from './proc-stat.ts';
 
-const look_ms = 50;
+const poll_ms = 50;
 /** Its input ends when the keeper does. $1: the process group. */
 const script = 'read -r _; kill -KILL "-$1"';
 
@@ -21,7 +21,7 @@ export function watchAdopted(pid: number, start_ticks: number): Promise<void> {
     });
     const timer = setInterval(() => {
       if (!isRunning(pid, start_ticks)) tie.kill('SIGKILL');
-    }, look_ms);
+    }, poll_ms);
     tie.on('error', reject).once('close', () => {
       clearInterval(timer);
       resolve();

@@ -47,7 +47,7 @@ test('silent past its time: ended and started again; forgiven when the keeper it
     agent.check();
     assert.equal(seen.gone, 1);
     await until('the next one greets', () => seen.lines.length === 2);
-    assert.ok(seen.logs.includes('agent is silent, is ended'));
+    assert.ok(seen.logs.includes('agent sent no heartbeat; killing it'));
   } finally {
     await agent.stop(2000);
   }

@@ -86,11 +86,13 @@ export class AgentProcess {
       try {
         reader.push(chunk);
       } catch (error) {
-        this.#options.log('agent sent what no agent sends, is ended', { error: (error as Error).message });
+        this.#options.log('agent sent an invalid message; killing it', { error: (error as Error).message });
         this.#cut(running);
       }
     });
-    running.pipe.on('error', (error) => this.#options.log('agent pipe', { error: error.message }));
+    running.pipe.on('error', (error) =>
+      this.#options.log('error on the pipe to the agent', { error: error.message }),
+    );
     running.pipe.once('close', () => this.#cut(running));
     running.pipe.once('end', () => this.#cut(running));
   }
@@ -100,7 +102,9 @@ export class AgentProcess {
     const running = this.#running;
     if (running === null || running.gone || running.pipe.destroyed) return;
     if (running.pipe.writableLength > max_queued_bytes) {
-      this.#options.log('agent does not read, is ended', { queued_bytes: running.pipe.writableLength });
+      this.#options.log('agent is not reading its messages; killing it', {
+        queued_bytes: running.pipe.writableLength,
+      });
       this.#cut(running);
       return;
     }
@@ -132,13 +136,13 @@ export class AgentProcess {
   check(): void {
     const silent_at_ms = this.silentAtMs();
     if (silent_at_ms === null || this.#running === null || this.#options.now_ms() < silent_at_ms) return;
-    this.#options.log('agent is silent, is ended', { pid: this.#running.child.pid });
+    this.#options.log('agent sent no heartbeat; killing it', { pid: this.#running.child.pid });
     this.#cut(this.#running);
   }
 
   /** SIGTERM; it is started again when it has ended, from the files that are there then. */
   renew(): void {
-    this.#options.log('agent is to be started anew', { pid: this.#running?.child.pid });
+    this.#options.log('restarting the agent', { pid: this.#running?.child.pid });
     this.#running?.child.kill('SIGTERM');
   }
 
@@ -153,7 +157,7 @@ export class AgentProcess {
     const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     child.kill('SIGTERM');
     const timer = setTimeout(() => {
-      this.#options.log('agent did not end in time, is killed', { timeout_ms });
+      this.#options.log('agent did not exit in time; killing it', { timeout_ms });
       child.kill('SIGKILL');
     }, timeout_ms);
     await ended;
@@ -193,7 +197,7 @@ export class AgentProcess {
     this.#options.onDown(decision.wait_ms);
     if (decision.wait_ms === null) {
       this.#options.log(
-        'agent stays down: it ended with the same fatal failure again and again; see its log, then restart skeind',
+        'agent stays down: it exited repeatedly with the same fatal error; see its log, then restart skeind',
       );
       return;
     }

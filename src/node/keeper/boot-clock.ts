@@ -13,7 +13,7 @@ export function bootTimeMs(): number {
   uptime_fd ??= openSync('/proc/uptime', 'r');
   const text = buffer.toString('latin1', 0, readSync(uptime_fd, buffer, 0, buffer.length, 0));
   const ms = Math.round(Number.parseFloat(text) * 1000);
-  if (!Number.isFinite(ms)) throw new Error(`/proc/uptime says '${text.trim()}', expected seconds`);
+  if (!Number.isFinite(ms)) throw new Error(`/proc/uptime contains '${text.trim()}', expected seconds`);
   return ms;
 }
 

@@ -49,7 +49,7 @@ export async function timeReset(
   keep: (test: FenceTest | null) => void,
 ): Promise<never> {
   const { facts } = watchdog;
-  if (facts === null) throw new Error('this host has no watchdog that can be used');
+  if (facts === null) throw new Error('this host has no usable watchdog');
   const { identity, timeout_ms } = facts;
   const note = (lived_ms: number) => keep({ identity, timeout_ms, boot, lived_ms });
   // First: a test that is refused leaves the former proof.
@@ -69,7 +69,7 @@ export async function timeReset(
       watchdog.giveUpTest();
       keep(null);
       throw new Error(
-        `the watchdog (${identity}) did not reset this host within ${lived_ms} ms; its timeout is ${timeout_ms} ms`,
+        `the watchdog (${identity}) did not reset this host within ${(lived_ms / 1000).toFixed(1)} s; its timeout is ${timeout_ms / 1000} s`,
       );
     }
     note(lived_ms);

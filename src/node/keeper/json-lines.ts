@@ -23,7 +23,7 @@ export class LineReader {
       if (line === '') continue;
       const value: unknown = JSON.parse(line);
       if (value === null || typeof value !== 'object' || Array.isArray(value)) {
-        throw new Error(`expected a JSON object a line, got '${line.slice(0, 80)}'`);
+        throw new Error(`expected one JSON object per line, got '${line.slice(0, 80)}'`);
       }
       this.#onLine(value as Record<string, unknown>);
     }

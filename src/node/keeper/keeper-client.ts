@@ -106,13 +106,20 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
   function request(build: (id: number) => KeeperInput, timeout_ms: number): Promise<unknown> {
     if (closed_reason !== null) return Promise.reject(new DriverError('failed', closed_reason));
     if (pending.size >= max_requests)
-      return Promise.reject(new DriverError('failed', `${max_requests} requests wait for the keeper`));
+      return Promise.reject(
+        new DriverError('failed', `${max_requests} requests are already waiting for the keeper`),
+      );
     const id = next_id++;
     const line = build(id);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         pending.delete(id);
-        reject(new DriverError('timeout', `the keeper did not answer ${line.type} within ${timeout_ms} ms`));
+        reject(
+          new DriverError(
+            'timeout',
+            `the keeper did not answer the ${line.type} request within ${timeout_ms / 1000} s`,
+          ),
+        );
       }, timeout_ms);
       pending.set(id, { resolve, reject, timer });
       send(line);
@@ -184,7 +191,7 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
     try {
       reader.push(chunk);
     } catch (error) {
-      shut(`the keeper sent what no keeper sends: ${(error as Error).message}`);
+      shut(`the keeper sent an invalid message: ${(error as Error).message}`);
     }
   });
   stream.on('error', (error) => shut(`pipe to the keeper: ${error.message}`));
@@ -192,7 +199,7 @@ export async function connectKeeper(connection: KeeperConnection): Promise<Keepe
   stream.on('close', () => shut('the keeper is gone'));
 
   const late = setTimeout(
-    () => shut(`the keeper did not greet within ${welcome_timeout_ms} ms`),
+    () => shut(`the keeper did not respond within ${welcome_timeout_ms / 1000} s`),
     welcome_timeout_ms,
   );
   send({ type: 'hello', v: keeper_protocol_version, pid: process.pid });

@@ -37,7 +37,7 @@ test('a damaged file stops the keeper and is left as it is', () =>
       '{"boot":2}',
     ]) {
       writeFileSync(join(dir, 'keeper.json'), text);
-      assert.throws(() => beginBoot(dir, 'a'), /keeper\.json .*must not be guessed/);
+      assert.throws(() => beginBoot(dir, 'a'), /keeper\.json .*cannot be reconstructed/);
       assert.equal(readFileSync(join(dir, 'keeper.json'), 'utf8'), text);
     }
   }));

@@ -29,7 +29,7 @@ export function readKeeperFile(path: string): KeeperFile | null {
   }
   const bad = (why: string) =>
     new Error(
-      `${path} ${why}; its boot number must not be guessed: restore it, or remove this node from the cluster and join again`,
+      `${path} ${why}; it holds the boot number, which cannot be reconstructed: restore the file, or remove this node from the cluster and join it again`,
     );
   let value: Partial<Record<keyof KeeperFile, unknown>>;
   try {
@@ -43,7 +43,7 @@ export function readKeeperFile(path: string): KeeperFile | null {
     throw bad(`has boot ${JSON.stringify(boot)}, expected a positive integer`);
   if (typeof boot_id !== 'string' || boot_id === '') throw bad('has no boot_id');
   if (released !== undefined && (released === null || typeof released !== 'object'))
-    throw bad('has released that is no object');
+    throw bad('has a field "released" that is not an object');
   return {
     boot: boot as number,
     boot_id,

@@ -183,7 +183,7 @@ test('a program that cannot be executed is an error with its words; kill proves;
       /guest\/bad could not be started.*no\/such\/program/s,
     );
     await assert.rejects(client.spawn(harness.spec('bad2', { cwd: '/no/such/directory' })), /bad2/);
-    await assert.rejects(client.spawn(harness.spec('bad3', { argv: [] })), /expected a list of words/);
+    await assert.rejects(client.spawn(harness.spec('bad3', { argv: [] })), /expected a list of strings/);
     const exits: string[] = [];
     client.onExit((exit) => exits.push(`${exit.name} ${exit.code} ${exit.signal} ${exit.log_tail}`));
     await client.spawn(harness.spec('short', { argv: ['sh', '-c', 'echo last words; exec sleep 0.05; '] }));
@@ -234,7 +234,7 @@ test('a disk that answers no write: the keeper goes on; the master IP is not tak
     execFileSync('mkfifo', [pipe]); // opened for writing, it waits for a reader
     const address = { netdev: 'lo', ip: '192.0.2.9', netmask: 32, family: 4 as const, script: '' };
     const taken = client.setMaster(bootTimeMs() + long_ms, address);
-    const refused = assert.rejects(taken, /could not be noted down, so it is not taken/);
+    const refused = assert.rejects(taken, /its record could not be saved/);
     client.setLease(bootTimeMs() + 100, 200, false);
     await client.spawn(harness.spec('web'));
     await until('the fence falls all the same', async () => (await client.list()).length === 0);
@@ -262,7 +262,7 @@ test('the agent cannot be back in time: what runs is given up at once, what is p
     await until('ended', () => isDead(running));
     const next = await harness.agent();
     await until('frozen', async () => (await next.client.list()).some(({ frozen }) => frozen));
-    assert.match(harness.log, /guests are given up.*"guests":\["guest\/running"\]/);
+    assert.match(harness.log, /stopping guests for failover.*"guests":\["guest\/running"\]/);
     assert.equal(isDead(paused), false);
   }));
 
@@ -272,8 +272,8 @@ test('what cannot be promised is not given up before the fence', () =>
     mkdirSync(join(harness.dir, 'data', 'keeper.json.new'));
     const { running } = await loseAgent(harness);
     await until('ended by the fence', () => isDead(running));
-    assert.match(harness.log, /nothing can be promised on this disk/);
-    assert.doesNotMatch(harness.log, /guests are given up/);
+    assert.match(harness.log, /guests cannot be released early/);
+    assert.doesNotMatch(harness.log, /stopping guests for failover/);
   }));
 
 test('SIGHUP starts the agent anew, and guests run on', () =>
@@ -319,7 +319,7 @@ test('the keeper runs in real time where that is allowed, its children never; th
     );
     await until(
       'a priority, or why not',
-      () => policyOf(harness.keeper.pid!) === '2' || /no real-time/.test(harness.log),
+      () => policyOf(harness.keeper.pid!) === '2' || /cannot set real-time/.test(harness.log),
     );
     const { pid } = await client.spawn(harness.spec('file', { protected: false }));
     assert.equal(policyOf(pid), '0');

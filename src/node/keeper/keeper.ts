@@ -49,7 +49,7 @@ const max_kept_exits = 1000;
 /** Timers stand still while the host is suspended, the boot-time clock does not: look at least this often. */
 const guarded_look_ms = 1000;
 const idle_look_ms = 5000;
-/** Looked later than planned by this much: the keeper stood still. */
+/** Looked later than planned by this much: the keeper was stalled. */
 const stalled_ms = 2000;
 const agent_stop_timeout_ms = 10_000;
 const end_timeout_ms = 5000;
@@ -124,7 +124,7 @@ export class Keeper {
         : { most_restart_delay_ms: options.most_restart_delay_ms }),
       guards: () => this.#guards(),
       patienceMs: (heard_ms) => agentPatienceMs(heard_ms, this.#lease, this.#guards()),
-      beforeInput: () => this.#look(),
+      beforeInput: () => this.#poll(),
       onLine: (line) => this.#onLine(line),
       onDown: (wait_ms) => void this.#agentDown(wait_ms),
       onGone: () => {
@@ -139,7 +139,7 @@ export class Keeper {
   start(): void {
     this.#master.drop();
     this.#agent.start();
-    this.#look();
+    this.#poll();
   }
 
   /** Another version of the agent may have been installed: guests notice nothing. */
@@ -154,7 +154,7 @@ export class Keeper {
   async end(): Promise<void> {
     if (this.#ending) return;
     this.#ending = true;
-    this.#options.log('ending: agent, master IP, guests');
+    this.#options.log('shutting down: stopping the agent, the master IP and all guests');
     await this.#agent.stop(agent_stop_timeout_ms);
     this.#master.drop();
     await Promise.race([this.#master.idle(), delay(end_timeout_ms)]);
@@ -164,7 +164,7 @@ export class Keeper {
       left.map((process) =>
         this.#table
           .kill(process.name, last_kill_timeout_ms)
-          .catch((error: Error) => this.#options.log('not ended', { error: error.message })),
+          .catch((error: Error) => this.#options.log('cannot stop a process', { error: error.message })),
       ),
     );
     // What could not be ended leaves it running: then it resets this host.
@@ -187,15 +187,16 @@ export class Keeper {
   }
 
   #refusal(): string {
-    if (this.#ending) return 'the keeper is ending';
+    if (this.#ending) return 'the keeper is shutting down';
     const now_ms = this.#options.now_ms();
     if (leaseIsLive(now_ms, this.#lease)) return '';
-    if (this.#lease.deadline_ms === 0) return 'this host has no lease yet: nothing protected may be started';
-    return `this host's lease ran out ${Math.round(now_ms - this.#lease.deadline_ms)} ms ago: nothing protected may be started`;
+    if (this.#lease.deadline_ms === 0)
+      return 'this host has no lease yet, so it cannot start HA-managed instances';
+    return `this host's lease ran out ${((now_ms - this.#lease.deadline_ms) / 1000).toFixed(1)} s ago, so it cannot start HA-managed instances`;
   }
 
   /** Everything that is due by the clock; then sleeps until the next thing is. Synchronous up to the signals sent. */
-  #look(): void {
+  #poll(): void {
     const now_ms = this.#options.now_ms();
     const actions = fenceAction(now_ms, this.#lease, this.#armed ? this.#table.fenceView() : []);
     for (const name of actions.kill) this.#giveUp(name);
@@ -212,13 +213,13 @@ export class Keeper {
       this.#agent.send({ type: 'fenced', frozen, killed });
     }
     if (thawed.length > 0) {
-      this.#options.log('thawed under a live lease', { thawed });
+      this.#options.log('lease renewed; guests unfrozen', { thawed });
       this.#agent.send({ type: 'thawed', names: thawed });
     }
     this.#watchdog.tend();
     this.#master.check();
     if (this.#planned_ms !== null && now_ms > this.#planned_ms + stalled_ms) {
-      this.#options.log('the keeper stood still', { late_ms: now_ms - this.#planned_ms });
+      this.#options.log('the keeper was stalled', { late_ms: now_ms - this.#planned_ms });
       this.#agent.forgive();
     }
     this.#agent.check();
@@ -228,7 +229,7 @@ export class Keeper {
   async #setArmed(armed: boolean): Promise<null> {
     if (armed && this.#table.guarded().present > 0) this.#watchdog.begin();
     this.#armed = armed;
-    this.#look();
+    this.#poll();
     return null;
   }
 
@@ -253,17 +254,20 @@ export class Keeper {
       await this.#save((file) => file);
     } catch (error) {
       const fields = { error: (error as Error).message };
-      this.#options.log('nothing can be promised on this disk: guests run until the lease ends', fields);
+      this.#options.log(
+        'cannot write to the data directory, so guests cannot be released early; they run until the lease expires',
+        fields,
+      );
       return;
     }
     const doomed = doomedNow();
     if (doomed.length === 0) return;
-    this.#options.log('the agent cannot be back before the lease ends: guests are given up', {
+    this.#options.log('the agent cannot restart before the lease expires; stopping guests for failover', {
       guests: doomed.map(({ name }) => name),
       wait_ms,
     });
     for (const { name } of doomed) this.#giveUp(name);
-    this.#look();
+    this.#poll();
   }
 
   /** Of what is gone: whatever was started again meanwhile is left out. Durable when it returns. */
@@ -305,14 +309,16 @@ export class Keeper {
   async #tell(tags: readonly string[], timeout_ms?: number): Promise<void> {
     await flushDisks();
     const signed = signRelease(dirname(this.#options.file_path), await this.#release(tags));
-    this.#options.log('given up for good, and signed', { tags });
+    this.#options.log('guests stopped and their release signed', { tags });
     const told = await tellRelease(signed, this.#peers.urls, timeout_ms);
-    this.#options.log(told ? 'released' : 'nobody took the release', { tags });
+    this.#options.log(told ? 'released' : 'no other node accepted the release', { tags });
   }
 
   /** Nobody is told: they wait for T. */
   #notReleased(error: Error): void {
-    this.#options.log('not released', { error: error.message });
+    this.#options.log('cannot release the guests; their failover waits for the timeout', {
+      error: error.message,
+    });
   }
 
   #killUnproven(now_ms: number): readonly string[] {
@@ -342,19 +348,19 @@ export class Keeper {
     const longest_ms = fence_ms !== null || master_ms !== null ? guarded_look_ms : idle_look_ms;
     const wait_ms = Math.max(1, Math.min(longest_ms, Math.min(...due) - now_ms));
     this.#planned_ms = now_ms + wait_ms;
-    this.#timer = setTimeout(() => this.#look(), wait_ms);
+    this.#timer = setTimeout(() => this.#poll(), wait_ms);
   }
 
   #onLine(line: Record<string, unknown>): void {
     const parsed = parseKeeperInput(line);
     if (!parsed.ok) {
-      this.#options.log('bad line from the agent, ignored', { error: parsed.error });
+      this.#options.log('ignoring an invalid message from the agent', { error: parsed.error });
       if (parsed.id !== null) this.#reply(parsed.id, Promise.reject(new Error(parsed.error)));
       return;
     }
     this.#serve(parsed.input);
     // Only these change what is due; the fence was looked at before the line already.
-    if (['lease', 'master', 'spawn', 'adopt', 'paused'].includes(parsed.input.type)) this.#look();
+    if (['lease', 'master', 'spawn', 'adopt', 'paused'].includes(parsed.input.type)) this.#poll();
   }
 
   #serve(input: KeeperInput): void {
@@ -365,7 +371,7 @@ export class Keeper {
       case 'lease': {
         const next = nextLease(this.#options.now_ms(), this.#lease, input);
         if (next === this.#lease && input.deadline_ms !== this.#lease.deadline_ms) {
-          this.#options.log('lease line ignored', {
+          this.#options.log('ignoring a lease update', {
             deadline_ms: input.deadline_ms,
             held_ms: this.#lease.deadline_ms,
           });
@@ -433,7 +439,10 @@ export class Keeper {
 
   #hello(version: number): void {
     if (version !== keeper_protocol_version) {
-      this.#options.log('agent speaks another version', { agent: version, keeper: keeper_protocol_version });
+      this.#options.log('agent uses a different protocol version', {
+        agent: version,
+        keeper: keeper_protocol_version,
+      });
     }
     this.#agent.send({
       type: 'welcome',
@@ -453,9 +462,9 @@ export class Keeper {
   }
 
   async #spawn(spec: ProcessSpec): Promise<{ readonly pid: number }> {
-    if (this.#ending) throw new Error('the keeper is ending');
+    if (this.#ending) throw new Error('the keeper is shutting down');
     if (this.#promising.has(spec.tag) || isReleased(this.#file.released ?? {}, spec.tag))
-      throw new Error(`${spec.name} is not started: this host has released ${spec.tag} for good`);
+      throw new Error(`cannot start ${spec.name}: this host has already released ${spec.tag} for failover`);
     if (spec.protected && this.#armed) this.#watchdog.begin();
     return this.#table.spawn(spec);
   }
@@ -468,7 +477,7 @@ export class Keeper {
 
   async #letGo(name: string): Promise<boolean> {
     const refusal = this.#refusal();
-    if (refusal !== '') throw new Error(`${name} is held: ${refusal}`);
+    if (refusal !== '') throw new Error(`${name} stays frozen: ${refusal}`);
     return this.#table.letGo(name);
   }
 

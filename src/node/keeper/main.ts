@@ -74,7 +74,7 @@ function sweepLeftovers(freezer: Freezer, watchdog_runs: boolean): number {
     if (left === 0 && !watchdog_runs) break;
     if (left === 0)
       throw new Error(
-        'guests of an earlier keeper cannot be ended: if it left the watchdog running, that resets this host',
+        'cannot stop the guests of an earlier keeper; if it left the watchdog running, this host will be reset',
       );
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
   }
@@ -129,7 +129,7 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
         process.exit(0);
       },
       (error: Error) => {
-        log('ending failed', { error: error.message });
+        log('shutdown failed', { error: error.message });
         process.exit(1);
       },
     );

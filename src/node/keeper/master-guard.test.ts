@@ -130,7 +130,7 @@ test('a full disk: an address that cannot be noted is refused; one that cannot b
   );
   full = true;
   guard.set(2000, address);
-  await assert.rejects(guard.settled(), /could not be noted down, so it is not taken: ENOSPC/);
+  await assert.rejects(guard.settled(), /its record could not be saved: ENOSPC/);
   assert.equal(guard.nextMs(), null, 'nothing is held');
   full = false;
   guard.set(2000, address);

@@ -53,7 +53,7 @@ export class MasterGuard {
       return;
     }
     if (deadline_ms > this.#options.now_ms() + max_ahead_ms) {
-      this.#options.log('master deadline too far ahead, ignored', { deadline_ms });
+      this.#options.log('ignoring a master IP deadline that is too far in the future', { deadline_ms });
       return;
     }
     this.#params = params;
@@ -107,11 +107,11 @@ export class MasterGuard {
     const noting = this.#options.persist(params).catch((error: Error) => {
       if (this.#noted === params) this.#noted = undefined;
       if (params === null) {
-        this.#options.log('the note of the master IP stays', { error: error.message });
+        this.#options.log('cannot clear the saved record of the master IP', { error: error.message });
         return;
       }
       if (!isSame(this.#params, params)) return;
-      this.#refusal = `the master IP could not be noted down, so it is not taken: ${error.message}`;
+      this.#refusal = `the master IP was not activated, because its record could not be saved: ${error.message}`;
       this.#options.log(this.#refusal, { ip: params.ip });
       this.#params = null;
     });
@@ -136,7 +136,8 @@ export class MasterGuard {
   async #stopUntilGone(params: MasterIpParams): Promise<void> {
     for (let retry_ms = first_retry_ms; !this.#closed; retry_ms = Math.min(retry_ms * 2, last_retry_ms)) {
       const { gone, error } = await this.#stopOnce(params);
-      if (error !== '') this.#options.log('master IP stop', { ip: params.ip, gone, error });
+      if (error !== '')
+        this.#options.log('error while removing the master IP', { ip: params.ip, gone, error });
       if (gone) {
         // An announcement that came meanwhile keeps its note: its start comes after this.
         if (this.#params === params && this.#deadline_ms <= this.#options.now_ms()) this.#forget();
@@ -161,7 +162,7 @@ export class MasterGuard {
       const text = (error as Error).message;
       try {
         return {
-          gone: !(await this.#within(driver.holds(params), stop_timeout_ms, 'looking for the master IP')),
+          gone: !(await this.#within(driver.holds(params), stop_timeout_ms, 'checking for the master IP')),
           error: text,
         };
       } catch (second) {

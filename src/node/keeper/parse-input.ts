@@ -66,7 +66,7 @@ function parse(line: Fields): KeeperInput {
     case 'peers': {
       const { urls } = line;
       if (!Array.isArray(urls) || !urls.every((url) => typeof url === 'string'))
-        throw new BadField(`urls is ${JSON.stringify(urls)}, expected a list of words`);
+        throw new BadField(`urls is ${JSON.stringify(urls)}, expected a list of strings`);
       return { type: 'peers', node: string(line, 'node'), urls: urls as string[] };
     }
     case 'beat':
@@ -98,7 +98,7 @@ function processSpec(value: unknown): ProcessSpec {
     argv.length === 0 ||
     !argv.every((word) => typeof word === 'string' && !word.includes('\0'))
   ) {
-    throw new BadField(`argv is ${JSON.stringify(argv)}, expected a list of words`);
+    throw new BadField(`argv is ${JSON.stringify(argv)}, expected a list of strings`);
   }
   const env: Record<string, string> = {};
   for (const [key, word] of Object.entries(object(fields.env, 'env'))) {
@@ -107,7 +107,7 @@ function processSpec(value: unknown): ProcessSpec {
     env[key] = word;
   }
   const name = string(fields, 'name');
-  if (name === '') throw new BadField(`name is '', expected one`);
+  if (name === '') throw new BadField(`name is empty`);
   return {
     name,
     tag: string(fields, 'tag'),
@@ -132,7 +132,7 @@ function object(value: unknown, key: string): Fields {
 function number(fields: Fields, key: string): number {
   const value = fields[key];
   if (typeof value !== 'number' || !Number.isFinite(value) || value < 0) {
-    throw new BadField(`${key} is ${JSON.stringify(value)}, expected a number from 0`);
+    throw new BadField(`${key} is ${JSON.stringify(value)}, expected a number of at least 0`);
   }
   return value;
 }

@@ -72,7 +72,7 @@ export class ProcessTable {
     const present = this.#entries.get(spec.name);
     if (present !== undefined) {
       if (present.spec.tag === spec.tag && !present.dying) return present.ready;
-      const state = present.dying ? 'is still ending' : 'runs';
+      const state = present.dying ? 'is still exiting' : 'is running';
       return Promise.reject(
         new Error(`${spec.name} ${state} with tag '${present.spec.tag}', wanted '${spec.tag}'`),
       );
@@ -92,11 +92,11 @@ export class ProcessTable {
    */
   adopt(pid: number): void {
     const spec = { name: `${step_prefix}${pid}`, tag: '', protected: true, log_file: '/dev/null' };
-    const refusal = this.#entries.has(spec.name) ? `${spec.name} is here already` : this.#refusal(spec);
+    const refusal = this.#entries.has(spec.name) ? `${spec.name} already exists` : this.#refusal(spec);
     if (refusal !== '') throw new Error(refusal);
     const stat = procStat(pid);
     if (pid <= 1 || stat?.session !== pid)
-      throw new Error(`pid is ${pid}, expected a program that leads a session`);
+      throw new Error(`pid is ${pid}, expected the pid of a session leader`);
     const { start_ticks } = stat;
     const entry: Entry = {
       spec,
@@ -119,9 +119,9 @@ export class ProcessTable {
 
   #refusal(spec: Entry['spec']): string {
     if (this.#entries.size >= max_processes)
-      return `${max_processes} processes run already: the most a keeper takes`;
+      return `the keeper is already running its maximum of ${max_processes} processes`;
     if (spec.untied && (spec.protected || this.#options.freezer.kind === 'signals'))
-      return `${spec.name} would outlive the keeper, since it changes its user: expected one that is not guarded, on a host with cgroups`;
+      return `${spec.name} would outlive the keeper, because it changes its user; that is allowed only for instances that are not HA-managed, on hosts with cgroups`;
     return spec.protected ? this.#options.refusal() : '';
   }
 
@@ -129,7 +129,7 @@ export class ProcessTable {
     const setpriv = findSetpriv(this.#options.env.PATH);
     if (setpriv === null) {
       throw new Error(
-        `${spec.name} cannot be tied to the keeper's life without the program setpriv: install util-linux`,
+        `${spec.name} needs the program setpriv, so that it is killed when the keeper exits: install util-linux`,
       );
     }
     const env: Record<string, string> = {};
@@ -172,7 +172,10 @@ export class ProcessTable {
       try {
         sockets?.take(message, handle);
       } catch (error) {
-        this.#options.log('a socket is not held', { name: spec.name, error: (error as Error).message });
+        this.#options.log('cannot keep a socket open for a process', {
+          name: spec.name,
+          error: (error as Error).message,
+        });
       }
     });
     return ready;
@@ -202,7 +205,7 @@ export class ProcessTable {
       if (waited_ms > launch_timeout_ms) {
         const entry = this.#entries.get(spec.name);
         if (entry?.child.pid === pid) this.#kill(entry);
-        throw new Error(`${spec.name} did not reach its exec within ${launch_timeout_ms} ms`);
+        throw new Error(`${spec.name} did not start within ${launch_timeout_ms / 1000} s`);
       }
       await new Promise((resolve) => setTimeout(resolve, step_ms));
       waited_ms += step_ms;
@@ -226,7 +229,7 @@ export class ProcessTable {
       if (waited_ms >= timeout_ms) {
         const state = procStat(entry.child.pid ?? 0)?.state ?? 'gone';
         throw new Error(
-          `${name} was sent SIGKILL ${timeout_ms} ms ago and is not gone (state ${state}; D waits for a device)`,
+          `${name} still exists ${timeout_ms / 1000} s after SIGKILL (process state ${state}; D means blocked on I/O)`,
         );
       }
       await new Promise((resolve) => setTimeout(resolve, step_ms));
@@ -275,13 +278,14 @@ export class ProcessTable {
   /** Freezes it until `letGo`. Resolves when the kernel shows that nothing of it executes: that is its proof. */
   async hold(name: string): Promise<void> {
     const entry = this.#entries.get(name);
-    if (entry === undefined) throw new Error(`${name} does not run`);
+    if (entry === undefined) throw new Error(`${name} is not running`);
     entry.held = true;
     if (!this.freezeNow(name)) throw new Error(`${name} could not be frozen`);
     for (let waited_ms = 0; !group.isGroupFrozen(entry.group); waited_ms += hold_look_ms) {
-      if (waited_ms >= hold_timeout_ms) throw new Error(`${name} is not frozen after ${hold_timeout_ms} ms`);
+      if (waited_ms >= hold_timeout_ms)
+        throw new Error(`${name} is not frozen after ${hold_timeout_ms / 1000} s`);
       await new Promise((resolve) => setTimeout(resolve, hold_look_ms));
-      if (!entry.held || entry.dying) throw new Error(`${name} is not held any more`);
+      if (!entry.held || entry.dying) throw new Error(`${name} was unfrozen or killed in the meantime`);
     }
     entry.paused_proven = true;
   }
@@ -290,7 +294,7 @@ export class ProcessTable {
   letGo(name: string): boolean {
     const entry = this.#entries.get(name);
     if (entry === undefined || !entry.held) return false;
-    if (!this.thawNow(name)) throw new Error(`${name} could not be thawed`);
+    if (!this.thawNow(name)) throw new Error(`${name} could not be unfrozen`);
     entry.held = false;
     entry.paused_proven = false;
     return true;
@@ -311,7 +315,7 @@ export class ProcessTable {
       entry.frozen = true;
       return true;
     } catch (error) {
-      this.#options.log('could not be frozen, is killed', { name, error: (error as Error).message });
+      this.#options.log('cannot freeze a process; killing it', { name, error: (error as Error).message });
       this.#kill(entry);
       return false;
     }
@@ -331,7 +335,7 @@ export class ProcessTable {
       entry.frozen = false;
       return true;
     } catch (error) {
-      this.#options.log('could not be thawed', { name, error: (error as Error).message });
+      this.#options.log('cannot unfreeze a process', { name, error: (error as Error).message });
       return false;
     }
   }
@@ -341,7 +345,7 @@ export class ProcessTable {
     try {
       group.killGroup(entry.group);
     } catch (error) {
-      this.#options.log('group could not be killed, its leader is', {
+      this.#options.log('cannot kill a process group; killing its leader', {
         name: entry.spec.name,
         error: (error as Error).message,
       });

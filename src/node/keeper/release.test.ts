@@ -65,7 +65,7 @@ test('a server that is gone holds up nobody for long: what cannot be flushed is 
   // As one that waits for a device: it heeds no signal to end.
   writeFileSync(join(dir, 'sync'), "#!/bin/sh\ntrap '' TERM\nexec sleep 60\n", { mode: 0o700 });
   process.env['PATH'] = `${dir}:${path}`;
-  await assert.rejects(flushDisks(['/srv/shared'], 200), /could not be flushed within 200 ms/);
+  await assert.rejects(flushDisks(['/srv/shared'], 200), /could not be flushed within 0.2 s/);
 });
 
 /** Where somebody answers with these statuses, the last one for ever; with none: never. */

@@ -55,7 +55,7 @@ export async function flushDisks(
     // Not its own timeout: while it waits for a server that is gone it dies by no signal.
     const timer = setTimeout(() => {
       sync.kill('SIGKILL');
-      reject(new Error(`the disks could not be flushed within ${timeout_ms} ms`));
+      reject(new Error(`the disks could not be flushed within ${timeout_ms / 1000} s`));
     }, timeout_ms);
   });
 }
@@ -122,7 +122,8 @@ export async function tellRelease(
     await new Promise((resolve) => setTimeout(resolve, Math.floor(Math.log2(at + 1)) * next_ones_ms));
     for (let pause_ms = first_pause_ms; ; pause_ms = Math.min(2 * pause_ms, longest_pause_ms)) {
       if (!is_over && (await post(url))) return;
-      if (is_over || performance.now() + pause_ms > until_ms) throw new Error(`${url} did not take it`);
+      if (is_over || performance.now() + pause_ms > until_ms)
+        throw new Error(`${url} did not accept the release`);
       await new Promise((resolve) => setTimeout(resolve, pause_ms));
     }
   };

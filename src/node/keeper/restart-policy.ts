@@ -14,11 +14,11 @@ export const unknown_level_status = 72;
 export const mended_some_day: ReadonlyMap<number | null, string> = new Map([
   [
     disk_full_status,
-    'the disk with the data directory is full: the agent is tried again every 10 s until there is space',
+    'the disk with the data directory is full: the agent is restarted every 10 s until there is space',
   ],
   [
     unknown_level_status,
-    "this version does not know the cluster's feature level (see the agent's log): it is tried again every 10 s until another version is installed",
+    "this version does not support the cluster's feature level (see the agent's log): the agent is restarted every 10 s until another version is installed",
   ],
 ]);
 

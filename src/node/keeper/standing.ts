@@ -14,7 +14,7 @@ const chrt_timeout_ms = 5_000;
 export function takePriority(log: Log): void {
   const argv = ['--all-tasks', '--reset-on-fork', '--rr', '--pid', '1', String(process.pid)];
   execFile('chrt', argv, { timeout: chrt_timeout_ms }, (error) => {
-    if (error !== null) log('no real-time priority', { error: error.message.trim() });
+    if (error !== null) log('cannot set real-time priority', { error: error.message.trim() });
   });
 }
 
@@ -30,7 +30,7 @@ export function inhibitSleep(log: Log): ChildProcess {
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', '--', ...inhibit, 'sleep', 'infinity'], {
     stdio: 'ignore',
   });
-  child.once('error', (error) => log('the host may go to sleep', { error: error.message }));
-  child.once('exit', (status) => log('the host may go to sleep', { status }));
+  child.once('error', (error) => log('cannot prevent the host from suspending', { error: error.message }));
+  child.once('exit', (status) => log('cannot prevent the host from suspending', { status }));
   return child;
 }

@@ -56,7 +56,7 @@ const none = (reason: string): FoundWatchdog => ({ device: null, reason });
  * @param wanted_s the timeout to set; what the driver makes of it counts
  */
 export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
-  if (path === 'none') return none('switched off by SKEIN_WATCHDOG=none');
+  if (path === 'none') return none('disabled by SKEIN_WATCHDOG=none');
   try {
     accessSync(path, constants.W_OK);
   } catch (error) {
@@ -72,7 +72,7 @@ export function findWatchdog(path: string, wanted_s: number): FoundWatchdog {
   const trouble = setTimeout_s(path, wanted_s);
   // One that a dead keeper left running was stopped by that.
   if (isLeftRunning(path))
-    return none(`${path} is in use, by systemd's RuntimeWatchdogSec perhaps${trouble}`);
+    return none(`${path} is in use, perhaps by systemd's RuntimeWatchdogSec${trouble}`);
   return usable(path, about('identity') ?? basename(sysfsDirectory(path)), about('timeout'), trouble);
 }
 
@@ -145,10 +145,11 @@ function setTimeout_s(path: string, wanted_s: number): string {
 }
 
 function timeOnly(identity: string): string {
-  if (/^software watchdog/i.test(identity)) return 'softdog stands still with the host';
-  if (isVirtual()) return 'this host is a virtual machine: its watchdog stands still with it';
+  if (/^software watchdog/i.test(identity))
+    return 'softdog is a software watchdog, which stops when the host hangs';
+  if (isVirtual()) return 'this host is a virtual machine: its watchdog stops when it is paused';
   if (canSleep())
-    return 'this host can sleep: systemctl mask sleep.target suspend.target hibernate.target hybrid-sleep.target, then restart skeind';
+    return 'this host can be suspended: run systemctl mask sleep.target suspend.target hibernate.target hybrid-sleep.target, then restart skeind';
   return '';
 }
 

@@ -61,7 +61,7 @@ test('it runs from before the first protected process until the last is gone', (
   clock.now_ms = 12_500;
   watchdog.tend();
   watchdog.tend();
-  assert.match(take().join(), /^the lease is over and [^,]*$/, 'said once, never petted');
+  assert.match(take().join(), /^the lease has expired and [^,]*$/, 'said once, never petted');
   world.guarded = idle;
   watchdog.tend();
   assert.deepEqual(take(), ['stop']);
@@ -73,7 +73,7 @@ test('a watchdog that somebody else has lets nothing protected be started', (t) 
   });
   assert.throws(
     () => watchdog.begin(),
-    /so nothing protected is: EBUSY; free it, or start skeind with SKEIN_WATCHDOG=none/,
+    /which HA-managed instances need: EBUSY; free it, or start skeind with SKEIN_WATCHDOG=none/,
   );
 });
 
@@ -84,7 +84,7 @@ test('a watchdog that fails a pet lets nothing protected be started, but does no
     throw new Error('EINVAL');
   };
   pet.mock.mockImplementationOnce(fail);
-  assert.throws(() => watchdog.begin(), /so nothing protected is: EINVAL/);
+  assert.throws(() => watchdog.begin(), /which HA-managed instances need: EINVAL/);
   assert.deepEqual(take(), ['open', 'stop']);
   watchdog.begin();
   world.guarded = { present: 1, unproven: 1 };
@@ -113,7 +113,7 @@ test('the test of a watchdog: refused while it guards; proves nothing on a host 
   const run = () => runFenceTest({ watchdog, data_dir, boot: 4, now_ms: () => (clock.now_ms += 900) });
   const proof = { identity: 'test', timeout_ms: 1_000, boot: 3, lived_ms: 1_000 };
   writeWhole(join(data_dir, 'fence-test.json'), proof);
-  await assert.rejects(run(), /protected guests run on this host/);
+  await assert.rejects(run(), /HA-managed instances are running on this host/);
   assert.deepEqual(readFenceTest(data_dir, 4), proof, 'the former proof');
   world.guarded = idle;
   await assert.rejects(
@@ -121,7 +121,7 @@ test('the test of a watchdog: refused while it guards; proves nothing on a host 
     /ENOENT/,
   );
   assert.deepEqual(take(), ['open', 'pet', 'stop'], 'given up where nothing can be written down');
-  await assert.rejects(run(), /did not reset this host within \d+ ms; its timeout is 1000 ms/);
+  await assert.rejects(run(), /did not reset this host within [\d.]+ s; its timeout is 1 s/);
   assert.deepEqual(take(), ['open', 'pet', 'stop'], 'petted once');
   assert.equal(readFenceTest(data_dir, 5), null);
 

@@ -64,7 +64,7 @@ export class Watchdog {
     } catch (error) {
       this.#try('stop');
       throw new Error(
-        `the watchdog cannot be started, so nothing protected is: ${(error as Error).message}; free it, or start skeind with SKEIN_WATCHDOG=none`,
+        `cannot start the watchdog, which HA-managed instances need: ${(error as Error).message}; free it, or start skeind with SKEIN_WATCHDOG=none`,
       );
     }
     this.#runs = true;
@@ -88,7 +88,7 @@ export class Watchdog {
     this.#wait();
     if (action === 'starve' && !this.#starves)
       log(
-        'the lease is over and guests are not proven to stand still: the watchdog is left to reset this host',
+        'the lease has expired and guests are not proven to be paused; letting the watchdog reset this host',
         {
           unproven: found.unproven,
           timeout_ms: device?.facts.timeout_ms,
@@ -100,8 +100,8 @@ export class Watchdog {
   /** Pets once and never again: a host that is reset now was reset by it. @throws Error while something is guarded */
   runOut(): void {
     const { device, guarded } = this.#options;
-    if (device === null) throw new Error('this host has no watchdog that can be used');
-    if (this.#runs || guarded().present > 0) throw new Error('protected guests run on this host');
+    if (device === null) throw new Error('this host has no usable watchdog');
+    if (this.#runs || guarded().present > 0) throw new Error('HA-managed instances are running on this host');
     device.open();
     this.#testing = true;
     device.pet();

@@ -76,7 +76,10 @@ test('a console is promised only for a guest that runs here', async () => {
     list: () => Promise.resolve(names.map((name) => ({ name }) as never)),
   });
   await checkLocalConsole(env, driver(unix, ['db', 'web']), 'web');
-  await assert.rejects(checkLocalConsole(env, driver(unix, ['db']), 'web'), /web does not run there/);
+  await assert.rejects(
+    checkLocalConsole(env, driver(unix, ['db']), 'web'),
+    /web is not running on its primary node/,
+  );
   const none = driver({ kind: 'none', path: '', message: 'it is a fake one' }, ['web']);
   await assert.rejects(checkLocalConsole(env, none, 'web'), /it is a fake one/);
   const hangs = { console: () => unix, list: () => new Promise<never>(() => undefined) };

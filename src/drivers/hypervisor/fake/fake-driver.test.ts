@@ -69,7 +69,7 @@ test('bad names and parameters are refused, and a torn temporary file harms nobo
     driver.start(guestSpec({ name: '../x' }), { paused: false }),
     /instance name "\.\.\/x"/,
   );
-  assert.throws(() => driver.validate({ acpi: true }), /acpi=true: fake has no parameters/);
+  assert.throws(() => driver.validate({ acpi: true }), /acpi=true: the fake hypervisor accepts only/);
   driver.validate({ migration_mode: 'live' });
   await writeFile(join(dir, 'web1.json.new'), '{"gue');
   assert.deepEqual(await driver.list(), []);

@@ -80,7 +80,7 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     if (name !== undefined) {
       throw new DriverError(
         'invalid',
-        `hypervisor parameter ${name}=${JSON.stringify(hvparams[name])}: fake has no parameters but migration_* and user_shutdown`,
+        `hypervisor parameter ${name}=${JSON.stringify(hvparams[name])}: the fake hypervisor accepts only migration_* and user_shutdown`,
       );
     }
   }
@@ -144,7 +144,7 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     console: (name) => ({
       kind: 'none',
       path: '',
-      message: `instance ${name} is a fake one: it has no console`,
+      message: `instance ${name} uses the fake hypervisor, which has no console`,
     }),
     hotplug: {
       problem: () => Promise.resolve(null),

@@ -88,9 +88,10 @@ export async function tryAccelerator(options: AccelProbeOptions, accel: 'kvm' | 
       allow_failure: true,
     });
     if (result.stdout.includes(marker)) return '';
-    return result.stderr.trim() || `the guest ended with status ${result.code} and printed nothing`;
+    return result.stderr.trim() || `the test guest exited with status ${result.code} and printed nothing`;
   } catch (error) {
-    if (error instanceof DriverError && error.code === 'timeout') return 'a guest starts but never runs';
+    if (error instanceof DriverError && error.code === 'timeout')
+      return 'the test guest starts but never runs';
     if (error instanceof DriverError && error.code === 'failed') return error.message;
     throw error;
   } finally {
@@ -108,7 +109,7 @@ async function kvmProblem(options: AccelProbeOptions): Promise<string> {
   const tcg_problem = await tryAccelerator(options, 'tcg');
   const tcg_ms = performance.now() - tcg_began_ms;
   if (tcg_problem !== '' || tcg_ms >= kvm_ms) return '';
-  return `it is slower (${Math.round(kvm_ms)} ms for a test guest) than TCG (${Math.round(tcg_ms)} ms)`;
+  return `it is slower (${Math.round(kvm_ms)} ms for a test guest) than emulation (${Math.round(tcg_ms)} ms)`;
 }
 
 /** KVM if a guest runs under it, else TCG. Rejects with `missing-program` when there is no QEMU. */

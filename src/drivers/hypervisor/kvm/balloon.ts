@@ -21,19 +21,19 @@ export async function memoryOf(client: QmpClient, guest: GuestSpec, timeout_ms: 
 /** As {@link import('../types.ts').Balloon.resize}. */
 export async function balloon(talk: Talk, guest: GuestSpec, memory_mib: number): Promise<number> {
   const { name, memory_mib: most_mib } = guest;
-  const anew = `start it anew: skein instance reboot --type full ${name}`;
+  const restart = `restart the instance: skein instance reboot --type full ${name}`;
   if (memory_mib > most_mib)
     throw new DriverError(
       'invalid',
-      `${memory_mib} MiB: expected at most the ${most_mib} that ${name} was started with`,
-      anew,
+      `cannot set the memory to ${memory_mib} MiB: ${name} was started with a maximum of ${most_mib} MiB`,
+      restart,
     );
   if (!guest.balloon) {
     if (memory_mib === most_mib) return most_mib;
     throw new DriverError(
       'unsupported',
-      `${name} was started without a balloon`,
-      `with minmem below maxmem, ${anew}`,
+      `${name} was started without a balloon device`,
+      `set minmem below maxmem, then ${restart}`,
     );
   }
   await talk((client) =>

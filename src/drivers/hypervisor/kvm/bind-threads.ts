@@ -14,7 +14,7 @@ export interface ThreadBinding {
 
 const taskset_timeout_ms = 5_000;
 /** A thread that is made by one which is not bound yet is found by the next look. */
-const most_looks = 5;
+const most_attempts = 5;
 
 /** null: it has ended. */
 async function ifThere<T>(read: Promise<T>): Promise<T | null> {
@@ -64,9 +64,9 @@ export async function bindThreads(pid: number, binding: ThreadBinding, online: C
     const wrong = await wrongThreads(pid, binding, online);
     const [first] = wrong;
     if (first === undefined) return;
-    if (look === most_looks) {
-      const text = `thread ${first.thread} of process ${pid} may run on CPUs ${first.now}, and cannot be bound to ${first.wanted}`;
-      const hint = 'see whether a control group (cpuset) keeps it from them';
+    if (look === most_attempts) {
+      const text = `thread ${first.thread} of process ${pid} cannot be pinned to CPUs ${first.wanted}; it is on CPUs ${first.now}`;
+      const hint = 'check whether a cpuset cgroup excludes these CPUs';
       throw new DriverError('failed', said === '' ? text : `${text}: ${said}`, hint);
     }
     const taskset = await requireProgram('taskset');

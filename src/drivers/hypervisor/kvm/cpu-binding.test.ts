@@ -77,7 +77,7 @@ test('cpu_mask binds the whole guest, or each virtual CPU', { skip }, async (t) 
     driver.start(guest('c', { vcpus, hvparams: { cpu_mask } }), { paused: false });
   await assert.rejects(
     wrong(1, `${first},4097`),
-    /cannot start c: .*cpu_mask=.* has no CPU 4097, expected some of/,
+    /cannot start c: .*cpu_mask=.* has no CPU 4097; its CPUs are/,
   );
   assert.throws(() => driver.validate({ cpu_mask: '4097' }), /has no CPU 4097/);
   await assert.rejects(wrong(3, '0:1'), /cpu_mask="0:1" is for 2 virtual CPUs: expected .* each of 3/);
@@ -104,11 +104,11 @@ test('an exclusive guest has its cores alone, also after the agent was restarted
 
   await assert.rejects(
     driver.start(guest('mask', { hvparams: { cpu_mask: own } }), { paused: false }),
-    /of CPUs .* none is left for mask \(alone: db has/,
+    /none of the CPUs .* is available for mask \(exclusive CPUs: db has/,
   );
   await assert.rejects(
     driver.start(guest('big', { exclusive: 'cpu', vcpus: cpus.length }), { paused: false }),
-    /big needs whole cores for .* \(alone: db has/,
+    /big needs whole cores for .* \(exclusive CPUs: db has/,
   );
   assert.deepEqual(await bound(driver, 'old'), everywhere(rest));
 

@@ -49,8 +49,8 @@ export function checkNamedCpus(hvparams: BoundGuest['hvparams'], { online }: Cpu
   const named = maskOf({ hvparams }).flatMap((entry) => (entry === 'all' ? [] : entry));
   const missing = [...new Set(named)].filter((cpu) => !online.includes(cpu)).sort((a, b) => a - b);
   if (missing.length === 0) return;
-  const there_are = `this host has no CPU ${showCpuList(missing)}, expected some of ${showCpuList(online)}`;
-  throw new DriverError('invalid', `hypervisor parameter cpu_mask="${hvparams['cpu_mask']}": ${there_are}`);
+  const problem = `this host has no CPU ${showCpuList(missing)}; its CPUs are ${showCpuList(online)}`;
+  throw new DriverError('invalid', `hypervisor parameter cpu_mask="${hvparams['cpu_mask']}": ${problem}`);
 }
 
 function maskOf({ hvparams }: Pick<BoundGuest, 'hvparams'>): readonly (CpuSet | 'all')[] {
@@ -142,10 +142,10 @@ export function createCpuBinding({
   async function bindLater(): Promise<void> {
     try {
       const failed = await bindAll();
-      for (const [name, error] of failed) onWarning(`${name} is not bound to its CPUs: ${String(error)}`);
+      for (const [name, error] of failed) onWarning(`cannot pin ${name} to its CPUs: ${String(error)}`);
       if (failed.size === 0) return;
     } catch (error) {
-      onWarning(`guests are not bound to their CPUs: ${String(error)}`);
+      onWarning(`cannot pin guests to their CPUs: ${String(error)}`);
     }
     retry_at_ms = Date.now() + retry_ms;
   }

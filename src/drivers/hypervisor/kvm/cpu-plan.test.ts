@@ -79,7 +79,7 @@ test('refused, with who has what', () => {
   const db = guest('db', { exclusive: 'cpu', vcpus: 6, held: '5-7,13-15' });
   assert.throws(
     () => planned([db, guest('old', { masks: '0:1:2:3' }), guest('a', { exclusive: 'cpu', vcpus: 3 })]),
-    /a needs whole cores for 3 virtual CPUs \(skein:cpu:exclusive\), to be had are those of CPUs 4,12 \(alone: db has 5-7,13-15\)/,
+    /a needs whole cores for 3 virtual CPUs \(skein:cpu:exclusive\), but only CPUs 4,12 are available \(exclusive CPUs: db has 5-7,13-15\)/,
   );
   assert.throws(
     () => planned([guest('a', { exclusive: 'numa', memory_mib: 5000 })], () => ({ total: 8000, free: 10 })),
@@ -87,11 +87,14 @@ test('refused, with who has what', () => {
   );
   assert.throws(
     () => planned([db, guest('new', { masks: '6-7' })]),
-    /of CPUs 6-7 none is left for new \(alone: db has 5-7,13-15\)/,
+    /none of the CPUs 6-7 is available for new \(exclusive CPUs: db has 5-7,13-15\)/,
   );
   const all = guest('all', { exclusive: 'cpu', vcpus: 16 });
   assert.deepEqual(planned([all]), { all: '0-15' });
-  assert.throws(() => planned([{ ...all, held: list('0-15') }, web]), /of CPUs 0-15 none is left for web/);
+  assert.throws(
+    () => planned([{ ...all, held: list('0-15') }, web]),
+    /none of the CPUs 0-15 is available for web/,
+  );
 });
 
 test('property: there is room whenever the sums say so; nothing is given twice; planned again, nothing moves', () => {

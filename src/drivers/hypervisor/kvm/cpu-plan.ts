@@ -44,7 +44,7 @@ export function planCpus({ cores }: CpuTopology, guests: readonly CpuGuest[], me
     cpusOf(units).length >= vcpus && (exclusive === 'cpu' || mib(units, 'total') >= memory_mib);
   const isFree = ({ cpus }: Unit): boolean => !cpus.some((cpu) => given.has(cpu));
   /** Every other guest still has a CPU to run on. */
-  const isToBeHad = (guest: CpuGuest, unit: Unit, chosen: readonly Unit[]): boolean => {
+  const isAvailable = (guest: CpuGuest, unit: Unit, chosen: readonly Unit[]): boolean => {
     const gone = new Set([...given, ...cpusOf([...chosen, unit])]);
     return (
       isFree(unit) &&
@@ -61,7 +61,7 @@ export function planCpus({ cores }: CpuTopology, guests: readonly CpuGuest[], me
   function choose(guest: CpuGuest, free: readonly Unit[]): readonly Unit[] {
     const chosen: Unit[] = [];
     for (const unit of free)
-      if (!isEnough(guest, chosen) && isToBeHad(guest, unit, chosen)) chosen.push(unit);
+      if (!isEnough(guest, chosen) && isAvailable(guest, unit, chosen)) chosen.push(unit);
     const { name, vcpus, memory_mib, exclusive } = guest;
     if (isEnough(guest, chosen) && (exclusive === 'cpu' || mib(chosen, 'free') >= memory_mib)) return chosen;
     const [what, there] =
@@ -71,8 +71,8 @@ export function planCpus({ cores }: CpuTopology, guests: readonly CpuGuest[], me
             `whole NUMA nodes for ${vcpus} virtual CPUs and ${memory_mib} MiB of memory`,
             ` with ${mib(chosen, 'free')} MiB of free memory`,
           ];
-    const cpus = chosen.length === 0 ? 'none' : `those of CPUs ${showCpuList(cpusOf(chosen))}${there}`;
-    const text = `${name} needs ${what} (skein:${exclusive}:exclusive), to be had are ${cpus}`;
+    const cpus = chosen.length === 0 ? 'none' : `only CPUs ${showCpuList(cpusOf(chosen))}${there}`;
+    const text = `${name} needs ${what} (skein:${exclusive}:exclusive), but ${cpus} are available`;
     throw new DriverError('failed', `${text}${whoHas(own)}`);
   }
 
@@ -96,7 +96,10 @@ export function planCpus({ cores }: CpuTopology, guests: readonly CpuGuest[], me
   for (const { name, masks } of others) {
     const lost = masks.find((mask) => mask.every((cpu) => given.has(cpu)));
     if (lost === undefined) continue;
-    throw new DriverError('failed', `of CPUs ${showCpuList(lost)} none is left for ${name}${whoHas(own)}`);
+    throw new DriverError(
+      'failed',
+      `none of the CPUs ${showCpuList(lost)} is available for ${name}${whoHas(own)}`,
+    );
   }
   return own;
 }
@@ -119,5 +122,5 @@ function packed({ vcpus }: CpuGuest, free: readonly Unit[]): (a: Unit, b: Unit) 
 
 function whoHas(own: OwnCpus): string {
   const has = [...own].map(([name, cpus]) => `${name} has ${showCpuList(cpus)}`);
-  return has.length === 0 ? '' : ` (alone: ${has.join(', ')})`;
+  return has.length === 0 ? '' : ` (exclusive CPUs: ${has.join(', ')})`;
 }

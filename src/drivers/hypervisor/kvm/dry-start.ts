@@ -113,7 +113,7 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
       allow_failure: true,
     });
     if (code !== 0)
-      throw new DriverError('invalid', `QEMU refuses its command line: ${outputTail(stderr, 2)}`);
+      throw new DriverError('invalid', `QEMU rejected the command line: ${outputTail(stderr, 2)}`);
     return blocker
       ? [`kvm_extra was not checked, because the running guest may be using its ${blocker.name}`]
       : [];

@@ -64,7 +64,7 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
   const leaf = fits(name) && !name.startsWith('h-') ? name : hashed;
   if (!fits(leaf)) {
     const length = Buffer.byteLength(join(run_dir, leaf, 'serial.sock'));
-    const message = `run directory "${run_dir}": a socket under it has a path of ${length} bytes, expected at most ${max_socket_path_bytes}`;
+    const message = `run directory "${run_dir}" is too long: a socket path in it has ${length} bytes, expected at most ${max_socket_path_bytes}`;
     throw new DriverError('invalid', message, 'choose a shorter run directory');
   }
   const directory = join(run_dir, leaf);

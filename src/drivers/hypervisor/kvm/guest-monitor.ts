@@ -78,10 +78,10 @@ export async function firstContact(
         if (Date.now() >= deadline_ms) throw error;
       }
     }
-    if (!(await lives())) throw new DriverError('failed', `QEMU ended at once${await qemuSaid(files)}`);
+    if (!(await lives())) throw new DriverError('failed', `QEMU exited immediately${await qemuSaid(files)}`);
     if (Date.now() >= deadline_ms) {
       const said = await qemuSaid(files);
-      throw new DriverError('timeout', `QEMU did not open its monitor within ${timeout_ms} ms${said}`);
+      throw new DriverError('timeout', `QEMU did not open its monitor within ${timeout_ms / 1000} s${said}`);
     }
     await pause(retry_ms);
   }

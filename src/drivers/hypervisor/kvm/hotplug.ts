@@ -109,7 +109,10 @@ async function add(
   if ((await devicesOf(client)).has(deviceId(nameOf(guest, place)))) return false;
   // What comes beneath a mirror that is there already would be written past it.
   if (kind === 'disks' && guest.disks[index]?.mirror !== undefined)
-    throw new DriverError('unsupported', `the guest of ${guest.name} has let go of a mirrored disk`);
+    throw new DriverError(
+      'unsupported',
+      `the guest OS of ${guest.name} has released a mirrored disk, which cannot be plugged in again`,
+    );
   // Two devices of one boot index are refused: what comes is for the guest, not for its firmware.
   const attach = ({ bootindex: _unused, ...device }: Readonly<Record<string, unknown>>) =>
     client.execute('device_add', device, command_timeout_ms);
@@ -134,7 +137,7 @@ async function add(
 function placed(record: GuestRecord, kind: Kind, device: GuestDisk | NicSpec): GuestRecord {
   const { guest } = record;
   const problem = plugProblem(guest, { disks: kind === 'disks', nics: kind === 'nics', more: 1 });
-  if (problem !== null) throw new DriverError('unsupported', `${guest.name} runs, and ${problem}`);
+  if (problem !== null) throw new DriverError('unsupported', `cannot hotplug into ${guest.name}: ${problem}`);
   const free = freeSlots(guest);
   const wanted = 'wanted_slot' in device ? device.wanted_slot : undefined;
   const slot = free.find((each) => each === wanted) ?? free.at(kind === 'disks' ? 0 : -1)!;

@@ -19,7 +19,7 @@ export function idePositions(params: GuestSpec['hvparams'], count: number): read
   if (count > free.length)
     throw new DriverError(
       'invalid',
-      `${count} IDE disks and CD-ROMs: machine type ${machine} has room for ${free.length}`,
+      `${count} IDE disks and CD-ROMs: machine type ${machine} has only ${free.length} free IDE positions`,
       'set disk_type or cdrom_disk_type to paravirtual or a SCSI type',
     );
   return free

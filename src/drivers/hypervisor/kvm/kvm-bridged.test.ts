@@ -58,7 +58,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'busybox', 'cpio', 'p
         async () => (await driver.list())[0]?.memory_mib === memory_mib,
       );
     }
-    await assert.rejects(driver.balloon.resize('web1', 129), /at most the 128/);
+    await assert.rejects(driver.balloon.resize('web1', 129), /a maximum of 128/);
 
     // A crash: the process is gone without our doing, the tap is still there, and cleanup finds it by the record.
     process.kill((await keeper.list())[0]?.pid as number, 'SIGKILL');

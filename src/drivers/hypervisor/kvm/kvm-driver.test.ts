@@ -246,7 +246,10 @@ test('bad input changes nothing and names what was expected', async (t) => {
   const rig = await setUp(t);
   const attempt = (given: Partial<GuestSpec>) =>
     rig.driver.start({ ...rig.guest, ...given }, { paused: false });
-  await assert.rejects(attempt({ memory_mib: 0 }), /memory_mib 0 of .*: expected a whole number from 1/);
+  await assert.rejects(
+    attempt({ memory_mib: 0 }),
+    /memory_mib 0 of .*: expected a whole number of at least 1/,
+  );
   await assert.rejects(rig.driver.checkPaths!({ initrd_path: '/nowhere' }), /initrd_path .*no such file/);
   await assert.rejects(rig.driver.checkPaths!({ kvm_path: '/nowhere' }), /no such program/);
   await assert.rejects(attempt({ vcpus: 1.5 }), /vcpus 1.5/);

@@ -115,7 +115,7 @@ function reachable(host: string, port: number): Promise<void> {
     socket.setTimeout(connect_timeout_ms);
     const fail = (why: string) => {
       socket.destroy();
-      reject(new DriverError('failed', `disks cannot be sent to ${host} port ${port}: ${why}`));
+      reject(new DriverError('failed', `cannot send disks to ${host} port ${port}: ${why}`));
     };
     socket.on('timeout', () => fail('no answer'));
     socket.on('error', (error) => fail(error.message));
@@ -160,7 +160,7 @@ export async function pollMirrors(client: QmpClient, disks: number): Promise<Cop
   const jobs = await jobsOf(client);
   const ended = jobs.find(({ status }) => status === 'concluded' || status === 'aborting');
   if (ended !== undefined || jobs.length < disks)
-    throw new DriverError('failed', `a disk could not be sent: ${ended?.error ?? 'its mirror is gone'}`);
+    throw new DriverError('failed', `cannot send a disk: ${ended?.error ?? 'its copy job has disappeared'}`);
   return {
     done_bytes: jobs.reduce((sum, job) => sum + job['current-progress'], 0),
     total_bytes: jobs.reduce((sum, job) => sum + job['total-progress'], 0),
@@ -184,7 +184,7 @@ export async function finishMirrors(client: QmpClient): Promise<void> {
     const ended = await concluded(client);
     const failed = ended.find(({ error }) => error !== undefined);
     if (failed !== undefined)
-      throw new DriverError('failed', `the last of a disk could not be sent: ${failed.error}`);
+      throw new DriverError('failed', `cannot send the last changes of a disk: ${failed.error}`);
     await dismiss(client, ended);
   } finally {
     clearTimeout(cuts);
@@ -208,7 +208,7 @@ async function concluded(client: QmpClient): Promise<readonly Job[]> {
     const jobs = await jobsOf(client);
     if (jobs.every(({ status }) => status === 'concluded')) return jobs;
     if (Date.now() > deadline_ms)
-      throw new DriverError('timeout', `mirrors did not end within ${end_timeout_ms} ms`);
+      throw new DriverError('timeout', `the disk copy jobs did not stop within ${end_timeout_ms / 1000} s`);
     await pause(job_poll_ms);
   }
 }

@@ -103,7 +103,7 @@ test('what is told to end ends, and the guest runs on', { skip }, async (t) => {
   // So slow that it does not come to its end by itself.
   const slow = { ...limits, bandwidth_mib_s: 1, downtime_ms: 1 };
   const sending = source.driver.migration.send(guest.name, door, slow, () => end.abort(), end.signal);
-  await assert.rejects(sending, /migration ended/);
+  await assert.rejects(sending, /migration was canceled/);
   assert.equal(await source.driver.migration.abort(guest.name), 'running');
   await ticks(source, guest);
 });
@@ -127,7 +127,7 @@ test('a host that falls silent in the handshake holds up the guest for seconds, 
 
 test('nothing to be sent where nobody waits', { skip }, async (t) => {
   const { source, guest } = await setUp(t);
-  await assert.rejects(source.driver.migration.endpoint(guest.name), /waits for no state/);
+  await assert.rejects(source.driver.migration.endpoint(guest.name), /not waiting for an incoming migration/);
 });
 
 const disk_bytes = 24 << 20;
@@ -198,7 +198,7 @@ test('when the other host goes away while disks are sent, the guest runs on and 
   const gone = () => void target.driver.stop(guest.name, 0);
   await assert.rejects(
     source.driver.migration.send(guest.name, door, slow, gone, never),
-    /disk could not be sent/,
+    /cannot send (the last changes of )?a disk/,
   );
   assert.equal(await source.driver.migration.abort(guest.name), 'running');
   await ticks(source, guest);
@@ -207,7 +207,7 @@ test('when the other host goes away while disks are sent, the guest runs on and 
   await target.driver.migration.receive({ ...copy, epoch: 5 }, true, loopback, 0);
   const again = await target.driver.migration.endpoint(guest.name);
   const ending = source.driver.migration.send(guest.name, again, slow, () => end.abort(), end.signal);
-  await assert.rejects(ending, /migration ended/);
+  await assert.rejects(ending, /migration was canceled/);
   await ticks(source, guest);
   await target.driver.stop(guest.name, 0);
 
@@ -238,7 +238,10 @@ test('an emulated guest stands still from the beginning, and runs on when it is 
   const look = () => {
     state ??= stateOn(source).finally(() => end.abort());
   };
-  await assert.rejects(careful.migration.send(guest.name, door, slow, look, end.signal), /migration ended/);
+  await assert.rejects(
+    careful.migration.send(guest.name, door, slow, look, end.signal),
+    /migration was canceled/,
+  );
   assert.equal(await state, 'paused');
   assert.equal(await careful.migration.abort(guest.name), 'paused');
   await careful.resume(guest.name);

@@ -171,7 +171,7 @@ export async function endpointOf(client: QmpClient, files: GuestFiles): Promise<
   const key = await readKey(files);
   const port = Number(address?.port);
   if (address?.host === undefined || !Number.isInteger(port) || key === null)
-    throw new DriverError('not-found', 'it waits for no state');
+    throw new DriverError('not-found', 'the guest is not waiting for an incoming migration');
   const multifd = (await capabilitiesOf(client)).get('multifd') === true;
   return { host: address.host, port, disks_port: await disksPort(files), key, multifd };
 }
@@ -252,7 +252,9 @@ async function sendDisks(
       await abort(talk, files);
       throw new DriverError(
         'failed',
-        stalled ? `nothing of the disks could be sent for ${stalled_disks_ms / 1000} s` : 'migration ended',
+        stalled
+          ? `no disk data could be sent for ${stalled_disks_ms / 1000} s`
+          : 'the migration was canceled',
       );
     }
     await pause(most_poll_ms);
@@ -324,7 +326,7 @@ async function sendAll(
     }
     if (signal.aborted) {
       await abort(talk, files);
-      throw new DriverError('failed', 'migration ended');
+      throw new DriverError('failed', 'the migration was canceled');
     }
     const may_follow = limits.capabilities.includes(postcopy_capability);
     if (may_follow && ends_ahead_ms === null && isTimeForPostcopy(now.info, limits.live)) {
@@ -335,7 +337,7 @@ async function sendAll(
       await abort(talk, files);
       throw new DriverError(
         'timeout',
-        `migration: nothing could be sent to ${endpoint.host} port ${endpoint.port} for ${stalled_ms / 1000} s`,
+        `the migration stalled: no data could be sent to ${endpoint.host} port ${endpoint.port} for ${stalled_ms / 1000} s`,
       );
     }
     await pause(untilNextPoll(now.info));
@@ -397,7 +399,7 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
     // QEMU ends no post-copy whose connection broke in the meantime.
     if (waited_ms > end_timeout_ms && postcopy) return 'lost';
     if (waited_ms > end_timeout_ms)
-      throw new DriverError('timeout', `migration: QEMU did not end it within ${end_timeout_ms} ms`);
+      throw new DriverError('timeout', `QEMU did not cancel the migration within ${end_timeout_ms / 1000} s`);
     await pause(20);
   }
 }

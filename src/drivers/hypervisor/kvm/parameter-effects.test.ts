@@ -210,7 +210,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
     await other.start(hvparams, { uid_pool });
     await Promise.all([start('a'), start('b')]);
     assert.deepEqual((await Promise.all((await driver.list()).map(userOf))).sort(), ['64101', '64200']);
-    await assert.rejects(start('c'), /no user of the uid pool is free/);
+    await assert.rejects(start('c'), /all users of the UID pool are in use/);
     await driver.stop('a', 0);
     await start('c');
   });
@@ -230,7 +230,7 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'openssl'], () => {
       );
       assert.match(
         String(await source.driver.hotplug.problem(name, { disks: true, nics: false, more: 1 })),
-        /no more files/,
+        /cannot open new disks/,
       );
       const guest = await source.driver.describe(name);
       const copy = { ...guest, epoch: 2, disks: [{ ...guest.disks[0]!, path: target.image }] };

@@ -47,12 +47,12 @@ const both = { disks: true, nics: true, more: 2 };
 const table: readonly (readonly [string, GuestSpec, RegExp | null])[] = [
   ['a guest of the usual kind', withSlots(many(2, 2)), null],
   ['its machine by full name', withSlots(many(1, 1, { machine_version: 'pc-i440fx-7.2' })), null],
-  ['q35', many(1, 1, { machine_version: 'q35' }), /machine_version is q35: expected pc/],
+  ['q35', many(1, 1, { machine_version: 'q35' }), /machine_version is q35, but hotplug needs pc/],
   ['no ACPI', withSlots(many(1, 1, { acpi: false })), /acpi is off/],
   ['disks that are not on PCI', withSlots(many(1, 1, { disk_type: 'scsi-hd' })), /disk_type is scsi-hd/],
   ['an ISA card', withSlots(many(1, 1, { nic_type: 'ne2k_isa' })), /ne2k_isa/],
-  ['started by an earlier version', many(1, 1), /no slots of their own/],
-  ['full', withSlots(many(14, 5)), /1 free PCI slots: expected 2/],
+  ['started by an earlier version', many(1, 1), /no fixed PCI slots/],
+  ['full', withSlots(many(14, 5)), /PCI slots: 2 needed, 1 free/],
 ];
 for (const [what, guest, expected] of table) {
   test(`while it runs: ${what}`, () => {

@@ -89,18 +89,17 @@ export function freeSlots({ hvparams, disks, nics }: Pick<GuestSpec, 'hvparams'>
 export function plugProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugChange): string | null {
   const { hvparams, disks, nics } = guest;
   if (!busHasSlots(hvparams))
-    return `machine_version is ${String(hvparams['machine_version'])}: expected pc, the default`;
-  if (isConfined(hvparams))
-    return 'with use_chroot or security_model its QEMU can open no more files or taps';
-  if (hvparams['acpi'] === false) return 'acpi is off: the guest would not hear of it';
+    return `machine_version is ${String(hvparams['machine_version'])}, but hotplug needs pc (the default)`;
+  if (isConfined(hvparams)) return 'with use_chroot or security_model, QEMU cannot open new disks or NICs';
+  if (hvparams['acpi'] === false) return 'acpi is off, so the guest would not detect the change';
   if (change.disks && !disksHaveSlots(hvparams))
-    return `disk_type is ${String(hvparams['disk_type'])}: expected paravirtual`;
-  if (change.nics && !nicsHaveSlots(hvparams)) return 'nic_type is ne2k_isa: expected any other';
+    return `disk_type is ${String(hvparams['disk_type'])}, but hotplug needs paravirtual`;
+  if (change.nics && !nicsHaveSlots(hvparams)) return 'nic_type is ne2k_isa, which does not support hotplug';
   const own = [...(disksHaveSlots(hvparams) ? disks : []), ...(nicsHaveSlots(hvparams) ? nics : [])];
   if (own.some(({ slot }) => slot === undefined))
-    return 'its disks and NICs have no slots of their own, since an earlier version started it, or there were too few';
+    return 'its disks and NICs have no fixed PCI slots, because an older release started it or there were too few slots';
   const free = freeSlots(guest).length;
   if (free < change.more)
-    return `it has ${free} free PCI slots: expected ${change.more} (kvm_pci_reservations keeps some for other devices)`;
+    return `not enough free PCI slots: ${change.more} needed, ${free} free; kvm_pci_reservations reserves some for other devices`;
   return null;
 }

@@ -83,7 +83,7 @@ async function trial(argv: readonly string[], run_dir: string): Promise<Cpu | st
       await pause(retry_ms);
     }
     const { stderr, code } = await process;
-    return outputTail(stderr, 3).replaceAll('\n', ' ') || `it ended with status ${code}`;
+    return outputTail(stderr, 3).replaceAll('\n', ' ') || `QEMU exited with status ${code}`;
   } finally {
     abort.abort();
     await process.catch(() => undefined);

@@ -35,7 +35,7 @@ export function createPoolUsers(recorded: () => Promise<readonly (number | undef
           }
         throw new DriverError(
           'failed',
-          'no user of the uid pool is free on this host',
+          'all users of the UID pool are in use on this host',
           'gnt-cluster modify --add-uids FIRST-LAST',
         );
       }),

@@ -214,7 +214,7 @@ test('where QEMU may not use userfaultfd, its host says so, and the guest comes 
     mode: 0o755,
   });
   const without = { ...copy, hvparams: { ...copy.hvparams, kvm_path } };
-  const said = /needs the kernel's userfaultfd/;
+  const said = /needs userfaultfd in the kernel/;
   assert.match(String(await target.driver.migration.receive(without, false, '127.0.0.1', 0, true)), said);
   const door = await target.driver.migration.endpoint(guest.name);
   const ahead = { ...limits, bandwidth_mib_s: 0, capabilities: [] };

@@ -74,13 +74,15 @@ export async function preparePostcopy(
     return null;
   } catch (error) {
     if (!(error instanceof DriverError) || error.code === 'timeout') throw error;
-    return `${error.message}; it needs the kernel's userfaultfd`;
+    return `${error.message}; post-copy needs userfaultfd in the kernel`;
   }
 }
 
 /** What {@link preparePostcopy} found, of a copy that listens already. */
 export async function postcopyRefusal(client: QmpClient): Promise<string | null> {
-  return (await capabilitiesOf(client)).get(postcopy_capability) === true ? null : 'its QEMU has refused it';
+  return (await capabilitiesOf(client)).get(postcopy_capability) === true
+    ? null
+    : 'QEMU on the target node refused it';
 }
 
 /** null: it does not answer now. */
@@ -99,16 +101,16 @@ export async function sendRest(
   signal: AbortSignal,
 ): Promise<void> {
   const progress = new ProgressWatch('memory', onProgress);
-  let why = 'nothing could be sent';
+  let why = 'no data could be sent';
   for (;;) {
     const info = await ask(talk);
     if (info?.status === 'completed') return;
     if (info !== null && !isKnown(info)) why = unknownStatus(info).message;
     if (info !== null && hasEnded(info)) throw migrationFailure('post-copy', info);
     if (info?.ram !== undefined) progress.update(info.ram.transferred, info.ram.remaining);
-    if (signal.aborted) throw new DriverError('failed', 'post-copy ended');
+    if (signal.aborted) throw new DriverError('failed', 'post-copy was canceled');
     if (progress.stalled_ms > give_up_ms)
-      throw new DriverError('failed', `post-copy: ${why}, for ${give_up_ms / 1000} s`);
+      throw new DriverError('failed', `post-copy made no progress for ${give_up_ms / 1000} s: ${why}`);
     if (info?.status === 'postcopy-paused') {
       try {
         const uri = `tcp:${uriHost((await readSentTo(files)).host)}:${await listen()}`;

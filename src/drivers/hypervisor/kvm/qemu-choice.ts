@@ -78,7 +78,7 @@ export function createQemuChoice(
       const answer: Accelerator =
         wanted === 'auto' ? await probe(qemu) : { accel: wanted, reason: 'configured' };
       if (hvparams.kvm_flag === 'enabled' && answer.accel !== 'kvm') {
-        const message = `hypervisor parameter kvm_flag="enabled", but: ${answer.reason}`;
+        const message = `hypervisor parameter kvm_flag="enabled" requires KVM: ${answer.reason}`;
         throw new DriverError(
           'unsupported',
           message,

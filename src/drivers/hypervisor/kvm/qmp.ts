@@ -130,7 +130,10 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
       const timer = setTimeout(() => {
         waiters.delete(id);
         reject(
-          new DriverError('timeout', `QMP ${command} on ${path} was not answered within ${timeout_ms} ms`),
+          new DriverError(
+            'timeout',
+            `QMP ${command} on ${path} was not answered within ${timeout_ms / 1000} s`,
+          ),
         );
       }, timeout_ms);
       waiters.set(id, { resolve, reject, timer, command });
@@ -163,7 +166,7 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
     executeAs: (id, command, timeout_ms) => send('execute', command, undefined, timeout_ms, id),
     executeNow: (command, args, timeout_ms) => send('exec-oob', command, args, timeout_ms),
     closed,
-    close: () => end('closed by us'),
+    close: () => end('closed by the agent'),
     onEvent(handler) {
       handlers.add(handler);
       return () => handlers.delete(handler);
@@ -184,7 +187,7 @@ export async function connectQmp(path: string, options: { readonly timeout_ms: n
               reject(
                 new DriverError(
                   'timeout',
-                  `QMP event ${name} did not come on ${path} within ${timeout_ms} ms`,
+                  `QMP event ${name} did not arrive on ${path} within ${timeout_ms / 1000} s`,
                 ),
               ),
             ),
@@ -207,8 +210,8 @@ function greet(
 ): Promise<Message> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      const hint = 'QEMU may hang, or another client may hold its monitor';
-      reject(new DriverError('timeout', `no QMP greeting on ${path} within ${timeout_ms} ms`, hint));
+      const hint = 'QEMU may be hung, or another client may be using its monitor';
+      reject(new DriverError('timeout', `no QMP greeting on ${path} within ${timeout_ms / 1000} s`, hint));
     }, timeout_ms);
     listen((greeting) => {
       clearTimeout(timer);

@@ -159,7 +159,7 @@ export async function replicasOf(
         return [{ disk: disk.uuid, state: 'none', left_bytes: 0, since: 0 }];
       throw new DriverError(
         'unsupported',
-        `QEMU reports no dirty bitmap for the mirror of disk ${index}, so it is unknown whether the copies are in sync`,
+        `QEMU reports no dirty bitmap for the mirror of disk ${index}, so it is unknown whether the replicas are in sync`,
         'this version of QEMU may need a newer version of Skein',
       );
     }
@@ -198,7 +198,7 @@ function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
  * are not the same as the own copies, only those whose own copies have failed. One that waits for its replica is not told to:
  * all of QEMU would wait with it.
  */
-export async function standStill(
+export async function pauseAndReport(
   client: QmpClient,
   guest: Pick<GuestSpec, 'hvparams' | 'disks'>,
 ): Promise<readonly MirrorJob[]> {
@@ -281,7 +281,10 @@ export async function dropReplica(
     await client.execute('block-job-cancel', { device: name, force: true }, command_timeout_ms);
   while (await runs()) {
     if (Date.now() > deadline_ms)
-      throw new DriverError('timeout', `the mirror of disk ${index} did not end within ${end_timeout_ms} ms`);
+      throw new DriverError(
+        'timeout',
+        `the mirror job of disk ${index} did not stop within ${end_timeout_ms / 1000} s`,
+      );
     await pause(poll_ms);
   }
   if ((await nodesOf(client)).some((node) => node['node-name'] === name))

@@ -11,7 +11,7 @@ import { removeSockets } from './guest-directory.ts';
 import { command_timeout_ms, pause, queryStatus, withMonitor } from './guest-monitor.ts';
 import { type Networks, nicsDown } from './guest-nics.ts';
 import type { GuestProcesses } from './guest-processes.ts';
-import { standStill } from './replica-disks.ts';
+import { pauseAndReport } from './replica-disks.ts';
 import type { GuestStatus } from './status.ts';
 
 /** Ganeti also asks again every five seconds, because a guest that is still booting misses the request. */
@@ -91,7 +91,9 @@ function reportAndKill(guests: GuestProcesses, guest: GuestSpec, pid: number): P
   return guests.turns.take(name, async () => {
     // The turn may have come after the caller stopped waiting.
     if ((await guests.find(name))?.pid !== pid) return [];
-    const asked = withMonitor(guests.files(name), command_timeout_ms, (client) => standStill(client, guest));
+    const asked = withMonitor(guests.files(name), command_timeout_ms, (client) =>
+      pauseAndReport(client, guest),
+    );
     const jobs = await asked.catch((error: unknown): readonly MirrorJob[] => {
       if (!(error instanceof DriverError)) throw error;
       return [];
