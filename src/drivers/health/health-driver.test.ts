@@ -108,7 +108,7 @@ test('the operator’s program: 0 is well, 2 ailing; whatever else it does, what
   say('exec sleep 600');
   assert.deepEqual(await texts(), ['fan 2 stands still']);
   assert.equal(warnings.length, 3, 'each reason once');
-  assert.match(warnings[1]!, /status 1: expected 0 \(well\) or 2 \(ailing\): oops/);
+  assert.match(warnings[1]!, /status 1: expected 0 \(healthy\) or 2 \(degraded\): oops/);
   say('exit 0');
   assert.deepEqual(await texts(), []);
 });

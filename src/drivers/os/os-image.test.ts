@@ -48,7 +48,10 @@ test('an image comes in order, from a file or a URL, with or without its length'
     );
     assert.ok(Buffer.concat(pieces.map(({ bytes }) => bytes)).equals(image), source);
     const is_unknown = source.endsWith('chunked');
-    await assert.rejects((is_unknown ? whole : first)(source, image.length - 1), /bytes: expected at most/);
+    await assert.rejects(
+      (is_unknown ? whole : first)(source, image.length - 1),
+      /bytes\) is larger than the disk/,
+    );
   }
 });
 

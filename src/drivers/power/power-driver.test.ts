@@ -27,9 +27,9 @@ test('it is asked as Ganeti asks it, and answers as Ganeti wants it answered', a
 
 test('anything else is no answer', async () => {
   for (const [name, body, message] of [
-    ['words', 'echo off', /power-status said "off\\n": expected \{"powered"/],
+    ['words', 'echo off', /power-status printed "off\\n": expected \{"powered"/],
     ['other', 'echo \'{"powered": "no"}\'', /expected \{"powered"/],
-    ['nothing', 'true', /power-status said "": expected/],
+    ['nothing', 'true', /power-status printed "": expected/],
     ['null', 'echo null', /expected \{"powered"/],
     ['fails', 'echo \'{"powered": false}\'; echo no route >&2; exit 3', /failed with status 3.*no route/s],
   ] as const)
@@ -56,7 +56,7 @@ test('commands that switch a host have nothing to say; health is a list of items
   for (const said of ['{}', '[["fan", "FINE"]]', '[["fan"]]', '[[1, "OK"]]', '[["fan", "OK", 1]]'])
     await assert.rejects(
       driver().outOfBand(program('ill', `echo '${said}'`), 'health', 'n2', 5_000),
-      /health said .*expected \[\["item", "STATUS"\].*OK, WARNING, CRITICAL, UNKNOWN/,
+      /health printed .*expected \[\["item", "STATUS"\].*OK, WARNING, CRITICAL, UNKNOWN/,
       said,
     );
   await assert.rejects(

@@ -71,7 +71,7 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
       await noneKept();
       return Buffer.alloc(bytes.length, 1);
     };
-    await assert.rejects(step(world, args, ctx), /the writer process was ended by SIGKILL/);
+    await assert.rejects(step(world, args, ctx), /the writer process was killed by SIGKILL/);
     assert.ok(bytes.equals(await readFile(String(spec.logical_id[1]))), step.name);
   }
 });

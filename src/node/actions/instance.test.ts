@@ -128,5 +128,5 @@ test('a start whose step ended while it looked for its disks starts nothing', as
     },
   } as unknown as ActionWorld;
   const call = { instance: 'instance-web1', epoch: 1, hvparams: {}, paused: false };
-  await assert.rejects(startInstance(world, call, { ...context, signal: step.signal }), /was given up/);
+  await assert.rejects(startInstance(world, call, { ...context, signal: step.signal }), /was canceled/);
 });

@@ -150,7 +150,7 @@ test('what cannot be removed is kept in mind; an act that outlives its job is wa
   leftovers.tidy();
   await env.advance(29_000);
   assert.deepEqual([removed, files.size], [[], 1]);
-  assert.match(env.complaints.join(), /could not be removed.*the mount is gone/);
+  assert.match(env.complaints.join(), /cannot remove the leftovers.*the mount is gone/);
   trouble.of = '';
   await env.advance(1_000);
   assert.deepEqual([removed, files.size], [['aaaa'], 1], 'it runs still');

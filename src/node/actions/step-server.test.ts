@@ -148,7 +148,11 @@ async function begun(rig: Rig): Promise<void> {
 test('nothing is done for a call that came too late, was meant for another, or has no lease', async (t) => {
   const rig = await createRig(t);
   const cases: readonly (readonly [string, StepCall, () => void])[] = [
-    ['term 2; the current term is 3', { ...create, term: 2 }, () => undefined],
+    [
+      'the call is from a former leader (term 2; the current term is 3)',
+      { ...create, term: 2 },
+      () => undefined,
+    ],
     ['job 9 has no open step 0/2', { ...create, key: { ...key, job: 9 } }, () => undefined],
     [
       'step 0/2 of job 5 is for another node',
@@ -218,7 +222,7 @@ test('an undo does not go on beside an act that does not end', async (t) => {
   await begun(rig);
   const refused = assert.rejects(rig.server.serve(undo, quiet), {
     code: 'refused',
-    message: 'job 5 op 0 still has unfinished steps on this node',
+    message: 'job 5 op 0 still has unfinished steps on this node (1)',
   });
   await rig.env.advance(20_000);
   await refused;

@@ -41,7 +41,7 @@ test('agent killed: guests live on, the next agent finds them; the keeper killed
     assert.equal((await first.client.spawn(harness.spec('web'))).pid, pid, 'the same tag joins');
     await assert.rejects(
       first.client.spawn(harness.spec('web', { tag: 'web:2' })),
-      /runs with tag 'web:1', wanted 'web:2'/,
+      /is running with tag 'web:1', wanted 'web:2'/,
     );
     process.kill(first.pid, 'SIGKILL');
     const second = await harness.agent();
@@ -143,7 +143,7 @@ test('a guest that is held stands still past the fence, and goes on when it is a
     assert.equal(await client.letGo('guest/held'), true);
     assert.equal(await isFrozen(), false);
     assert.equal(await client.letGo('guest/held'), false);
-    await assert.rejects(client.hold('guest/none'), /does not run/);
+    await assert.rejects(client.hold('guest/none'), /is not running/);
   }));
 
 test('a proof taken back behind the fence kills: a resume may wait in the monitor', () =>

@@ -145,7 +145,7 @@ test('an agent that hangs: its keeper ends the guest, promises, tells; and never
     last.client.setLease(bootTimeMs() + 60_000, 1000, false);
     await assert.rejects(
       last.client.spawn(harness.spec('web', { tag: 'web:4' })),
-      /has released web:4 for good/,
+      /has already released web:4/,
     );
     await last.client.spawn(harness.spec('web', { tag: 'web:5' }));
 

@@ -80,7 +80,7 @@ test('cpu_mask binds the whole guest, or each virtual CPU', { skip }, async (t) 
     /cannot start c: .*cpu_mask=.* has no CPU 4097; its CPUs are/,
   );
   assert.throws(() => driver.validate({ cpu_mask: '4097' }), /has no CPU 4097/);
-  await assert.rejects(wrong(3, '0:1'), /cpu_mask="0:1" is for 2 virtual CPUs: expected .* each of 3/);
+  await assert.rejects(wrong(3, '0:1'), /cpu_mask="0:1" has 2 entries: expected .*the instance has 3/);
   assert.equal((await driver.list()).length, 2);
 });
 

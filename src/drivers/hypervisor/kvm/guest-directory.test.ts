@@ -21,7 +21,8 @@ test('a run directory that is too long is refused by name', () => {
   assert.throws(
     () => guestFiles(`/${'x'.repeat(90)}`, 'web1'),
     (error: DriverError) =>
-      error.code === 'invalid' && /a path of \d+ bytes, expected at most 107/.test(error.message),
+      error.code === 'invalid' &&
+      /a socket path in it has \d+ bytes, expected at most 107/.test(error.message),
   );
 });
 

@@ -126,7 +126,10 @@ describe('virtual hardware', {
     const devices = await booted(guest);
     for (const device of ['virtio-net-pci 1e.0', 'ide-hd ide.0 1', 'ide-hd ide.1 1'])
       assert.ok(devices.includes(device), `${device} in ${devices}`);
-    assert.throws(() => booted(guestWith({ disk_type: 'ide' }, 5)), /5 IDE disks .* room for 4/);
+    assert.throws(
+      () => booted(guestWith({ disk_type: 'ide' }, 5)),
+      /5 IDE disks .* only 4 free IDE positions/,
+    );
   });
 
   test('kvm_extra may have quotes, an accelerator, and the bus names of either revision', async () => {

@@ -120,7 +120,7 @@ test('starts, pauses with CPUs really still, resumes, resets, stops', { skip }, 
   // An agent that dies with the command on its way, and one that dies before it has noted the answer.
   const files = guestFiles(join(rig.dir, 'run'), name);
   const dying = await connectQmp(files.reset_qmp, { timeout_ms: 5_000 });
-  const unanswered = assert.rejects(dying.executeAs('second', 'system_reset', 5_000), /closed by us/);
+  const unanswered = assert.rejects(dying.executeAs('second', 'system_reset', 5_000), /closed by the agent/);
   dying.close();
   await unanswered;
   await driver.reset(name, 'second');

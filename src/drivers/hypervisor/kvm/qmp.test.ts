@@ -58,7 +58,7 @@ test('negotiates, matches answers to commands whatever their order, and passes e
   assert.deepEqual(two, { a: 'b' });
   assert.deepEqual(await event, { event: 'STOP', data: { why: 'test' } });
   client.close();
-  await assert.rejects(client.execute('third'), /closed by us/);
+  await assert.rejects(client.execute('third'), /closed by the agent/);
 });
 
 test('a refusal carries class and description', async (t) => {
