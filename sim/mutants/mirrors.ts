@@ -25,7 +25,7 @@ export const mirror_mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/mirror/prepare.ts',
-        find: '    ...doors.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),\n',
+        find: '    ...to_fence.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),\n',
         replace: '',
       },
     ],

@@ -9,12 +9,12 @@ import { findProgram } from '../process/program-path.ts';
 import { createTurns } from '../process/turns.ts';
 import { filesFor } from '../storage/storage-files.ts';
 import { type Capabilities, DriverError } from '../types.ts';
+import { checkFreeSpace } from './free-space.ts';
 import type { Fields, GateClient } from './gate-client.ts';
 import { gateKey } from './gate-key.ts';
 import { createGateProcess, type GateOptions, gateDisks, gateEntry } from './gate-process.ts';
 import { openPromises } from './promises.ts';
 import { type ExportOptions, endExport, exportFor } from './replica-exports.ts';
-import { checkRoom } from './room.ts';
 import { checkSocketPath } from './socket-path.ts';
 import type { MirrorDriver, MirrorPeer, MirrorStatus } from './types.ts';
 
@@ -111,7 +111,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
         const { size } = await filesFor(spec.path).stat(spec.path);
         if (size !== spec.size_bytes)
           throw new DriverError('invalid', `${spec.path} has ${size} bytes, expected ${spec.size_bytes}`);
-        if (failed) await checkRoom(spec.path);
+        if (failed) await checkFreeSpace(spec.path);
         const { path: _path, ...identity } = spec;
         await withGate(async (gate) => {
           const { socket, settled } = await exportFor(options, gate, spec, behind);

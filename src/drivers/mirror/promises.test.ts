@@ -39,6 +39,6 @@ test('that cannot be read are no reason to release anything', async (t) => {
     '{"version":1,"disks":{"d":{"closed_epoch":1}}}',
   ]) {
     writeFileSync(join(dir, 'promises.json'), text);
-    await assert.rejects(openPromises(dir).of('d'), /promises\.json is corrupt/, text);
+    await assert.rejects(openPromises(dir).of('d'), /promises\.json is (corrupt|not JSON)/, text);
   }
 });

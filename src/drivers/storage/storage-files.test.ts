@@ -21,7 +21,7 @@ async function until(what: string, holds: () => boolean | Promise<boolean>): Pro
     assert.ok(Date.now() < deadline, `waited 30 s until ${what}`);
 }
 
-const quick = { look_ms: 100, work_ms: 100 };
+const quick = { lookup_ms: 100, work_ms: 100 };
 
 function helperOf(pid: number): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim());

@@ -9,7 +9,7 @@ import type { Calls } from './storage-helper.ts';
 
 export interface Timeouts {
   /** For looking something up. */
-  readonly look_ms: number;
+  readonly lookup_ms: number;
   /** For reading data and for changes, which a busy disk can take long over. */
   readonly work_ms: number;
 }
@@ -26,17 +26,17 @@ export interface OpenFile {
 export type StorageFiles = ReturnType<typeof createFiles>;
 export type FileStats = Awaited<ReturnType<Calls['stat']>>;
 
-const default_timeouts: Timeouts = { look_ms: 15_000, work_ms: 300_000 };
+const default_timeouts: Timeouts = { lookup_ms: 15_000, work_ms: 300_000 };
 /** Directories that were named to {@link filesIn}. They come from the configuration, so they are few. */
 const roots = new Set<string>();
 let last_handle = 0;
 
-function createFiles(directory: string, { look_ms, work_ms }: Timeouts) {
+function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
   const bound =
     <N extends keyof Calls>(name: N, timeout_ms: number) =>
     (...args: Parameters<Calls[N]>) =>
       callStorage(directory, timeout_ms, name, ...args);
-  const readdir = bound('readdir', look_ms);
+  const readdir = bound('readdir', lookup_ms);
 
   /** The caller closes it. A new file has mode 0600. */
   async function open(path: string, flags: number | string): Promise<OpenFile & { close(): Promise<void> }> {
@@ -94,13 +94,13 @@ function createFiles(directory: string, { look_ms, work_ms }: Timeouts) {
   }
 
   return {
-    access: bound('access', look_ms),
-    stat: bound('stat', look_ms),
-    lstat: bound('lstat', look_ms),
-    statfs: bound('statfs', look_ms),
-    realpath: bound('realpath', look_ms),
+    access: bound('access', lookup_ms),
+    stat: bound('stat', lookup_ms),
+    lstat: bound('lstat', lookup_ms),
+    statfs: bound('statfs', lookup_ms),
+    realpath: bound('realpath', lookup_ms),
     readdir: async (path: string) => (await readdir(path)).map(({ name }) => name),
-    readFile: bound('readFile', look_ms),
+    readFile: bound('readFile', lookup_ms),
     mkdir: bound('mkdir', work_ms),
     rmdir: bound('rmdir', work_ms),
     rm: bound('rm', work_ms),

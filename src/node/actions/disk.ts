@@ -88,7 +88,7 @@ export const growDisk: Actions['disk.grow'] = async (world, args) => {
   const spec = instance && diskSpecs(world.state, instance).find(({ uuid }) => uuid === args.disk);
   if (!spec) throw new Error(`disk ${args.disk} does not exist in the configuration`);
   await storageOf(world.drivers, disk.dev_type).grow(spec);
-  // A mirrored one is told by whoever has its mirror begin anew (src/node/mirror/loop.ts).
+  // The mirror loop tells the guest about a mirrored disk when it restarts the mirror job.
   if (disk.mirror !== undefined) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);

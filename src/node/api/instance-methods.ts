@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Instance, Node } from '../../config/model.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
-import { diskTroubles } from '../../ops/opcodes/disk/disk-problems.ts';
+import { diskProblems } from '../../ops/opcodes/disk/disk-problems.ts';
 import { dryStartHere } from '../actions/dry-start.ts';
 import { checkLocalConsole, localConsoleLog, openLocalConsole } from '../guests/console.ts';
 import { hypervisorOf } from '../host/drivers.ts';
@@ -66,7 +66,7 @@ export function instanceMethods(member: Member): ReadonlyMap<string, ApiHandler>
     const instance = findNamedInstance(state, name);
     if (!instance)
       throw new ApiFailure('not-found', `instance "${name}" does not exist`, 'skein instance list');
-    const troubles = diskTroubles(state, instance, member.liveNodes().get(instance.owner.node));
+    const troubles = diskProblems(state, instance, member.liveNodes().get(instance.owner.node));
     const nodeName = (uuid: string | undefined) =>
       uuid === undefined
         ? ''

@@ -114,7 +114,7 @@ for (const [errno, problem] of [
 test('a door that is closed: no acknowledgement, nothing more on the replica', { skip }, async (t) => {
   const lab = await Lab.start(t);
   await mirrored(lab);
-  await lab.closeDoor(1);
+  await lab.fence(1);
   const [, closed] = await lab.images();
   const done = await lab.stalled();
   await waitFor('refusals', timeout_ms, () => lab.primary.events.some(({ type }) => type === 'refused'));

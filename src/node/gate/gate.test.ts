@@ -179,7 +179,7 @@ test('closing the door: answered when what the export had got was carried out, a
   const rig = await Rig.joined(t);
   const qemu = rig.qemu();
   const { written } = await rig.heldWrite(qemu);
-  const closed = rig.closeDoor(4);
+  const closed = rig.fence(4);
   await rig.replica.event('dropped');
   assert.ok(await isPending(rig, closed), 'the export may still write it');
   assert.equal(rig.storage.sockets.size, 1);
@@ -197,10 +197,10 @@ test('closing the door: answered when what the export had got was carried out, a
   await rig.tellPrimary({ epoch: 5 });
   rig.storage.behaviour = 'answer';
   assert.equal(await written, 0);
-  assert.equal((await rig.closeDoor(4))['closed_epoch'], 4);
+  assert.equal((await rig.fence(4))['closed_epoch'], 4);
   assert.equal(await qemu.write(0, block(1)), 0, 'the door of another epoch');
   await assert.rejects(rig.replica.ask('remove', { role: 'replica', disk: identity.disk }), /is not fenced/);
-  await rig.closeDoor(5);
+  await rig.fence(5);
   await rig.replica.ask('remove', { role: 'replica', disk: identity.disk });
 });
 
@@ -214,7 +214,7 @@ test('an export that hangs up with requests unanswered is not used again until a
     /^export: the export closed the connection with requests/,
   );
   assert.equal((await rig.replica.disk('replica'))['unsettled'], true);
-  await assert.rejects(rig.closeDoor(3), /kill its process, then repeat with export_gone/);
+  await assert.rejects(rig.fence(3), /kill its process, then repeat with export_gone/);
   const other = await FakeExport.start(rig.path('other'), size_bytes);
   t.after(() => other.close());
   await rig.tellReplica({ export: { socket: rig.path('other'), name: 'e' } });
@@ -226,8 +226,8 @@ test('an export that hangs up with requests unanswered is not used again until a
   await waitFor('the write at the export', timeout_ms, () => other.held.length > 0);
   for (const socket of other.sockets) socket.destroy();
   await waitFor('unsettled', timeout_ms, async () => (await rig.replica.disk('replica'))['unsettled']);
-  await assert.rejects(rig.closeDoor(4), /kill its process, then repeat with export_gone/);
-  assert.equal((await rig.closeDoor(4, true))['unsettled'], false);
+  await assert.rejects(rig.fence(4), /kill its process, then repeat with export_gone/);
+  assert.equal((await rig.fence(4, true))['unsettled'], false);
 });
 
 test('a primary that comes again waits for what its former connection left in the export', async (t) => {

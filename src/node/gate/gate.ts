@@ -70,7 +70,7 @@ export async function startGate(options: GateOptions): Promise<Gate> {
       }
       case 'close-door': {
         const disk = known(replicas, 'replica', command.disk);
-        await disk.closeDoor(command.epoch, command.export_gone);
+        await disk.fence(command.epoch, command.export_gone);
         return disk.status();
       }
       case 'compare': {
@@ -89,7 +89,7 @@ export async function startGate(options: GateOptions): Promise<Gate> {
     if (disk !== undefined) {
       disk.update(spec);
     } else {
-      checkRoom(primaries);
+      checkDiskLimit(primaries);
       if (sockets.has(spec.socket))
         throw new CommandError(
           `socket is ${spec.socket}, expected a path that nothing else of this gate uses`,
@@ -122,7 +122,7 @@ export async function startGate(options: GateOptions): Promise<Gate> {
     if (disk !== undefined) {
       disk.update(spec);
     } else {
-      checkRoom(replicas);
+      checkDiskLimit(replicas);
       disk = new ReplicaDisk(spec, { env, onEvent });
       replicas.set(spec.disk, disk);
     }
@@ -168,7 +168,7 @@ function known<T>(disks: ReadonlyMap<string, T>, role: string, uuid: string): T 
   return disk;
 }
 
-function checkRoom(disks: ReadonlyMap<string, unknown>): void {
+function checkDiskLimit(disks: ReadonlyMap<string, unknown>): void {
   if (disks.size >= gate_limits.max_disks)
     throw new CommandError(`${disks.size} disks, expected at most ${gate_limits.max_disks}`);
 }

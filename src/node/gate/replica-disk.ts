@@ -138,7 +138,7 @@ export class ReplicaDisk {
    * Lets nobody in for `epoch` or a lower one any more. Resolves when nothing that came through the door can reach the
    * export. Rejects when that is not proven in time, with the door closed all the same; asked again, it waits again.
    */
-  async closeDoor(epoch: number, export_gone: boolean): Promise<void> {
+  async fence(epoch: number, export_gone: boolean): Promise<void> {
     this.#closed_epoch = Math.max(this.#closed_epoch, epoch);
     if (this.#spec.epoch <= epoch) this.#turn += 1;
     if (export_gone) this.#forgetExport('the export is gone');

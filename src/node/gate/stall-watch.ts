@@ -45,7 +45,7 @@ export class StallWatch {
 
   negotiated(): void {
     this.#greeting_since_ms = null;
-    this.#look('');
+    this.#check('');
   }
 
   /** A request is on its way. */
@@ -58,14 +58,14 @@ export class StallWatch {
   /** @param more other requests are unanswered. */
   answered(more: boolean): void {
     this.#data_since_ms = more ? this.#env.now_ms() : null;
-    this.#look('');
+    this.#check('');
   }
 
   /** Nobody waits any more: QEMU hung up, or is answered by ourselves. */
   idle(reason: string): void {
     this.#data_since_ms = null;
     this.#greeting_since_ms = null;
-    this.#look(reason);
+    this.#check(reason);
     this.#cancel?.();
     this.#cancel = null;
   }
@@ -84,7 +84,7 @@ export class StallWatch {
   }
 
   /** After progress: what was stalled goes on. */
-  #look(reason: string): void {
+  #check(reason: string): void {
     if (!this.#stalled || (this.waiting_ms ?? 0) >= this.patience_ms) return;
     this.#stalled = false;
     this.#on.goesOn(reason);

@@ -37,10 +37,10 @@ export async function prepareMirrors(
   const choice = instance && openChoice(world.state, instance);
   if (choice) throw new Error(choice);
   // Whoever led it before, wherever it lives on, writes here no more. Nobody follows another while the instance is his own.
-  const doors = disksOf(world, instance, concerns);
+  const to_fence = disksOf(world, instance, concerns);
   const [{ disks, even_in }] = await Promise.all([
     aloneWithAll(world, uuid, check, arrives, concerns),
-    ...doors.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),
+    ...to_fence.map(({ disk, mirror: { epoch } }) => mirror.close(disk.uuid, epoch)),
   ]);
   const begin = async (mirrored: MirroredDisk): Promise<void> => {
     const { disk } = mirrored;

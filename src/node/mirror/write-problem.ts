@@ -13,7 +13,7 @@ export function writeProblem(reason: string): string {
   return code === undefined ? '' : (errors.get(Number(code)) ?? `error ${code}`);
 }
 
-/** '' unless the copy's host does not follow since it cannot write the copy (room.ts and settle.ts of the driver). */
+/** '' unless the copy's host does not follow since it cannot write the copy (free-space.ts and settle.ts of the driver). */
 export function followProblem(message: string): string {
   if (/no room for "|cannot be written: .*no space left/is.test(message)) return errors.get(28)!;
   if (/cannot be written: .*read-only/is.test(message)) return errors.get(1)!;

@@ -148,7 +148,7 @@ export class Lab {
     for (const role of roles) await this[role].ask('compare', { role, disk, on: true });
   }
 
-  closeDoor(epoch: number): Promise<Fields> {
+  fence(epoch: number): Promise<Fields> {
     return this.replica.ask('close-door', { disk, epoch, export_gone: false });
   }
 

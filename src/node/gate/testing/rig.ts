@@ -112,7 +112,7 @@ export class Rig {
     return this.primary.ask('mode', { disk: identity.disk, mode, epoch });
   }
 
-  closeDoor(epoch: number, export_gone = false): Promise<Fields> {
+  fence(epoch: number, export_gone = false): Promise<Fields> {
     return this.replica.ask('close-door', { disk: identity.disk, epoch, export_gone });
   }
 

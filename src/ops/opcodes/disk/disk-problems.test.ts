@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { instanceAdd, now, stateWith, three_nodes } from '../../../config/testing/fixtures.ts';
-import { diskTroubles } from './disk-problems.ts';
+import { diskProblems } from './disk-problems.ts';
 
 test('a full disk and a copy that could not be written are named, with the node and the reason', () => {
   const command = instanceAdd('web1', 'mirror');
@@ -14,9 +14,9 @@ test('a full disk and a copy that could not be written are named, with the node 
   const instance = state.get('instances', 'instance-web1')!;
   const guest = { name: 'web1', uuid: instance.uuid, epoch: 1, state: 'paused', memory_mib: 1, vcpus: 1 };
   const copied = { disk: 'disk-web1', left_bytes: 1 };
-  assert.deepEqual(diskTroubles(state, instance, undefined), []);
-  assert.deepEqual(diskTroubles(state, instance, { guests: [guest], mirrors: [copied] }), []);
-  const troubles = diskTroubles(state, instance, {
+  assert.deepEqual(diskProblems(state, instance, undefined), []);
+  assert.deepEqual(diskProblems(state, instance, { guests: [guest], mirrors: [copied] }), []);
+  const troubles = diskProblems(state, instance, {
     guests: [{ ...guest, full_disks: [0] }],
     mirrors: [{ ...copied, problem: 'input/output error' }],
   });

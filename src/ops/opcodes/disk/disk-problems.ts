@@ -4,7 +4,7 @@ import type { DiskMirror, Instance } from '../../../config/model.ts';
 import type { LiveNode } from '../../types.ts';
 
 /** @param live what the node of its owner reported last; undefined: nothing */
-export function diskTroubles(
+export function diskProblems(
   state: Pick<StateView, 'get'>,
   instance: Instance,
   live: Pick<LiveNode, 'guests' | 'mirrors'> | undefined,
@@ -12,9 +12,9 @@ export function diskTroubles(
   const name = (uuid: string): string => state.get('nodes', uuid)?.name ?? uuid;
   const guest = live?.guests.find(({ uuid }) => uuid === instance.uuid);
   const full = (guest?.full_disks ?? []).map((index) => `disk/${index}`);
-  const troubles: string[] = [];
+  const problems: string[] = [];
   if (guest?.full_disks !== undefined)
-    troubles.push(
+    problems.push(
       `is paused because there is no free space for ${full.join(' and ') || 'a disk'} on node ${name(instance.owner.node)}: ` +
         'it resumes automatically, without data loss, when space is available',
     );
@@ -22,7 +22,7 @@ export function diskTroubles(
     const problem = live?.mirrors?.find(({ disk }) => disk === uuid)?.problem;
     const { nodes = [], in_sync = [], own_failed } = state.get('disks', uuid)?.mirror ?? {};
     if (own_failed)
-      troubles.push(
+      problems.push(
         `had an I/O error on the replica of disk/${index} on node ${name(instance.owner.node)}: ` +
           (in_sync.length > 1
             ? 'it will not be started there again; fail it over to use the other replica'
@@ -30,12 +30,12 @@ export function diskTroubles(
       );
     const behind = nodes.find((node) => !in_sync.includes(node));
     if (problem === undefined || behind === undefined) continue;
-    troubles.push(
+    problems.push(
       `has an out-of-sync secondary replica of disk/${index}, because node ${name(behind)} could not write it (${problem}): ` +
         'it resyncs automatically when that node can write again',
     );
   }
-  return troubles;
+  return problems;
 }
 
 /** What a second copy of the instance keeps failing with, by the report of its owner's node; null: none does. */

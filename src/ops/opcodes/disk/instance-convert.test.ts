@@ -30,7 +30,7 @@ async function run(world: FakeWorld, op: OpInput, hooks: Hooks = {}) {
 test('refused, and nothing is touched', async () => {
   const cases: readonly (readonly [string, boolean, Readonly<Record<string, unknown>>, RegExp])[] = [
     ['file', true, { disk_template: 'mirror' }, /web is running and must be stopped/],
-    ['file', false, { disk_template: 'file' }, /has disk template file already.*wrong_input/],
+    ['file', false, { disk_template: 'file' }, /already has disk template file.*wrong_input/],
     ['diskless', false, { disk_template: 'file' }, /template diskless, so it has no disks/],
     ['file', false, { disk_template: 'diskless' }, /"diskless.*expected one of file, sharedfile, mirror/],
     ['file', false, { disk_template: 'plain' }, /"plain.*expected one of file, sharedfile, mirror/],

@@ -104,7 +104,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     .get('disks', found.spec.uuid)
     ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
-  if (usesNodeSpace(disk_template)) checkRoom(ctx, nodes, size - before);
+  if (usesNodeSpace(disk_template)) checkFreeSpace(ctx, nodes, size - before);
   const instance = needInstance(state, facts.uuid);
   if (facts.forthcoming) {
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -129,7 +129,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
 }
 
 /** A node that says nothing of itself is not asked: images take room only as they are written. */
-function checkRoom({ state, ports }: RunContext, nodes: readonly string[], more_mib: number): void {
+function checkFreeSpace({ state, ports }: RunContext, nodes: readonly string[], more_mib: number): void {
   for (const uuid of nodes) {
     const free_mib = ports.live(uuid)?.free_disk_mib;
     if (free_mib === undefined || free_mib >= more_mib) continue;

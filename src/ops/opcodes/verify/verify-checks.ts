@@ -13,7 +13,7 @@ import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { violators } from '../../planning/policy-check.ts';
 import type { LiveNode } from '../../types.ts';
 import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
-import { diskTroubles } from '../disk/disk-problems.ts';
+import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
@@ -192,7 +192,7 @@ export function verifyDisks(
     .list('instances')
     .filter(({ owner }) => nodes.has(owner.node))
     .flatMap((instance) => [
-      ...diskTroubles(state, instance, live(instance.owner.node)).map(
+      ...diskProblems(state, instance, live(instance.owner.node)).map(
         (text): Finding => ['ERROR', 'EINSTANCEFAULTYDISK', 'instance', instance.name, text],
       ),
       ...verifyMirrors(state, instance, live(instance.owner.node), now_s),

@@ -57,7 +57,7 @@ export function verifyMirrors(
     const disk = state.get('disks', uuid);
     const behind = disk?.mirror?.nodes.find((node) => !disk.mirror?.in_sync.includes(node));
     const copy = live?.mirrors?.find((each) => each.disk === uuid);
-    // A copy with a known problem is reported by diskTroubles().
+    // A copy with a known problem is reported by diskProblems().
     if (disk === undefined || behind === undefined || copy?.problem !== undefined) return [];
     const node = state.get('nodes', behind)?.name ?? behind;
     const say = (type: Finding[0], text: string): readonly Finding[] => [

@@ -12,13 +12,13 @@ const skip = process.getuid?.() === 0 ? false : 'needs root, to mount a small fi
 const program = `
   import { execFileSync } from 'node:child_process';
   import { truncateSync, writeFileSync } from 'node:fs';
-  const { checkRoom } = await import(process.argv[1]);
+  const { checkFreeSpace } = await import(process.argv[1]);
   const dir = process.argv[2];
   const mount = (...args) => execFileSync('mount', args);
   const said = [];
   const ask = async (when) => {
     for (const file of ['sparse', 'whole'])
-      said.push(when + ', ' + file + ': ' + (await checkRoom(dir + '/' + file).then(() => 'yes', ({ message }) => message)));
+      said.push(when + ', ' + file + ': ' + (await checkFreeSpace(dir + '/' + file).then(() => 'yes', ({ message }) => message)));
   };
   mount('-t', 'tmpfs', '-o', 'size=64k', 'none', dir);
   writeFileSync(dir + '/sparse', '');
@@ -44,7 +44,7 @@ test('a copy may be tried again where there is room for what it has no blocks fo
     '--input-type=module',
     '--eval',
     program,
-    new URL('room.ts', import.meta.url).href,
+    new URL('free-space.ts', import.meta.url).href,
   ];
   const { stdout } = await runCommand(['unshare', '--mount', ...node, dir], { timeout_ms: 60_000 });
   const read_only = (file: string) =>

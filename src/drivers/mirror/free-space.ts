@@ -11,7 +11,7 @@ const mib = 1 << 20;
 const least_bytes = 16 * mib;
 
 /** @throws DriverError when its file system is read-only, or has no room for what the file has no blocks for yet */
-export async function checkRoom(path: string): Promise<void> {
+export async function checkFreeSpace(path: string): Promise<void> {
   const { access, stat, statfs } = filesFor(path);
   await access(path, constants.W_OK).catch((error: Error) => {
     throw new DriverError('failed', `"${path}" cannot be written: ${error.message}`);
