@@ -93,7 +93,7 @@ test('every node reads what was sealed, and the log never has it in the clear; a
     state,
     { type: 'cluster-set', time: now, changes: { secrets_key: 'other' } },
     'stale',
-    /another one/,
+    /cannot be replaced/,
   );
 });
 
