@@ -14,6 +14,7 @@ import type { Env } from './host/env.ts';
 import type { Host } from './host/host.ts';
 import type { HostDrivers } from './host/make-drivers.ts';
 import { nodeVersionWarning } from './host/node-version.ts';
+import { keepCopy, setImageAside } from './host/real-disk.ts';
 import type { KeeperClient } from './keeper/keeper-client.ts';
 import { startMember } from './member.ts';
 import type { Member } from './member-types.ts';
@@ -29,7 +30,6 @@ import {
   supersededText,
 } from './recovery/recover-api.ts';
 import { completePending } from './recovery/recover-store.ts';
-import { keepCopy, setImageAside } from './store/data-directory.ts';
 
 export interface AgentDeps {
   readonly options: AgentOptions;
@@ -133,7 +133,13 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     env.after(50, () => deps.exit(0));
   }
 
-  const view = { ...deps, member: () => member, stood: () => stood };
+  const { version: node_version, pid, ppid: keeper_pid } = process;
+  const view = {
+    ...deps,
+    runtime: { node_version, pid, keeper_pid },
+    member: () => member,
+    stood: () => stood,
+  };
   const host_methods = new Map<string, ApiHandler>([
     ['status', () => agentStatus(view)],
     ['host.check', hostCheckMethod(deps, () => member?.state.get('cluster', 'cluster'))],

@@ -99,7 +99,7 @@ const wrong_params: readonly Wrong[] = [
   ['submit', job([{ ...noop, duration: 1e9 }]), 'invalid', /invalid duration 1000000000: expected/],
   ['submit', job([{ ...noop, colour: 'red' }]), 'invalid', /unknown parameter "colour"/],
   ['submit', job([{ ...noop, dry_run: 'yes' }]), 'invalid', /invalid dry_run "yes": expected/],
-  ['submit', job([noop, { ...noop, duration: null }]), 'invalid', /duration is null/],
+  ['submit', job([noop, { ...noop, duration: null }]), 'invalid', /invalid duration null/],
   ['submit', job([{ OP_ID: 'OP_INSTANCE_REMOVE' }]), 'invalid', /instance_name/],
   ['submit', job([noop], { priority: 100 }), 'invalid', /priority/],
   ['submit', job([noop], { priority: 'high' }), 'invalid', /priority/],

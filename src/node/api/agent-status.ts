@@ -28,18 +28,19 @@ export interface StatusDeps {
   readonly keeper: Pick<KeeperClient, 'boot'>;
   readonly drivers: Pick<HostDrivers, 'hypervisors'>;
   readonly version: string;
+  readonly runtime: Pick<AgentStatus, 'node_version' | 'pid' | 'keeper_pid'>;
   member(): Member | null;
   /** The membership of a host whose cluster was recovered without it. */
   stood(): MemberFile | null;
 }
 
 export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
-  const { options, env, host, keeper } = deps;
+  const { options, env, host, keeper, runtime } = deps;
   const [member, stood] = [deps.member(), deps.stood()];
   const raft = member?.replica.status();
   const nodes = member?.state.list('nodes') ?? [];
   const guests = [];
-  const warnings = [member?.master.trouble() ?? '', nodeVersionWarning(process.version) ?? ''].filter(
+  const warnings = [member?.master.trouble() ?? '', nodeVersionWarning(runtime.node_version) ?? ''].filter(
     (text) => text !== '',
   );
   const nameOf = (id: number) => nodes.find((node) => node.member === id)?.name ?? `member ${id}`;
@@ -60,7 +61,7 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
     warnings.push(`this host has no working watchdog, so fencing relies on lease expiry only: ${time_only}`);
   return {
     version: deps.version,
-    node_version: process.version,
+    node_version: runtime.node_version,
     name: (member?.file ?? stood)?.node_name ?? options.name,
     member: (member?.file ?? stood)?.member ?? 0,
     peer_id: host.peer_id,
@@ -86,8 +87,8 @@ export async function agentStatus(deps: StatusDeps): Promise<AgentStatus> {
       })),
     guests: guests.map((guest) => ({ name: guest.name, state: guest.state, epoch: guest.epoch })),
     warnings,
-    pid: process.pid,
-    keeper_pid: process.ppid,
+    pid: runtime.pid,
+    keeper_pid: runtime.keeper_pid,
     state_hash: member ? `${member.stateHash().index}:${member.stateHash().hash}` : '',
   };
 }
