@@ -1,6 +1,6 @@
 /**
- * `npm run check`: format and lint, types, and the walls between the folders. Runs all three, says all that is wrong,
- * and exits with 1 if anything is.
+ * `npm run check`: format, lint, types, the import rules, and whether the generated reference is current. It runs all
+ * checks, reports every problem, and exits with 1 if there is one.
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -59,7 +59,8 @@ const outcomes: readonly (readonly [string, boolean])[] = [
   ['format and lint', tool('format and lint', 'biome', ['check', '--error-on-warnings', '.'])],
   ['types', tool('types', 'tsc', ['-p', '.'])],
   ['boundaries', boundaries()],
+  ['reference', tool('reference', 'node', ['scripts/docs/generate.ts', '--check'])],
 ];
 const failed = outcomes.filter(([, ok]) => !ok).map(([title]) => title);
-console.log(failed.length === 0 ? 'check: all is well' : `check: failed: ${failed.join(', ')}`);
+console.log(failed.length === 0 ? 'check: passed' : `check: failed: ${failed.join(', ')}`);
 process.exitCode = failed.length === 0 ? 0 : 1;

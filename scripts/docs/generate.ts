@@ -4,6 +4,7 @@ import { resources as queries } from '../../src/node/query/resources.ts';
 import { resources as routes } from '../../src/node/rapi/resources.ts';
 import { commandsPage } from './commands.ts';
 import { code, page, prose, table } from './markdown.ts';
+import { clusterParametersPage, hypervisorParametersPage } from './parameters.ts';
 
 function queryFieldsPage(): string {
   return page('Query fields', [
@@ -40,6 +41,8 @@ function apiRoutesPage(): string {
 
 const pages: Readonly<Record<string, string>> = {
   'api-routes': apiRoutesPage(),
+  'cluster-parameters': clusterParametersPage(),
+  'hypervisor-parameters': hypervisorParametersPage(),
   commands: await commandsPage(),
   'query-fields': queryFieldsPage(),
 };

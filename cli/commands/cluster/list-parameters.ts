@@ -20,7 +20,7 @@ export function durationText(ms: number): string {
   return ms === 0 ? '0' : `${ms}ms`;
 }
 
-function allowed(type: ValueType, format: (value: number) => string = String): readonly string[] {
+export function allowedValues(type: ValueType, format: (value: number) => string = String): readonly string[] {
   if (type.kind === 'choice') return [`Values: ${type.values.join(', ')}`];
   return 'min' in type ? [`Values: ${format(type.min)} to ${format(type.max)}`] : [];
 }
@@ -37,7 +37,7 @@ function clusterLines(): readonly string[] {
   return cluster_parameter_list.flatMap(([name, row]) =>
     entryLines(name, defaultText(row), [
       `${row.help}.`,
-      ...allowed(row.type),
+      ...allowedValues(row.type),
       `Change with: ${row.changed_with ?? `skein cluster modify ${new Option(row.flag ?? '').long}`}`,
     ]),
   );
@@ -47,7 +47,7 @@ function haLines(): readonly string[] {
   return ha_parameter_list.flatMap(([name, row]) => {
     const format = (value: number | string): string =>
       row.unit === 'ms' ? durationText(Number(value)) : String(value);
-    return entryLines(name, format(row.default), [row.help, ...allowed(row.type, format)]);
+    return entryLines(name, format(row.default), [row.help, ...allowedValues(row.type, format)]);
   });
 }
 

@@ -1,0 +1,52 @@
+/** The reference pages of parameters, from the same tables as `list-parameters`. */
+import { Option } from 'commander';
+import { allowedValues, durationText } from '../../cli/commands/cluster/list-parameters.ts';
+import { defaultText } from '../../cli/commands/cluster/parameter-options.ts';
+import { cluster_parameter_list } from '../../src/config/cluster-parameters.ts';
+import { ha_parameter_list } from '../../src/config/ha-parameters.ts';
+import { hypervisors } from '../../src/config/hypervisors/index.ts';
+import { code, page, prose, sentence, table } from './markdown.ts';
+
+export function clusterParametersPage(): string {
+  return page('Cluster and HA parameters', [
+    '`skein cluster list-parameters` prints the same list, and `skein cluster info` shows the current values.',
+    '## Cluster parameters',
+    'The last column is an option of `skein cluster modify`, or another command.',
+    table(
+      ['Parameter', 'Default', 'Meaning', 'Change with'],
+      cluster_parameter_list.map(([name, row]) => [
+        code(name),
+        code(defaultText(row)),
+        [row.help, ...allowedValues(row.type)].map(sentence).join(' '),
+        code(row.changed_with ?? new Option(row.flag ?? '').long ?? ''),
+      ]),
+    ),
+    '## HA parameters',
+    'Change them with `skein cluster modify --ha NAME=VALUE`. Times take a unit: `ms`, `s`, `m`, `h` or `d`.',
+    table(
+      ['Parameter', 'Default', 'Meaning'],
+      ha_parameter_list.map(([name, row]) => {
+        const format = (value: number | string): string =>
+          row.unit === 'ms' ? durationText(Number(value)) : String(value);
+        const meaning = [row.help, ...allowedValues(row.type, format)].map(sentence).join(' ');
+        return [code(name), code(format(row.default)), meaning];
+      }),
+    ),
+  ]);
+}
+
+export function hypervisorParametersPage(): string {
+  return page('Hypervisor parameters', [
+    'Set them with `-H` of `skein instance add`, `skein instance modify`, `skein os modify` or `skein cluster modify`. ' +
+      '`skein instance list-parameters` prints the same list, and [KVM](kvm.md) explains their effects.',
+    ...Object.entries(hypervisors).flatMap(([hypervisor, { params }]) => [
+      `## ${hypervisor}`,
+      table(
+        ['Parameter', 'Default', 'Values', 'Meaning'],
+        Object.entries(params)
+          .sort(([a], [b]) => (a < b ? -1 : 1))
+          .map(([name, row]) => [code(name), code(String(row.default ?? '')), prose(row.syntax), sentence(row.help)]),
+      ),
+    ]),
+  ]);
+}
