@@ -81,7 +81,7 @@ test('every skein command and option in the manual exists', async () => {
           ({ short, long }) => flag === short || flag === long,
         );
         // The launcher answers the last two.
-        if (!option && !['--help', '--version', '--print-node'].includes(flag!))
+        if (!option && !flag!.endsWith('*') && !['--help', '--version', '--print-node'].includes(flag!))
           wrong.push(`${page}: ${flag} in ${words.join(' ')}`);
         if (option?.required && value === undefined) at += 1;
       } else if (command.commands.length > 0 && /^[a-z]/.test(word)) {

@@ -45,7 +45,12 @@ export function hypervisorParametersPage(): string {
         ['Parameter', 'Default', 'Values', 'Meaning'],
         Object.entries(params)
           .sort(([a], [b]) => (a < b ? -1 : 1))
-          .map(([name, row]) => [code(name), code(String(row.default ?? '')), prose(row.syntax), sentence(row.help)]),
+          .map(([name, row]) => [
+            code(name),
+            code(String(row.default ?? '')),
+            prose(row.syntax),
+            sentence(row.help),
+          ]),
       ),
     ]),
   ]);

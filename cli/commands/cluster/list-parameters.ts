@@ -20,7 +20,10 @@ export function durationText(ms: number): string {
   return ms === 0 ? '0' : `${ms}ms`;
 }
 
-export function allowedValues(type: ValueType, format: (value: number) => string = String): readonly string[] {
+export function allowedValues(
+  type: ValueType,
+  format: (value: number) => string = String,
+): readonly string[] {
   if (type.kind === 'choice') return [`Values: ${type.values.join(', ')}`];
   return 'min' in type ? [`Values: ${format(type.min)} to ${format(type.max)}`] : [];
 }
