@@ -51,7 +51,8 @@ function stateAdvice({ OP_ID, instance_name, node_name }: OpInput, message: stri
   if (OP_ID === 'OP_INSTANCE_CREATE') return '';
   if (typeof instance_name !== 'string')
     return typeof node_name === 'string' ? `skein node info ${node_name}` : '';
-  if (/\bbe (down|stopped|shut down)\b/.test(message)) return `skein instance stop ${instance_name}`;
+  if (/\b(must|expected it to) be (down|stopped)\b/.test(message))
+    return `skein instance stop ${instance_name}`;
   // `why` only explains why an instance does not run.
   const starts = OP_ID === 'OP_INSTANCE_STARTUP' || OP_ID === 'OP_INSTANCE_REBOOT';
   return `skein instance ${starts ? 'why' : 'info'} ${instance_name}`;

@@ -349,6 +349,12 @@ test('a failed job: reason, advice, status 1; a canceled one likewise', async ()
     ['OP_INSTANCE_GROW_DISK', 'a disk cannot shrink', 'wrong_state', 'Try: skein instance info web1\n'],
     ['OP_INSTANCE_STARTUP', 'its node is offline', 'wrong_state', 'Try: skein instance why web1\n'],
     ['OP_INSTANCE_MIGRATE', 'it is down; use skein instance failover', 'wrong_state', ''],
+    [
+      'OP_INSTANCE_FAILOVER',
+      'n2 is no longer confirmed to be down',
+      'wrong_state',
+      'Try: skein instance info web1\n',
+    ],
     ['OP_INSTANCE_CREATE', 'invalid MAC address', 'wrong_input', ''],
   ]) {
     const op = { input: { OP_ID, instance_name: 'web1' }, result: ['OpPrereqError', [message, code]] };

@@ -191,7 +191,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     refused(1, /there is no join token nosuch/, 'node', 'revoke-token', 'nosuch'),
   ],
   'the cluster': [
-    refused(2, /nothing to change was given/, 'cluster', 'modify'),
+    refused(2, /nothing to change: no parameter was given/, 'cluster', 'modify'),
     refused(2, /-C: invalid number "0"/, 'cluster', 'modify', '-C', '0'),
     refused(2, /-C: invalid number "many"/, 'cluster', 'modify', '-C', 'many'),
     refused(2, /invalid number "1e9"/, 'cluster', 'modify', '--max-running-jobs', '1e9'),

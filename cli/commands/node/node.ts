@@ -119,7 +119,11 @@ function checkRemovable({ name, pinst_list, sinst_list }: Row): void {
 
 export const register: Register = (program, wrap) => {
   const node = program.command('node').description('add, inspect, drain and remove the cluster’s hosts');
-  addExamples(node.command('add'), 'skein node add n4', 'skein node add -g rack7 --expires 10m n4')
+  addExamples(
+    node.command('add').alias('create'),
+    'skein node add n4',
+    'skein node add -g rack7 --expires 10m n4',
+  )
     .description('create a one-time join token and print the command to run on the new host')
     .argument('[new-name]', 'name of the new node (default: its host name)')
     .option('-g, --node-group <group>', 'node group to add it to')
@@ -278,7 +282,7 @@ export const register: Register = (program, wrap) => {
         else session.print(`This host has left cluster ${left.cluster_name}. Next: skein join TOKEN`);
       }),
     );
-  addSubmitOptions(addExamples(node.command('remove'), 'skein node remove n3'))
+  addSubmitOptions(addExamples(node.command('remove').alias('delete'), 'skein node remove n3'))
     .description('remove a node that has no instances from the cluster')
     .argument('<node>')
     .option('-f, --force', 'do not ask for confirmation')
