@@ -143,8 +143,8 @@ const wrong_params: readonly Wrong[] = [
   ['instance.why', { instance: 7 }, 'invalid', /instance/],
   ['raft.transfer', { to: 'nosuch' }, 'not-found', /node "nosuch"/],
   ['raft.transfer', { to: 7 }, 'invalid', /to/],
-  ['cluster.init', {}, 'exists', /member of cluster lab already/],
-  ['cluster.join', { token: 'x' }, 'exists', /member of cluster lab already/],
+  ['cluster.init', {}, 'exists', /already a member of cluster lab/],
+  ['cluster.join', { token: 'x' }, 'exists', /already a member of cluster lab/],
   ['no.such.method', {}, 'invalid', /unknown method "no.such.method"/],
   ['toString', {}, 'invalid', /unknown method "toString"/],
 ]; // prettier-ignore

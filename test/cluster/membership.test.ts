@@ -98,7 +98,7 @@ describe('membership', { timeout: 400_000 }, () => {
     await assertCommits(lab, 'n4');
     const twice = await cli(lab, 'n4', ['join', first.token]);
     assert.notEqual(twice.code, 0);
-    assert.match(twice.stderr, /member of cluster lab already/);
+    assert.match(twice.stderr, /already a member of cluster lab/);
 
     await cliOk(lab, 'n3', ['node', 'remove', '-f', 'n4']);
     await waitUntil(
