@@ -129,7 +129,9 @@ test('whatever an opcode is given, it is read or refused in words, and nothing e
           assert.ok(error.message.length < 6_000, `${shown}: ${error.message.length} characters`);
           counts.refused += 1;
           // What it complains about is tried with another value, so that the next complaint is about something else.
-          const name = /parameter (\w+)/.exec(error.message)?.[1] ?? pick([...names]);
+          const [, invalid, missing] =
+            /(?:^invalid|parameter) (\w+)|^(\w+) is required/.exec(error.message) ?? [];
+          const name = invalid ?? missing ?? pick([...names]);
           given = { ...given, [name]: value() };
           if (random() < 0.1) delete given[name];
         }
