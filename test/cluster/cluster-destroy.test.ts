@@ -52,7 +52,7 @@ test('a cluster is destroyed while a removed host is cut off; all may begin anew
   assert.equal((await statusOf(lab, 'n3'))?.in_cluster, true);
   const stays = await cli(lab, 'n3', ['node', 'leave']);
   assert.equal(stays.code, 1, stays.stderr);
-  assert.match(stays.stderr, /cluster lab cannot be asked .*\nTry: .*skein node leave --force/s);
+  assert.match(stays.stderr, /still a node of cluster lab: .*\nTry: .*skein node leave --force/s);
   assert.equal((await statusOf(lab, 'n3'))?.in_cluster, true);
   assert.match(await cliOk(lab, 'n3', ['node', 'leave', '--force']), /has left cluster lab/);
   await assertOutside(lab, 'n3', 'left by force');
