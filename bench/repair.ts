@@ -94,7 +94,7 @@ async function away(context: BenchContext, lab: Lab, watched: Watched, what: Cas
   const signed = measureSeries(context, `${name}/from the signature`, 'ms', goal);
   for (let round = 1; round <= context.trials; round += 1) {
     context.signal.throwIfAborted();
-    // One that ended soon after its last repair would wait for longer each time (docs/ha.md, "Repair").
+    // One that ended soon after its last repair would wait for longer each time (docs/reference/repair.md).
     if (round > 1) await startAnew(lab, await leaderOf(lab), watched);
     const { leader, home } = await ready(lab);
     // Anywhere between two renewals.

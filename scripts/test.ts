@@ -1,5 +1,5 @@
 /**
- * Runs suites of tests (docs/testing.md): `node scripts/test.ts [SUITE…] [FILE…]`, by default the quick suite `unit`.
+ * Runs suites of tests (docs/internals/testing.md): `node scripts/test.ts [SUITE…] [FILE…]`, by default the quick suite `unit`.
  * Ends with one line of counts over all of them.
  *
  * Random cases are drawn from SKEIN_TEST_SEED. Unless it is set, it comes from what is committed in src, so every change

@@ -2,7 +2,7 @@
  * The cluster simulator's command line: whole agents in one process and virtual time, one seed after the other.
  *
  *   node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M] [--minutes M] [--protection-changes] [--postcopy] [--trace]
- *   node sim/run-cluster.ts --seed S --history FILE     what its clients saw of registers (docs/history-format.md)
+ *   node sim/run-cluster.ts --seed S --history FILE     what its clients saw of registers (docs/internals/testing.md)
  *
  * Ends with status 1 at the first seed that fails, after its one-line replay and the last lines of its trace.
  */

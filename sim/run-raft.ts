@@ -7,7 +7,7 @@
  *     node sim/run-raft.ts --budget 480 --resume FILE            480 seconds more of what FILE says was done
  *     node sim/run-raft.ts --seeds 5 --calm                      five members without faults: how fast it is
  *
- *     node sim/run-raft.ts --seed 0x1234 --history FILE          what its clients saw of registers (docs/history-format.md)
+ *     node sim/run-raft.ts --seed 0x1234 --history FILE          what its clients saw of registers (docs/internals/testing.md)
  *
  * Prints what was run, how fast, which faults were delivered and which rare states were reached, with their rates. One
  * run of a hundred (`--twice-every`) is made twice, and must be the same. A breach of a promise ends it with status 1 and the line that

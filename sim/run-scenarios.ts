@@ -1,5 +1,5 @@
 /**
- * Plays scenario folders: `why.md`, `scenario.json`, `log.golden` (docs/simulator.md).
+ * Plays scenario folders: `why.md`, `scenario.json`, `log.golden` (docs/internals/simulator.md).
  *
  *   node sim/run-scenarios.ts [--rewrite] [--trace] [NAME…]
  *

@@ -1,4 +1,4 @@
-/** `skein repair`: automatic repair, and Ganeti's tags that suspend it (docs/ha.md, "Repair"). */
+/** `skein repair`: automatic repair, and Ganeti's tags that suspend it (docs/reference/repair.md). */
 
 import type { OpInput } from '../../src/config/model.ts';
 import { parseDuration } from '../options/sizes.ts';

@@ -1,4 +1,4 @@
-/** `skein token`: who may do what over the remote API (docs/rapi.md). */
+/** `skein token`: who may do what over the remote API (docs/reference/remote-api.md). */
 
 import { parseDuration } from '../options/sizes.ts';
 import { formatTable } from '../output/table.ts';

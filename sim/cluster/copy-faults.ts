@@ -1,6 +1,6 @@
 /**
  * Copies of mirrored disks that answer writes with errors. They keep what they had: amid other faults one that does not may be
- * the only one left (docs/mirror.md, "The guest's own copy fails"), and O2 is to hold without an excuse.
+ * the only one left (docs/internals/mirror.md, "Disk errors"), and O2 is to hold without an excuse.
  */
 import { openChoice, soundNodeIn } from '../../src/config/ha/good-replica.ts';
 import type { Knobs } from '../kit/knobs.ts';

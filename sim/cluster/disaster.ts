@@ -1,5 +1,5 @@
 /**
- * A majority is lost for good, and the cluster is recovered on a survivor as docs/recover.md says. From then on nothing
+ * A majority is lost for good, and the cluster is recovered on a survivor as docs/internals/consensus.md says. From then on nothing
  * else goes wrong, since what that page asks of an operator (switch the others off; keep the recovered host up and in
  * reach) could not be done otherwise. The old hosts stay off for good, and people say so; or they come back, on a whole
  * network, and have to stand down. Who stands down is made to follow.

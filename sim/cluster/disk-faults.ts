@@ -2,7 +2,7 @@
  * Faults of a host's storage: the disk of its log, the state image, the journal of steps. No more than one host in a run
  * has what it keeps damaged, or cannot write it at all, and never one without which the voters are no majority (where the
  * others are drained, there is one voter): every committed entry then has a sound copy, and the voters that are left are a
- * majority (docs/consensus.md).
+ * majority (docs/internals/consensus.md).
  */
 import type { FaultScene } from './fault-scene.ts';
 import type { SimHost } from './host/sim-host.ts';

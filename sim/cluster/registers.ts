@@ -1,6 +1,6 @@
 /**
  * Registers in the replicated state, and clients that read and change them through the agents' API on any host. What each
- * asked and was told is a history (docs/history-format.md), which must be linearizable key by key (O3): no change that
+ * asked and was told is a history (docs/internals/testing.md), which must be linearizable key by key (O3): no change that
  * was acknowledged is lost, no read is older than what anybody had been told.
  *
  *   tag/a, tag/b   a tag of the node group, replaced: refused unless the old one is there, which is compare-and-set
@@ -8,7 +8,7 @@
  *
  * Clients take what the API promises and nothing better: a change that may have reached an agent and was not surely
  * refused is of unknown outcome. They end with the first generation of the cluster: what a recovery keeps of promises is
- * another matter (docs/recover.md).
+ * another matter (docs/internals/consensus.md).
  */
 import type { Command } from '../../src/config/commands.ts';
 import { type CheckResult, checkHistory } from '../history/check.ts';

@@ -1,6 +1,6 @@
 /**
  * Hosts that stand still for longer than any lease allows for, as a whole or but for their guests. Only those that the cluster
- * calls fenced by their watchdog: for them property P is promised all the same (docs/ha.md).
+ * calls fenced by their watchdog: for them property P is promised all the same (docs/internals/fencing.md).
  */
 import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import type { Knobs } from '../kit/knobs.ts';

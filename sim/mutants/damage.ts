@@ -1,4 +1,4 @@
-/** Mutants of how a member with damaged storage is dealt with (docs/design/storage-faults.md). */
+/** Mutants of how a member with damaged storage is dealt with (docs/internals/consensus.md). */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const damage_mutants: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Mutants of mirrored disks (docs/mirror.md). */
+/** Mutants of mirrored disks (docs/internals/mirror.md). */
 import type { Mutant } from './mutant.ts';
 
 export const mirror_mutants: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Mutants of relays (docs/design/relays.md). */
+/** Mutants of relays (docs/internals/consensus.md). */
 import { consensus, type Mutant } from './mutant.ts';
 
 export const relay_mutants: readonly Mutant[] = [

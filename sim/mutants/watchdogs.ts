@@ -1,4 +1,4 @@
-/** Wrong variants of what keepers and leaders do about watchdogs (docs/ha.md, "Watchdog"). */
+/** Wrong variants of what keepers and leaders do about watchdogs (docs/internals/fencing.md, "Watchdog"). */
 import type { Mutant } from './mutant.ts';
 
 const file = 'src/node/keeper/watchdog.ts';

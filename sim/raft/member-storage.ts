@@ -81,7 +81,7 @@ export class MemberStorage {
     else if (ahead) stable.image = machine.image();
     stable.writing = null;
     // One fault at a time: damage right behind a power cut may look as a write that the cut tore, which nobody was
-    // promised (docs/design/storage-faults.md).
+    // promised (docs/internals/consensus.md).
     this.#torn = power_cut && this.damage === null;
     if (this.#torn) this.disk.crash(draws);
     this.disk.astray = null;

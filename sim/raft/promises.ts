@@ -1,5 +1,5 @@
 /**
- * What a group without other faults owes its users, in one situation a run: each is a promise of docs/consensus.md that
+ * What a group without other faults owes its users, in one situation a run: each is a promise of docs/internals/consensus.md that
  * the faults before could not judge, since under them nobody can say who should lead. The group is whole when this
  * begins; what happens is drawn.
  */

@@ -1,5 +1,5 @@
 /**
- * A run's history as the records of docs/history-format.md, for other checkers. Registers only: the format has no lists.
+ * A run's history as the records of docs/internals/testing.md, for other checkers. Registers only: the format has no lists.
  * It must say no more than the clients knew: what nobody heard the end of has no return, and its client is not heard
  * of again under that number.
  */

@@ -1,5 +1,5 @@
 /**
- * Looks at relays (docs/design/relays.md): what one forwards is committed, wherever it is in its own log, and the run's
+ * Looks at relays (docs/internals/consensus.md): what one forwards is committed, wherever it is in its own log, and the run's
  * marks say how far relays met the faults. It judges frames only, and asks nobody but the leader who hangs below whom.
  */
 import type { MemberId } from '../../src/consensus/index.ts';

@@ -1,4 +1,4 @@
-/** Tokens of the remote API and their rights (docs/rapi.md). The state holds the hash of a token, never the token. */
+/** Tokens of the remote API and their rights (docs/reference/remote-api.md). The state holds the hash of a token, never the token. */
 
 import type { Draft } from './apply/draft.ts';
 import { refuse, shown } from './apply/refused.ts';

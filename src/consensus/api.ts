@@ -3,7 +3,7 @@
  */
 import type { Configuration, CoreStatus, MemberChange, MemberId, MemberProgress, Role } from './types.ts';
 
-/** Timing, in ticks and milliseconds. Derivations in docs/design/consensus-timing.md. */
+/** Timing, in ticks and milliseconds. Derivations in docs/internals/consensus.md. */
 export interface Timing {
   readonly tick_ms: number;
   /** A follower that heard nothing for this many ticks (up to twice as many, drawn) starts a pre-vote. */

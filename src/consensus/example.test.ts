@@ -1,5 +1,5 @@
 /**
- * A complete use of this folder from outside, as docs/consensus.md tells it: three members that keep counters, with real
+ * A complete use of this folder from outside, as docs/internals/consensus.md tells it: three members that keep counters, with real
  * files and real timers, and a transport that only hands frames from one to the other. It imports nothing but index.ts.
  * What is missing for a real one is in that document: authentication, a socket, and a process that ends in `fatal`.
  */

@@ -79,7 +79,7 @@ export interface StorageFault {
   readonly reason: string;
 }
 
-/** A learner and those below it, as the leader wants them fed (docs/design/relays.md). */
+/** A learner and those below it, as the leader wants them fed (docs/internals/consensus.md). */
 export interface RelayBranch {
   readonly id: MemberId;
   readonly below: readonly RelayBranch[];

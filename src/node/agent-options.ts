@@ -29,7 +29,7 @@ export interface AgentOptions {
   readonly master_ip_script: string;
   /** The operator's own, run by `skein maintenance run` to reboot this host. */
   readonly reboot_program: string;
-  /** The operator's own, run now and then to ask whether this host is well (docs/ha.md, "Ailing"). */
+  /** The operator's own, run now and then to ask whether this host is well (docs/reference/repair.md, "Degraded nodes"). */
   readonly health_program: string;
   /** Of the operator's hook scripts. */
   readonly hooks_dir: string;
@@ -47,7 +47,7 @@ export interface AgentOptions {
   readonly raft_limits?: Partial<ReplicaLimits>;
 }
 
-/** Of the remote API (docs/rapi.md). */
+/** Of the remote API (docs/reference/remote-api.md). */
 export interface RapiOptions {
   readonly host: string;
   readonly port: number;

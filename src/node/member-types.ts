@@ -54,7 +54,7 @@ export interface Member {
   /** @throws Error while this host lacks the key of the cluster's secrets */
   unseal(sealed: string): string;
   stateHash(): { readonly index: number; readonly hash: string };
-  /** Whether the cluster may be recovered from this host, and what would be lost (docs/recover.md). */
+  /** Whether the cluster may be recovered from this host, and what would be lost (docs/internals/consensus.md). */
   surveyRecovery(): Promise<RecoverLook>;
   /** Before leaving the cluster for good: nothing is begun here any more, and no step's program runs. */
   retire(reason: string): Promise<void>;

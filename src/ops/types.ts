@@ -58,7 +58,7 @@ export interface OpsPorts {
   live(node_uuid: string): LiveNode | undefined;
   /** Whether the leader, right now, may act on this node's loss (evidence), and by what; with `instance_uuid`, or on its having given up that instance. */
   evidence(node_uuid: string, instance_uuid?: string): import('../config/model.ts').Evidence | null;
-  /** From now until the returned function is called, this node is granted no lease (docs/ha.md, rule 4). */
+  /** From now until the returned function is called, this node is granted no lease (docs/internals/fencing.md, rule 4 for the leader). */
   barLease(node_uuid: string): () => void;
   /** Removes a member from the Raft group before its node object goes. */
   removeMember(member: number): Promise<void>;

@@ -1,4 +1,4 @@
-/** The largest inputs that Skein reads, in bytes. docs/limits.md lists them for users. */
+/** The largest inputs that Skein reads, in bytes. docs/reference/limits.md lists them for users. */
 
 const mib = 1024 * 1024;
 

@@ -1,6 +1,6 @@
 /**
  * An instance goes from a real Ganeti into Skein, by Ganeti's own tool `move-instance`, with every byte of its disks; by the very
- * commands of docs/moving-in.md. Then it goes back, and at last the whole configuration makes the same way.
+ * commands of docs/guide/migrating-from-ganeti.md. Then it goes back, and at last the whole configuration makes the same way.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

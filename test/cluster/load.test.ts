@@ -26,7 +26,7 @@ import {
 const clients = 200;
 const jobs_of_each = 5;
 const instances = 20;
-/** Most that an agent may have had at any time (docs/testing.md): twice what was seen. */
+/** Most that an agent may have had at any time (docs/internals/testing.md): twice what was seen. */
 const most_rss_mib = 512;
 const headers = {
   'content-type': 'application/json',

@@ -31,7 +31,7 @@ interface Recorded {
   readonly error?: readonly string[];
 }
 
-/** Where Skein answers otherwise on purpose (docs/rapi.md, "Differences"): by request and Ganeti's status, ours. */
+/** Where Skein answers otherwise on purpose (docs/reference/ganeti-differences.md): by request and Ganeti's status, ours. */
 const otherwise: Readonly<Record<string, number>> = {
   'GET /2/query/os/fields 500': 200,
   'GET /2/query/cluster/fields 500': 200,

@@ -43,7 +43,7 @@ const has_7_2 = own_qemu !== null && /version 7\.2\./.test(String(execFileSync(o
 
 /**
  * A script that starts one of the two versions and notes which. A host is recognised by its run directory among the
- * arguments: in a mixed cluster the lab's n3 and the target "b" of the driver tests have QEMU 10. As docs/upgrade.md
+ * arguments: in a mixed cluster the lab's n3 and the target "b" of the driver tests have QEMU 10. As docs/guide/maintenance.md
  * advises for such a cluster, every guest gets the machine type of 7.2.
  */
 function chooser(hosts: Hosts, old_program: string, new_program: string, log: string): string {

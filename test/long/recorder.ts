@@ -31,7 +31,7 @@ export class Judge {
   /** The highest record that was acknowledged, and by whom. */
   acknowledged = 0;
   by = 'nobody';
-  /** What a copy said that stood still as a whole while another was started: of shared disks only, see docs/ha.md. */
+  /** What a copy said that stood still as a whole while another was started: of shared disks only, see docs/internals/fencing.md. */
   late = 0;
   errors = 0;
   /** How often it has booted. */

@@ -1,4 +1,4 @@
-/** No cable carries anything for a while. Nobody can take over: guests stand still as docs/ha.md, "The node", says, and go on. */
+/** No cable carries anything for a while. Nobody can take over: guests stand still as docs/internals/fencing.md, "Rules for the node", says, and go on. */
 import assert from 'node:assert/strict';
 import { labCut, labHeal } from '../../cli/lab/faults.ts';
 import { pause_at } from '../../src/node/lease/node-lease.ts';

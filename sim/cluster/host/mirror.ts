@@ -1,5 +1,5 @@
 /**
- * Mirrored disks of simulated hosts, as docs/mirror.md has them: a guest writes one number after the other, to its own
+ * Mirrored disks of simulated hosts, as docs/internals/mirror.md has them: a guest writes one number after the other, to its own
  * copy and through its host's gate to the replica's; a write is acknowledged when both have it, or when the gate answers
  * an error. Gate and exports die with their keeper, copies and promises with nothing. What is on its way between two hosts
  * arrives late, and is judged when it arrives.

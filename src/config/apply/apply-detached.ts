@@ -1,5 +1,5 @@
 /**
- * Disks that no instance has (docs/instances.md). They stay in the table, so that nothing takes their files for leftovers,
+ * Disks that no instance has (docs/reference/instance-operations.md). They stay in the table, so that nothing takes their files for leftovers,
  * until `disk-remove`.
  *
  * None is mirrored. Data leaves a mirrored instance, and comes to one, as in a conversion: linked or copied to a disk of another uuid and

@@ -1,4 +1,4 @@
-/** Commands that say what may be fenced, and by what (docs/ha.md). */
+/** Commands that say what may be fenced, and by what (docs/internals/fencing.md). */
 import type { Command } from '../commands.ts';
 import { meta_key } from '../keys.ts';
 import { type Draft, touched } from './draft.ts';

@@ -1,6 +1,6 @@
 /**
  * Commands on instances. The rule of this file: an instance has one owner at any index, and every change of owner
- * raises the epoch and is conditional on the old one (docs/ha.md, node lease, rule 8).
+ * raises the epoch and is conditional on the old one (docs/internals/fencing.md).
  */
 
 import type { Command } from '../commands.ts';

@@ -1,5 +1,5 @@
 /**
- * Mirrored disks: which copies count. The rules of this file (docs/mirror.md): the owner's copy always counts; whatever
+ * Mirrored disks: which copies count. The rules of this file (docs/internals/mirror.md): the owner's copy always counts; whatever
  * takes a copy out of the set raises the disk's epoch in the same entry, so that whoever acts under the old one is
  * refused; a copy comes into the set under the epoch in which it was brought up to date, and under no other; none
  * leaves it in favour of one that has failed.

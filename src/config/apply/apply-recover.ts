@@ -1,5 +1,5 @@
 /**
- * A cluster's new generation, after a majority of its voters was lost for good (docs/recover.md). Until a node is seen
+ * A cluster's new generation, after a majority of its voters was lost for good (docs/internals/consensus.md). Until a node is seen
  * in it, whatever the lost voters decided last may be in force there: such a node is never given up on for its silence
  * or its boot number, only on out-of-band power or an operator's word.
  */

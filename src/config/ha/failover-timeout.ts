@@ -1,5 +1,5 @@
 /**
- * How long after a node's last lease renewal its loss may be acted upon (docs/ha.md, node lease, rule 6).
+ * How long after a node's last lease renewal its loss may be acted upon (docs/internals/fencing.md, rule 6 for the leader).
  */
 import type { HaParams } from '../model.ts';
 

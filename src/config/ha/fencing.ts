@@ -1,5 +1,5 @@
 /**
- * What a host's watchdog is worth (docs/ha.md, "Watchdog"): how long it makes a leader wait, and whether a host that
+ * What a host's watchdog is worth (docs/internals/fencing.md, "Watchdog"): how long it makes a leader wait, and whether a host that
  * stands still as a whole is sure to be reset by it. Pure.
  */
 

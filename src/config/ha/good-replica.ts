@@ -1,4 +1,4 @@
-/** Mirrored disks whose owner's copy has failed: where the better one is (docs/mirror.md, "The guest's own copy fails"). Pure. */
+/** Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk errors"). Pure. */
 import type { StateView } from '../api.ts';
 import type { Disk, Instance, Node } from '../model.ts';
 

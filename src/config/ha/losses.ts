@@ -1,6 +1,5 @@
 /**
- * A host that is lost again and again is drained, and stays so until a person undrains it (docs/ha.md, "States of a
- * node"). Times are leaders' wall clocks: one that is wrong miscounts, which endangers nothing. Pure.
+ * A host that is lost again and again is drained, and stays so until a person undrains it (docs/reference/repair.md, "Node conditions"). Times are leaders' wall clocks: one that is wrong miscounts, which endangers nothing. Pure.
  */
 import type { HaParams, Node } from '../model.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Which instances may be started elsewhere without a person, and so are paused, killed and fenced when their host is
- * cut off (docs/ha.md). Every replica, agent and keeper must come to the same answer: pure, and time comes in.
+ * cut off (docs/internals/fencing.md). Every replica, agent and keeper must come to the same answer: pure, and time comes in.
  */
 import { isReplicated, runsOnAnyNode } from '../disk-templates.ts';
 import type { Cluster, Disk, HaParams, Instance, Node, NodeGroup } from '../model.ts';

@@ -1,5 +1,5 @@
 /**
- * The leader's side of relays (docs/design/relays.md): with many learners it feeds a few itself and has these feed the
+ * The leader's side of relays (docs/internals/consensus.md): with many learners it feeds a few itself and has these feed the
  * others. It keeps flow control (`lead.progress`) for whom it feeds itself, and for the others what relays report.
  * It guarantees that votes, commits and rounds know nothing of relays: only learners hang below one, and whoever becomes
  * a voter, falls silent or falls behind a relay's log is fed by the leader from that moment.
@@ -11,7 +11,7 @@ import { Progress } from './progress.ts';
 import { branchesBelow, nextTree, root } from './relay-tree.ts';
 import type { RelayLimits, Relays } from './relay-types.ts';
 
-/** Derivations in docs/design/relays.md. */
+/** Derivations in docs/internals/consensus.md. */
 export const relay_limits: RelayLimits = { over: 20, fan_out: 16 };
 
 type RelayedProgress = Omit<MemberProgress, 'learner' | 'faulty'>;

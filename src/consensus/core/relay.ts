@@ -1,6 +1,6 @@
 /**
  * A relay's side: a learner that feeds other learners, as the leader told it with its last heartbeat
- * (docs/design/relays.md). It passes heartbeats on, sends entries that are *committed*, and reports upward how far those
+ * (docs/internals/consensus.md). It passes heartbeats on, sends entries that are *committed*, and reports upward how far those
  * below it are. It must never send an entry that could still be replaced, speak for a leader that it does not hear, or
  * raise anybody's term: whatever it does not understand it leaves to the leader, by not reporting it.
  */

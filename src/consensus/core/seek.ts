@@ -2,7 +2,7 @@
  * For a member that has lost its link to the leader, be it in one direction only, and not those to the others: it asks
  * them, one after the other, for what was committed after its own commit index. So it goes on applying, and what its host
  * may hold for that reason (a lease that others pass on) does not end.
- * It guarantees what relays do (docs/design/relays.md): only committed entries come this way, so that none is ever
+ * It guarantees what relays do (docs/internals/consensus.md): only committed entries come this way, so that none is ever
  * replaced, and nothing said here counts as a sign of life of a leader or raises the term of whoever is asked.
  */
 

@@ -1,4 +1,4 @@
-/** A controller of the gate: JSON lines over its control socket (docs/mirror.md). Every command has a bound. */
+/** A controller of the gate: JSON lines over its control socket (docs/internals/mirror.md). Every command has a bound. */
 
 import { connect, type Socket } from 'node:net';
 import { seconds } from '../../text/quantities.ts';

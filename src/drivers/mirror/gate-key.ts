@@ -1,4 +1,4 @@
-/** What this host's gate proves itself by to others: a key and a certificate of its own, made once (docs/mirror.md). */
+/** What this host's gate proves itself by to others: a key and a certificate of its own, made once (docs/internals/mirror.md). */
 import { createHash, X509Certificate } from 'node:crypto';
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';

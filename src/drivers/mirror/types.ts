@@ -2,7 +2,7 @@
 
 import type { Capabilities } from '../types.ts';
 
-/** A disk that is kept on two hosts, as both are told of it (docs/mirror.md). */
+/** A disk that is kept on two hosts, as both are told of it (docs/internals/mirror.md). */
 export interface MirrorSpec {
   /** Name of the cluster. */
   readonly cluster: string;

@@ -1,6 +1,5 @@
 /**
- * Writes images through a process of its own, which the keeper can end whatever the agent does (docs/ha.md, "Programs of
- * steps"). Each piece is synced before the next, so that no more than one is in the page cache when it is killed.
+ * Writes images through a process of its own, which the keeper can end whatever the agent does (docs/internals/fencing.md, "Programs that write to disks"). Each piece is synced before the next, so that no more than one is in the page cache when it is killed.
  */
 import { PassThrough } from 'node:stream';
 import { runCommand } from '../process/run-command.ts';

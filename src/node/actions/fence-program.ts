@@ -1,5 +1,5 @@
 /**
- * Hands a step's program to the keeper before it begins (docs/ha.md, "Programs of steps"). An agent that stood still since
+ * Hands a step's program to the keeper before it begins (docs/internals/fencing.md, "Programs that write to disks"). An agent that stood still since
  * the step was accepted may have a fresh lease, and not have read yet that the step was ended: so the log's word and the
  * request's leaving are one moment, as for a guest.
  */

@@ -1,6 +1,6 @@
 /**
  * Guest verbs. A start looks at the node's own applied state, not at what it was told: it happens only if the
- * configuration names this node, this boot and the epoch of the call, under a live lease (docs/ha.md, rule 8).
+ * configuration names this node, this boot and the epoch of the call, under a live lease (docs/internals/fencing.md).
  */
 
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * The verbs of a live migration (docs/migration.md). Who may do what is in the log: while a migration is recorded, the
+ * The verbs of a live migration (docs/internals/fencing.md). Who may do what is in the log: while a migration is recorded, the
  * copy may wait and be sent its state, and nobody lets the guest go on, here or there; once the instance was given to
  * the copy it goes on there; once the migration is over without that, it goes on here.
  */

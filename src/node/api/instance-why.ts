@@ -1,7 +1,7 @@
 /**
  * Why an instance is where it is, and why nobody starts it where it does not run: the first line says how it stands,
  * each other one names a reason. Pure. It must name every rule that keeps repair from starting what is declared up on a
- * node that is gone (docs/ha.md, "Repair"); an unexplained standstill is a bug.
+ * node that is gone (docs/reference/repair.md); an unexplained standstill is a bug.
  */
 import type { StateView } from '../../config/api.ts';
 import { doubtedCopy } from '../../config/apply/apply-mirror.ts';

@@ -1,5 +1,5 @@
 /**
- * What keeper and gate say to each other over the gate's control socket: one JSON object a line (docs/mirror.md). Every
+ * What keeper and gate say to each other over the gate's control socket: one JSON object a line (docs/internals/mirror.md). Every
  * command has an `id` and gets one reply; events come to every controller in between. Pure.
  */
 import { gate_limits } from './limits.ts';

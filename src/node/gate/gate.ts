@@ -1,5 +1,5 @@
 /**
- * The disk gate of one node: all its disks in both roles, and what a controller may ask of them (docs/mirror.md). It
+ * The disk gate of one node: all its disks in both roles, and what a controller may ask of them (docs/internals/mirror.md). It
  * remembers nothing across its own death; whoever starts it tells it again, with the highest epochs withdrawn and closed.
  */
 import type { Env } from '../host/env.ts';

@@ -1,5 +1,5 @@
 /**
- * In which mode a disk's gate is, and which commands may change that (docs/ha.md, "Replicated disks"). A release is an
+ * In which mode a disk's gate is, and which commands may change that (docs/internals/mirror.md). A release is an
  * epoch's: once withdrawn it is never accepted again, for that epoch or a lower one. Pure.
  */
 import { CommandError, type Mode } from './control-protocol.ts';

@@ -35,7 +35,7 @@ export function createActions(
           await ports.propose(command);
           return;
         }
-        // Rule 4 of docs/ha.md: no lease from the proposal until it is applied or refused. Its outcome may stay
+        // Rule 4 of docs/internals/fencing.md: no lease from the proposal until it is applied or refused. Its outcome may stay
         // unknown although the lead is kept: then the bar stays until something proposed after it is decided.
         const release = granter.bar(action.node);
         await settleBar(

@@ -1,5 +1,5 @@
 /**
- * Whose clock runs too fast or too slow (docs/ha.md, "Clocks"). A leader knows of each renewal when it was sent, by that
+ * Whose clock runs too fast or too slow (docs/internals/fencing.md, "Clocks"). A leader knows of each renewal when it was sent, by that
  * host's clock, and when it came, by its own. The least difference of a minute is the way's alone, however many renewals were
  * late; by how much it changes from one minute to the next is how much the rates of the two clocks differ.
  *

@@ -1,5 +1,5 @@
 /**
- * Nodes that say that they are not well, or whose clocks are wrong (docs/ha.md, "Ailing"): what of it is recorded, and which
+ * Nodes that say that they are not well, or whose clocks are wrong (docs/reference/repair.md, "Degraded nodes"): what of it is recorded, and which
  * guest leaves next. Pure.
  *
  * Never: more than one guest at a time, in a storm, where many nodes say so at once, or sooner after a failure than its

@@ -1,5 +1,5 @@
 /**
- * When a node's loss may be acted upon, and how well a node is (docs/ha.md, "Evidence"). Pure. An operator's `offline`
+ * When a node's loss may be acted upon, and how well a node is (docs/internals/fencing.md, "Evidence"). Pure. An operator's `offline`
  * flag, a closed connection or a failed call are no evidence, whatever they look like.
  */
 import { byUuid } from '../../config/by-uuid.ts';
@@ -19,7 +19,7 @@ export type EvidenceView = Pick<
  * Evidence that what ran on `node` under `boot` (default: the boot in the log) runs no more, or null.
  * `boot`: it renewed with a higher boot number. `horizon`: T has passed since the last renewal that may have been
  * granted, or since this leader's election if it heard none (rules 6 and 7). Neither counts for a node not seen since the
- * cluster was recovered (docs/recover.md): the lost voters may have given it leases, boots and instances that no log here
+ * cluster was recovered (docs/internals/consensus.md): the lost voters may have given it leases, boots and instances that no log here
  * tells of. `word`: an operator says that such a node is off; or, once T has passed, that any node is. `power`: its out-of-band program says that it has none,
  * asked while it was silent; that counts for any node, since all that a host ran is over without power.
  */

@@ -1,5 +1,5 @@
 /**
- * An operator's word that a silent host is off (docs/ha.md, "Word"): whether it may be given, and what would come of it.
+ * An operator's word that a silent host is off (docs/internals/fencing.md, "Manual confirmation"): whether it may be given, and what would come of it.
  * What it counts for is evidence.ts's to say.
  */
 import type { StateView } from '../../config/api.ts';

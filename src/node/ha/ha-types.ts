@@ -1,5 +1,5 @@
 /**
- * Leases and the decisions built on them (docs/ha.md), as pure parts with their inputs and outputs. A thin loop in
+ * Leases and the decisions built on them (docs/internals/fencing.md), as pure parts with their inputs and outputs. A thin loop in
  * the agent feeds them.
  */
 import type { HaParams, Instance, Node } from '../../config/model.ts';

@@ -1,5 +1,5 @@
 /**
- * Has this host look at itself now and then, and says what is wrong with it (docs/ha.md, "Ailing"). What was found once is
+ * Has this host look at itself now and then, and says what is wrong with it (docs/reference/repair.md, "Degraded nodes"). What was found once is
  * looked at again soon, and told only when it is still there.
  */
 import type { HealthDriver, HealthProblem } from '../../drivers/health/types.ts';

@@ -1,5 +1,5 @@
 /**
- * A person lifts the storm brake (docs/ha.md, "Storm brake") by having the nodes declared lost that it has kept from being
+ * A person lifts the storm brake (docs/reference/repair.md, "Mass-failure protection") by having the nodes declared lost that it has kept from being
  * so. Those count for no storm, so that it holds for any later leader, and for no later storm. No evidence is waived. Pure.
  */
 import { isLost } from '../../ops/opcodes/common/lookup.ts';

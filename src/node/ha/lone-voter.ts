@@ -1,6 +1,6 @@
 /**
  * A host that votes alone leads as soon as it is up, and cannot know whether its peer was recovered while it was away and
- * runs all guests now (docs/ha.md, "One host, or two"). So its new boot stays out of the log, and it gets no lease nor the master IP, until it
+ * runs all guests now (docs/internals/fencing.md, "A single voter"). So its new boot stays out of the log, and it gets no lease nor the master IP, until it
  * has heard a peer or a word: a boot that is not logged owns nothing, however often its agent is started. Pure.
  */
 import type { Node } from '../../config/model.ts';

@@ -1,5 +1,5 @@
 /**
- * Puts `suspect` and `repaired` into the log (docs/ha.md, "States of a node"). Nobody waits for it; one entry is under way
+ * Puts `suspect` and `repaired` into the log (docs/reference/repair.md, "Node conditions"). Nobody waits for it; one entry is under way
  * at a time, for all nodes; and a node is logged as suspect at most once in a calm time, however its link flaps.
  */
 import type { Command } from '../../config/commands.ts';

@@ -1,6 +1,6 @@
 /**
  * What the leader must remember between two decisions: since when each node is silent or calm, and whether the storm
- * brake is on (docs/ha.md, "Repair"). Pure: (memory, view) → memory. A new leader starts from nothing.
+ * brake is on (docs/reference/repair.md). Pure: (memory, view) → memory. A new leader starts from nothing.
  */
 
 import { isSuspect } from './evidence.ts';

@@ -1,6 +1,6 @@
 /**
  * Has silent hosts switched off, where the cluster's `power_off` says so, whose instances nothing else can free: those
- * without a guard, of which T of silence proves nothing (docs/ha.md, "Power"). It makes no evidence: that is what the
+ * without a guard, of which T of silence proves nothing (docs/reference/repair.md, "Power control"). It makes no evidence: that is what the
  * host's own board says of its power afterwards (power-watch.ts).
  *
  * Never: in a storm, which is what a cut switch looks like, nor a node that was heard since, nor by a leader of less

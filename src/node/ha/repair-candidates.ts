@@ -1,5 +1,5 @@
 /**
- * The instances that repair is shown: all but those at rest, about which no decider has anything to say (docs/ha.md,
+ * The instances that repair is shown: all but those at rest, about which no decider has anything to say (docs/internals/fencing.md,
  * "Repair"). What is found on a node is kept until its instances, their disks, its guests, the node itself or the set of
  * nodes in good standing is another one; so a look at a calm cluster reads no instance.
  *

@@ -1,6 +1,6 @@
 /**
  * Which instances with mirrored disks are to get another second copy, since the host of the one they have is lost, or cannot write it
- * (docs/mirror.md, "A second copy that is lost"). Pure.
+ * (docs/reference/repair.md, "Lost replicas"). Pure.
  *
  * Never: for a host that reboots (it has to be silent for long, and by evidence), in a storm, where the owner's host is
  * not well (its copies are the source), nor while as many copies as allowed are on their way from there.

@@ -1,5 +1,5 @@
 /**
- * A proposal under which somebody is barred, until nothing of it can happen any more (docs/ha.md, rule 4). The bar is
+ * A proposal under which somebody is barred, until nothing of it can happen any more (docs/internals/fencing.md, rule 4 for the leader). The bar is
  * lifted when the proposal was applied or refused, or was never made. When its outcome stays unknown although this
  * member goes on leading (a disk that hangs), an empty entry is proposed after it: once that is applied, everything
  * before it is decided. When the lead is lost the bar means nothing any more: its owner grants nothing.

@@ -1,5 +1,5 @@
 /**
- * Notices an event loop that cannot keep up (docs/ha.md, "Leader"): a timer that comes more than a second late three
+ * Notices an event loop that cannot keep up (docs/internals/fencing.md, "Rules for the leader"): a timer that comes more than a second late three
  * times running. One long pause (a frozen process, a suspended host) is no such thing: the lease and the election
  * timeout deal with that.
  */

@@ -1,6 +1,6 @@
 /**
  * The real world's time, chance and voice, made once per process and handed to everything else.
- * The clock is Linux boot time: it counts suspended time, as leases require (docs/ha.md, "Clocks").
+ * The clock is Linux boot time: it counts suspended time, as leases require (docs/internals/fencing.md, "Clocks").
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * What the keeper must do to protected processes, from the clock and the lease alone (docs/ha.md, "On the node").
+ * What the keeper must do to protected processes, from the clock and the lease alone (docs/internals/fencing.md, "Rules for the node").
  * Pure and total. Guarantees: from deadline + K/2 on nothing protected is left both running and unproven; nothing is
  * thawed without a live deadline, and what is held not even then. It must never trust what the agent meant to do, only what it
  * proved.

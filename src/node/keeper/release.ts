@@ -1,5 +1,5 @@
 /**
- * What a keeper promises when it has given guests up: never to start their epochs again (docs/ha.md, "Evidence",
+ * What a keeper promises when it has given guests up: never to start their epochs again (docs/internals/fencing.md, "Evidence",
  * `released`). Guarantees: the processes are gone, what they wrote is flushed, and the promise is on disk before anybody is told; it is signed with the
  * host's own key, since nobody but the keeper may be left here to say it. It goes to any agent that answers, over the
  * port where agents say who they are.

@@ -1,5 +1,5 @@
 /**
- * When the keeper keeps the host's watchdog from resetting it (docs/ha.md, "On the node"). Guarantees: it runs from
+ * When the keeper keeps the host's watchdog from resetting it (docs/internals/fencing.md, "Rules for the node"). Guarantees: it runs from
  * before the first protected process until the last one is proven gone, and never else; from L + K on it is petted only
  * while every protected process is proven to stand still. Each pet follows a look at the clock with nothing in between,
  * so that a keeper that stood still pets at most once, late: hence the second W in T.

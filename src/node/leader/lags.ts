@@ -1,6 +1,6 @@
 /**
  * How far each member's log is behind, for listings. Only a leader knows; what it knows of a learner below a relay is a few
- * heartbeats old (docs/design/relays.md).
+ * heartbeats old (docs/internals/consensus.md).
  */
 import type { MemberId, MemberProgress } from '../../consensus/types.ts';
 

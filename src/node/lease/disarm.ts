@@ -1,5 +1,5 @@
 /**
- * This host's part in `skein ha disarm` (docs/ha.md, "Disarming"): its agent and keeper let guests run on without a lease.
+ * This host's part in `skein ha disarm` (docs/internals/fencing.md, "Disarming"): its agent and keeper let guests run on without a lease.
  * Guarantees: they do so only after the log says that silence proves nothing of this node; and the log says that it does
  * again only after the keeper is armed. A host that is cut off when the cluster arms again stays as it is.
  */

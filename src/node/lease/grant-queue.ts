@@ -1,6 +1,6 @@
 /**
  * The leader's side of the leases, without waits: renewals come in, a quorum round begins, it ends, grants go out.
- * Guarantees (docs/ha.md, "Node lease"): a grant leaves only after a round that began after its renewal arrived (2);
+ * Guarantees (docs/internals/fencing.md, "Rules for the node"): a grant leaves only after a round that began after its renewal arrived (2);
  * it carries the index as of the end of that round (3); a barred node gets none (4); what was heard lives in this
  * term's memory only (7, 9); a renewal of an older boot counts for nothing (8). Every refusal says why.
  */

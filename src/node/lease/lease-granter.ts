@@ -40,7 +40,7 @@ export class LeaseRefused extends Error {
 export interface LeaseGranter {
   /** @throws LeaseRefused */
   renew(renewal: LeaseRenewal): Promise<LeaseGrant>;
-  /** From now until the returned function is called, the node is granted nothing (docs/ha.md, rule 4). */
+  /** From now until the returned function is called, the node is granted nothing (docs/internals/fencing.md, rule 4 for the leader). */
   bar(node_uuid: string): () => void;
   heard(): ReadonlyMap<string, HeardNode>;
   live(): ReadonlyMap<string, LiveNode>;

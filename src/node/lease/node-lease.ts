@@ -1,5 +1,5 @@
 /**
- * The node's own side of its lease (docs/ha.md, "Node lease" and the table after it). Pure over (grants, now).
+ * The node's own side of its lease (docs/internals/fencing.md, "Rules for the node" and the table after it). Pure over (grants, now).
  * Guarantees: the lease is counted from the sending of a renewal, never from a reply's arrival; a late grant of an
  * older renewal or term changes nothing. It must never say that something may start on an index not yet applied here.
  */

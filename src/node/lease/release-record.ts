@@ -1,5 +1,5 @@
 /**
- * Has the log say which guests a host has given up for good (docs/ha.md, "Evidence", `released`), so that others may start
+ * Has the log say which guests a host has given up for good (docs/internals/fencing.md, "Evidence", `released`), so that others may start
  * them at once: for this host's own keeper, and for those whose agent is gone. What a keeper has promised is told until
  * the log has it, since this host can never start it again under that epoch.
  */

@@ -1,5 +1,5 @@
 /**
- * Has the log say what this host's watchdog is, since it makes every leader wait longer for this node (docs/ha.md,
+ * Has the log say what this host's watchdog is, since it makes every leader wait longer for this node (docs/internals/fencing.md,
  * "Watchdog"). Nothing protected may be started here before the log knows a W that is longer than the cluster's.
  */
 import type { StateView } from '../../config/api.ts';

@@ -5,7 +5,7 @@
 import type { Transport } from '../../consensus/types.ts';
 import type { MeshPeer, PeerMethod, PeerNote, PeerParams, PeerResult } from './methods.ts';
 
-/** Which life of its cluster a host is a member of: `cluster recover` begins a new one (docs/recover.md). */
+/** Which life of its cluster a host is a member of: `cluster recover` begins a new one (docs/internals/consensus.md). */
 export interface ClusterGeneration {
   readonly generation: number;
   /** When and on which node this generation began, in whole Unix seconds; 0 and '': with the founding, or not known here. */

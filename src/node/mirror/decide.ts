@@ -1,5 +1,5 @@
 /**
- * What the primary of a mirrored disk should do next (docs/mirror.md). Pure: the applied state says which copies count,
+ * What the primary of a mirrored disk should do next (docs/internals/mirror.md). Pure: the applied state says which copies count,
  * the gate says what it lets through and what waits, the hypervisor says what differs.
  *
  * The rules. A guest writes without its replica only under an epoch of the log in which its own copy alone counts, and in

@@ -1,7 +1,7 @@
 /**
  * A guest with mirrored disks that goes to another host takes no copy of them along: what it wrote is on both already.
  * That is looked at here, by what the hypervisor says once the guest stands still and all of it is sent; only then may the
- * two copies be taken for the same (docs/mirror.md, "Migration").
+ * two copies be taken for the same (docs/internals/mirror.md, "Migration").
  */
 
 import type { Instance } from '../../config/model.ts';

@@ -1,5 +1,5 @@
 /**
- * What is shown of a node beyond its logged health, from what the leader has heard (docs/ha.md, "States of a node").
+ * What is shown of a node beyond its logged health, from what the leader has heard (docs/reference/repair.md, "Node conditions").
  * Nothing is decided by it. Pure.
  */
 

@@ -1,4 +1,4 @@
-/** Standing down: when a host hears of a later generation of its cluster (docs/recover.md). */
+/** Standing down: when a host hears of a later generation of its cluster (docs/internals/consensus.md). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Host, Records } from '../host/host.ts';

@@ -63,7 +63,7 @@ export async function openStores(
 
 /**
  * Without its image a member lacks what its log no longer has. Its log may be whole: it goes all the same, so that the
- * leader sees from where on to send (docs/design/storage-faults.md).
+ * leader sees from where on to send (docs/internals/consensus.md).
  */
 async function openImageOrNew(deps: StoresDeps, disk: LogDisk): Promise<Machine> {
   const { host, env, setImageAside } = deps;

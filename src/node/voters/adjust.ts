@@ -3,7 +3,7 @@
  *
  * It never leaves an even number of voters as a final state, never takes the leader's vote before the lead is handed
  * over, never makes the group smaller because of a loss, and moves no vote that has no reason to move: a voter that comes
- * back from a loss finds its vote given away and stays a learner, unless a stand-by has it. docs/voters.md has the rules in words.
+ * back from a loss finds its vote given away and stays a learner, unless a stand-by has it. docs/internals/consensus.md has the rules in words.
  */
 import type { MemberId } from '../../consensus/types.ts';
 import { bestHeir, bestLearner, largestDomain, weakestVoter } from './choose.ts';

@@ -59,7 +59,7 @@ export const most_voters = 7;
 
 /**
  * The patience that fits a lease: 30 s, 60 s and 10 s with the default lease of 10 s, shorter in a lab with short leases.
- * @param lease_ms L of docs/ha.md
+ * @param lease_ms L of docs/internals/fencing.md
  */
 export function voterLimits(lease_ms: number): VoterLimits {
   return {

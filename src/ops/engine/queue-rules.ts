@@ -3,7 +3,7 @@
  * limits that reasons carry (`rate-limit:N:LABEL`: so many jobs with that label at a time). Kept by the engine of one
  * term; all of it can be told anew from the state.
  *
- * Repairs pass: to keep the guests of lost hosts where they are is not the queue's affair (docs/ha.md, "Disarming").
+ * Repairs pass: to keep the guests of lost hosts where they are is not the queue's affair (docs/internals/fencing.md, "Disarming").
  * Nor are jobs limited that wait for jobs of their own, which might be counted with them.
  */
 import type { StateView } from '../../config/api.ts';

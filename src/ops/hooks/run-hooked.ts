@@ -1,5 +1,5 @@
 /**
- * Runs an opcode with its hooks (docs/hooks.md): pre hooks before its first act, where one that fails ends it; post hooks
+ * Runs an opcode with its hooks (docs/reference/hooks.md): pre hooks before its first act, where one that fails ends it; post hooks
  * after its end, where failures are only told.
  *
  * Where no node has a script for it, nothing is recorded and nothing waits. A repair waits for no script, nor does what

@@ -1,6 +1,6 @@
 /**
  * The grammar of Skein's placement rules: tags that begin with `skein:`, in the style of Ganeti's `htools:` ones. What
- * they mean is in docs/design/placement-rules.md. A tag is read on its own here; whether the things that it names exist,
+ * they mean is in docs/reference/placement.md. A tag is read on its own here; whether the things that it names exist,
  * and whether tags contradict each other, is for `rule-model` and `rule-conflicts`.
  */
 

@@ -5,7 +5,7 @@
  * Built once from a cluster; then each question is answered in time that depends on the rules of the one instance
  * asked about, not on the size of the cluster. Whoever moves an instance says so with {@link placed} and
  * {@link removed}. A question about an instance that is placed is answered as if it were not there: nobody is in its
- * own way. docs/design/placement-rules.md says what each rule means.
+ * own way. docs/reference/placement.md says what each rule means.
  */
 import type { PlacementCluster } from '../model/cluster.ts';
 import type { RuleError } from './failure-domains.ts';

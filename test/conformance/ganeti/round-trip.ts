@@ -1,5 +1,5 @@
 /**
- * The `config.data` of a real Ganeti goes into a lab and out again (docs/moving-in.md). The same is listed three times: there,
+ * The `config.data` of a real Ganeti goes into a lab and out again (docs/guide/migrating-from-ganeti.md). The same is listed three times: there,
  * here, and there again once its daemons have the exported file in the place of their own.
  */
 import assert from 'node:assert/strict';

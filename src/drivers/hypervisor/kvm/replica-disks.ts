@@ -1,6 +1,6 @@
 /**
  * Mirrored disks of a guest: beside its own copy, every write goes to an NBD export on a unix socket and is acknowledged
- * when both have it (docs/mirror.md). Between QEMU and the network stands the gate, which decides what becomes of a
+ * when both have it (docs/internals/mirror.md). Between QEMU and the network stands the gate, which decides what becomes of a
  * replica that does not answer; QEMU itself waits for ever, and where it is answered an error stops the mirror job and
  * remembers what differs.
  *

@@ -36,7 +36,7 @@ import type { GuestStatus } from './status.ts';
 import { validateKvmParameters } from './validate.ts';
 
 const image_lock_hint =
-  'make sure that no other process uses the image; on NFS the lock of a dead host stays until the server releases it (docs/kvm.md)';
+  'make sure that no other process uses the image; on NFS the lock of a dead host stays until the server releases it (docs/reference/kvm.md)';
 
 export interface StarterDeps {
   readonly guests: GuestProcesses;

@@ -1,5 +1,5 @@
 /**
- * Of a large write only what the replica lacks is sent (docs/mirror.md, "By checksums"). The primary's gate keeps the write and
+ * Of a large write only what the replica lacks is sent (docs/internals/mirror.md, "Checksums"). The primary's gate keeps the write and
  * sends, under its handle, a read with a flag of our own; the replica's answers with checksums in place of the data; what
  * differs follows. Guarantees: the write is answered only when all of it is there. Until then it is in flight for QEMU, which
  * sends no other for the same place. Pure.

@@ -1,6 +1,6 @@
 /**
  * Oracle O1, "no double run": the intervals in which a protected instance's virtual CPUs run on different hosts never
- * overlap (docs/ha.md, property P). Pure, over what somebody outside all agents saw on one clock.
+ * overlap (docs/internals/fencing.md, property P). Pure, over what somebody outside all agents saw on one clock.
  */
 
 export interface RunEvent {

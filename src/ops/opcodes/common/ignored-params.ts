@@ -17,7 +17,7 @@ function allOf(value: unknown, why: string): Param<null> {
 }
 
 const no_lvm = 'disks are files, and LVM is not supported';
-const no_drbd = 'disks are mirrored without DRBD (docs/mirror.md)';
+const no_drbd = 'disks are mirrored without DRBD (docs/internals/mirror.md)';
 const no_collectors = 'Skein has no data collectors; nodes report their own status';
 
 /** Of a new instance, and of a conversion. */
@@ -29,7 +29,7 @@ export const idle_cluster_params = {
   reserved_lvs: idle(no_lvm, null, []),
   drbd_helper: idle(no_drbd, null, '', '/bin/true'),
   max_tracked_jobs: idle('Skein does not track job files; use max_running_jobs', null, 25),
-  maintain_node_health: idle('an isolated host always stops its own guests (docs/ha.md)', null, false),
+  maintain_node_health: idle('an isolated host always stops its own guests', null, false),
   prealloc_wipe_disks: idle('new disks are empty files and need no wiping', null, false),
   default_iallocator: idle('placement is built in', null, '', 'hail'),
   default_iallocator_params: idle('placement is built in', null, {}),

@@ -1,5 +1,5 @@
 /**
- * Converts the disks of an instance that is down to another template (docs/disk-templates.md): new ones are made and filled,
+ * Converts the disks of an instance that is down to another template (docs/reference/instance-operations.md): new ones are made and filled,
  * one log entry puts them in the place of the former ones, then those go. Whoever dies at whatever moment, the instance has the
  * former disks or the new ones, complete.
  */

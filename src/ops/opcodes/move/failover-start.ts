@@ -1,5 +1,5 @@
 /**
- * Starts a guest after a failover, and on another node if that fails (docs/ha.md, "A start that fails").
+ * Starts a guest after a failover, and on another node if that fails (docs/internals/fencing.md, "Failed starts").
  *
  * Each further attempt is a failover of its own: a recorded stop on the node whose start failed is the evidence, the owner
  * changes under a new epoch, and the Raft log refuses a node whose copy of a mirrored disk is not in sync. If that stop

@@ -4,7 +4,7 @@
  *
  * Never: an owner change without evidence that the guest does not and will not run under the old epoch. Either the
  * source has stopped it (evidence `stopped`, a recorded step), or its boot has ended (`boot`), or the source is lost, by
- * the evidence of *this* leader at the moment of the proposal, while it grants that node no lease (docs/ha.md, rule 4).
+ * the evidence of *this* leader at the moment of the proposal, while it grants that node no lease (docs/internals/fencing.md, rule 4 for the leader).
  * Evidence of an earlier leader does not count: the node may have come back to life under the new one.
  */
 

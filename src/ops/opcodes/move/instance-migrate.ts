@@ -1,5 +1,5 @@
 /**
- * Moves a running guest to another node without stopping it (docs/migration.md). Disks that are files of its node go
+ * Moves a running guest to another node without stopping it (docs/internals/fencing.md). Disks that are files of its node go
  * along; those that every node reaches stay where they are; with mirrored ones it goes to where the other copy is, and the
  * two change their roles.
  *

@@ -1,6 +1,6 @@
 /**
  * Makes an instance anew whose data is lost for good with its node: empty disks on another one, its OS definition installed there,
- * then one log entry gives it both (docs/ha.md, "Reinstall"). Until then nothing of the instance has changed. What the lost
+ * then one log entry gives it both (docs/reference/repair.md, "Reinstallation"). Until then nothing of the instance has changed. What the lost
  * node has of its disks nobody touches.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Proves once that a node's watchdog resets it (docs/ha.md, "Watchdog"): it is petted no more, and the node's next boot
+ * Proves once that a node's watchdog resets it (docs/internals/fencing.md, "Watchdog"): it is petted no more, and the node's next boot
  * says how long the host has lived since. Never: a node that owns something, has a copy of somebody's disk, or leads.
  */
 

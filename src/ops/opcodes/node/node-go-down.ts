@@ -1,6 +1,6 @@
 /**
  * A host is about to be shut down in order: its guests leave, or are shut down, as the cluster's parameter `host_shutdown`
- * says (docs/maintenance.md). What leaves comes back, and what was shut down is started again, when the host is back
+ * says (docs/guide/maintenance.md). What leaves comes back, and what was shut down is started again, when the host is back
  * (node/ha/back-home.ts).
  *
  * It has a time limit, since the host goes down whatever becomes of this job: after that nothing more leaves, and what is

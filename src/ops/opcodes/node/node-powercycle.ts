@@ -3,7 +3,7 @@
  * still and cannot be helped otherwise; one that does not is cycled by its out-of-band program (OP_OOB_COMMAND).
  *
  * It takes no lock of the node, or it would wait for the very job that hangs there. Guests that run there end with the
- * host; who starts them again, and where, is decided as after any reboot (docs/ha.md).
+ * host; who starts them again, and where, is decided as after any reboot (docs/internals/fencing.md).
  */
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser, wrongInput } from '../../params.ts';

@@ -1,7 +1,7 @@
 /**
  * Ganeti's OP_OOB_COMMAND: runs the nodes' out-of-band program, one node after the other, on the host that leads when
  * its turn comes. What the last command to switch a node made of it is recorded with the step; no instance's owner
- * changes by it (docs/ha.md, "Power").
+ * changes by it (docs/reference/repair.md, "Power control").
  *
  * Never: the host that leads switched off or cycled by itself. A node that fails is a status in the result, no failure
  * of the job.
