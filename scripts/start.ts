@@ -214,7 +214,9 @@ async function loseHost(lab: Lab, host: LabNode): Promise<void> {
       ? `cut off ${host.name}, which runs ${guest} (count ${last})`
       : `switched off ${host.name}, which runs ${guest} (count ${last})`,
   );
-  aside('the cluster waits for the failover timeout (25 s by default), after which the old guest cannot be running');
+  aside(
+    'the cluster waits for the failover timeout (25 s by default), after which the old guest cannot be running',
+  );
   const row = await until(`${guest} to run elsewhere`, 180_000, async () => {
     try {
       const found = await instanceRow(watcher);

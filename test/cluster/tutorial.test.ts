@@ -54,7 +54,11 @@ function readSteps(page: string): readonly Step[] {
     assert.match(heading, /^# on /);
     const where = heading.slice('# on '.length);
     const commands = body.replaceAll('\\\n', '').split('\n');
-    return commands.map((command, at) => ({ where, command, output: at === commands.length - 1 ? output : '' }));
+    return commands.map((command, at) => ({
+      where,
+      command,
+      output: at === commands.length - 1 ? output : '',
+    }));
   });
 }
 
@@ -69,7 +73,12 @@ function shows(actual: string, expected: string): boolean {
     part
       .trim()
       .split(/\s+/)
-      .map((word) => word.split(/\b\d+(?:\.\d+)?\b/).map(RegExp.escape).join('[\\d.]+'))
+      .map((word) =>
+        word
+          .split(/\b\d+(?:\.\d+)?\b/)
+          .map(RegExp.escape)
+          .join('[\\d.]+'),
+      )
       .join('\\s+'),
   );
   return new RegExp(parts.join('[^]*'), 'm').test(actual);
@@ -92,7 +101,10 @@ async function run(lab: Lab, node: string, command: string, expected: string): P
 
 test('the tutorial works as it is written', { skip, timeout: 380_000 }, async (t) => {
   const lab = await withLab(t, { hypervisor: 'kvm', init: false });
-  let page = readFileSync(join(packageRoot(), 'docs/guide/tutorial.md'), 'utf8').replace(/\bhost(\d)/g, 'n$1');
+  let page = readFileSync(join(packageRoot(), 'docs/guide/tutorial.md'), 'utf8').replace(
+    /\bhost(\d)/g,
+    'n$1',
+  );
   for (const [text, replacement] of substitutions(lab)) {
     assert.ok(page.includes(text), `the tutorial no longer contains ${text}`);
     page = page.replaceAll(text, replacement);
