@@ -19,7 +19,10 @@ export const groups: readonly Group[] = [
   {
     name: 'instance',
     summary: 'create, start, stop and migrate virtual machines',
-    load: async () => (await import('./commands/instance/instance.ts')).register,
+    load: async (asked) =>
+      asked === 'list'
+        ? (await import('./commands/instance/instance-list.ts')).registerListAlone
+        : (await import('./commands/instance/instance.ts')).register,
   },
   {
     name: 'node',
@@ -114,7 +117,7 @@ export const groups: readonly Group[] = [
   {
     name: 'list',
     summary: 'short for `instance list`',
-    load: async () => (await import('./commands/instance/instance.ts')).registerShortList,
+    load: async () => (await import('./commands/instance/instance-list.ts')).registerShortList,
   },
   {
     name: 'ha',
@@ -206,7 +209,7 @@ export async function registerGroups(
   const loaded = new Set<Register>();
   for (const group of groups) {
     if (word === 'all' || group.name === word) {
-      const register = await group.load();
+      const register = await group.load(asked);
       if (!loaded.has(register)) register(program, wrap, asked);
       loaded.add(register);
     } else if (word === null || !groups.some((known) => known.name === word)) {

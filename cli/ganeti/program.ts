@@ -40,7 +40,7 @@ export async function ganetiProgram(name: string, called: Called): Promise<Comma
     );
   expectCommand(program, asked);
   const group = groups.find((known) => known.name === noun);
-  if (group) (await group.load())(program, wrap, asked);
+  if (group) (await group.load(asked))(program, wrap, asked);
   const own = program.commands.find((command) => command.name() === noun) ?? program.command(noun);
   own.name(name).helpCommand(false);
   own.parent = null;

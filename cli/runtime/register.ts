@@ -15,5 +15,6 @@ export type Register = (program: Command, wrap: Wrap, asked: string | null) => v
 export interface Group {
   readonly name: string;
   readonly summary: string;
-  readonly load: () => Promise<Register>;
+  /** @param asked as for {@link Register} */
+  readonly load: (asked: string | null) => Promise<Register>;
 }

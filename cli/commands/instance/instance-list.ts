@@ -1,0 +1,28 @@
+/** `skein instance list`. Scripts run it most, so it can be loaded without the other commands of `instance`. */
+import type { Command } from 'commander';
+import { addListOptions, type ListOptions, printList } from '../../output/list.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import type { Register, Wrap } from '../../runtime/register.ts';
+
+export function addList(parent: Command, wrap: Wrap): void {
+  const words = parent.parent ? 'skein instance list' : 'skein list';
+  const filtered = `${words} -o +be/vcpus 'status == "running"'`;
+  addListOptions(
+    addExamples(parent.command('list'), words, {
+      note: 'List running instances with their CPUs',
+      line: filtered,
+    }),
+  )
+    .description('list instances')
+    .argument('[instances...]', 'names, patterns with * and ?, or one filter (default: all)')
+    .action(
+      wrap((session, names: string[], options: ListOptions) =>
+        printList(session, 'instance', names, options),
+      ),
+    );
+}
+
+/** `skein list`. */
+export const registerShortList: Register = (program, wrap) => addList(program, wrap);
+
+export const registerListAlone: Register = (program, wrap) => addList(program.command('instance'), wrap);
