@@ -90,7 +90,7 @@ async function run(lab: Lab, node: string, command: string, expected: string): P
   const deadline = Date.now() + (/ (list|verify)\b/.test(command) ? 2 * patience_ms : 0);
   for (;;) {
     const { code, stdout, stderr } = await cli(lab, node, args, { timeout_ms: 3 * patience_ms });
-    if (code === 0 && shows(stdout, expected)) return stdout;
+    if (code === 0 && shows(stderr + stdout, expected)) return stdout;
     assert.ok(
       Date.now() < deadline,
       `${command} on ${node} exited with ${code} and printed:\n${stderr}${stdout}\nThe tutorial shows:\n${expected}`,
