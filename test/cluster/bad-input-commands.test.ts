@@ -185,7 +185,8 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     failed(/node n2 has instances that should be running/, 'node', 'modify', 'n2', '-O', 'yes'),
     failed(/there is no node "nosuch"/, 'node', 'remove', '-f', 'nosuch'),
     failed(/node n2 still has 2 instances \(.*move or remove them first/, 'node', 'remove', '-f', 'n2'),
-    refused(13, /will remove node n3 .*no terminal/, 'node', 'remove', 'n3'),
+    refused(1, /cannot remove node n3: it is the primary node of idle/, 'node', 'remove', 'n3'),
+    refused(13, /will remove node n1 .*no terminal/, 'node', 'remove', 'n1'),
     refused(2, /--expires: invalid duration "never"/, 'node', 'add', '--expires', 'never'),
     refused(1, /node group "nosuch" does not exist/, 'node', 'add', '--node-group', 'nosuch'),
     refused(1, /there is no join token nosuch/, 'node', 'revoke-token', 'nosuch'),
@@ -238,7 +239,7 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
     ),
     refused(
       2,
-      /master_netdev is "eth0; reboot": expected the name/,
+      /invalid master netdev "eth0; reboot": expected the name/,
       'cluster',
       'modify',
       '--master-netdev',

@@ -166,7 +166,7 @@ describe('bad input: membership and lab', () => {
         refused(1, /is already a member of cluster lab/, 'join', 'whatever'),
         refused(
           1,
-          new RegExp(`this host is still node ${name}\\nTry: skein node remove ${name}`),
+          new RegExp(`this host is still node ${name} of cluster lab\\nTry: skein node remove ${name}`),
           'node',
           'leave',
         ),

@@ -41,7 +41,7 @@ test('a cluster is destroyed while a removed host is cut off; all may begin anew
 
   const destroyed = await cli(lab, 'n1', ['cluster', 'destroy', '--yes-do-it']);
   assert.equal(destroyed.code, 0, destroyed.stderr);
-  assert.match(destroyed.stderr, /CLUSTER_DESTROY|Destroyed cluster lab/);
+  assert.match(destroyed.stderr, /Destroyed (the cluster|cluster lab)/);
   await assertOutside(lab, 'n1', 'destroyed');
   const after = await cli(lab, 'n1', ['node', 'list']);
   assert.equal(after.code, 5);
