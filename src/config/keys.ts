@@ -12,7 +12,7 @@ const step_digits = 6;
 function padded(value: number, digits: number): string {
   const text = String(value);
   if (!Number.isSafeInteger(value) || value < 0 || text.length > digits) {
-    throw new RangeError(`${value} is no key: expected an integer from 0 to ${'9'.repeat(digits)}`);
+    throw new RangeError(`${value} is not a valid key: expected an integer from 0 to ${'9'.repeat(digits)}`);
   }
   return text.padStart(digits, '0');
 }

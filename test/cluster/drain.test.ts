@@ -59,7 +59,7 @@ describe('a host is emptied and filled again', { timeout: 900_000 }, () => {
       240_000,
     );
     await runElsewhere();
-    const why = `node ${home} is ailing: a fan stands still`;
+    const why = `node ${home} is degraded: a fan stands still`;
     const repairs = (await rows(lab, leader, 'job')).filter(
       ({ reason }) => (reason as [string, string][])[0]?.[1] === why,
     );

@@ -102,7 +102,7 @@ test('a helper installs an untrusted OS; one that is late or is canceled is undo
     nics: [],
     instance_communication: true,
   });
-  assert.match(String(late.ops[0]?.result), /did not fetch .* in 1 s/);
+  assert.match(String(late.ops[0]?.result), /did not fetch .* within 1 s/);
   await assertNothingLeft();
 
   const [id = 0] = await submit(lab, 'n1', [{ ops: [create] }]);
