@@ -243,7 +243,7 @@ test('skeind: what is mistyped, or a question, starts nothing', () => {
   for (const args of [['--nosuch'], ['status'], ['--name', 'n1', 'n2'], ['-v'], ['--rapi-no-ssl', 'x']]) {
     const { status, err } = start(join(root, 'bin/skeind'), args);
     assert.equal(status, 2, args.join(' '));
-    assert.equal(err, `skeind: "${args.at(-1)}" is no option\nTry: skeind --help\n`);
+    assert.equal(err, `skeind: unknown option "${args.at(-1)}"\nTry: skeind --help\n`);
   }
   const help = spawnSync(join(root, 'bin/skeind'), ['--data', '/d', '--help'], { encoding: 'utf8' });
   assert.equal(help.status, 0);

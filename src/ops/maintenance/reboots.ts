@@ -50,7 +50,7 @@ export async function needRebootPrograms(
     by === 'program'
       ? 'create it with the two lines "#!/bin/sh" and "exec systemctl reboot"'
       : 'set one with skein node modify NODE --node-parameters oob_program=/path';
-  const text = `${lacking.slice(0, most_named).join(', ')}${more}; ${hint}, or use --reboot-by hand`;
+  const text = `${lacking.slice(0, most_named).join(', ')}${more}; ${hint}, or use --reboot-by manual`;
   throw new OpError('OpPrereqError', text, 'environment_error');
 }
 
