@@ -124,5 +124,5 @@ test('deep JSON and a file that cannot be written end with a message', async () 
   const deep = '['.repeat(50_000) + ']'.repeat(50_000);
   for (const command of ['htools hail FILE', 'import ganeti FILE', 'instance batch-create FILE'])
     assert.match((await run(command, deep)).err, /nested too deep/, command);
-  assert.match((await run('htools hbal -t DUMP -S FILE/x', '')).err, /cannot be written/);
+  assert.match((await run('htools hbal -t DUMP -S FILE/x', '')).err, /cannot write .*x\.original/);
 });

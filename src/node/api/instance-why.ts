@@ -6,6 +6,7 @@
 import type { StateView } from '../../config/api.ts';
 import { doubtedCopy } from '../../config/apply/apply-mirror.ts';
 import { unseenNodes } from '../../config/apply/apply-recover.ts';
+import { isLocal } from '../../config/disk-templates.ts';
 import { openChoice } from '../../config/ha/good-replica.ts';
 import {
   type AutorepairPolicy,
@@ -42,7 +43,8 @@ export function whyLines(state: StateView, instance: Instance, time: number): re
     lines.push(
       'the watcher is paused: instances are not restarted automatically (to resume: gnt-cluster watcher continue)',
     );
-  if (!instance.guarded) {
+  // Neither a reboot nor a fence confirmation lets an instance with local disks fail over.
+  if (!instance.guarded && !isLocal(instance.disk_template)) {
     const away = node !== undefined && node.health === 'lost' && node.word === undefined;
     lines.push(
       away

@@ -183,6 +183,7 @@ test('an instance that is to be down on a lost node: why says how to have it els
     if_boot: 1,
   });
   assert.doesNotMatch(why('web'), /instance failover/, 'repair takes it elsewhere');
+  assert.doesNotMatch(why('db'), /instance reboot|confirm-off/, 'neither helps an instance with local disks');
   for (const name of ['web', 'db'])
     accept(state, {
       type: 'instance-set',
