@@ -181,7 +181,7 @@ test('when everybody comes back, no vote moves back but those of standbys', () =
     returned += learners.filter((id) => facts.isLost(id)).length;
     const progress = new Map([...settled.progress.keys()].map((id) => [id, well]));
     const step = adjustVoters({ ...settled, progress });
-    if (step.type !== 'none') assert.match(step.reason, /is not a master candidate/);
+    if (step.type !== 'none') assert.match(step.reason, /not a master candidate/);
   });
   assert.ok(returned > 100, `only ${returned} came back`);
 });
