@@ -4,6 +4,7 @@
  */
 import { constants } from 'node:fs';
 import { filesFor } from '../storage-files.ts';
+import type { DiskAccess } from '../types.ts';
 
 const chunk_bytes = 4 << 20;
 /** Bytes that may wait in the page cache: more would hold up whoever else writes there. */
@@ -44,12 +45,14 @@ export async function takeOver(path: string, source: string, size_bytes: number)
 /** Blocks of zeros take no room in the copy. Rejects when `signal` is aborted. */
 export async function copyBytes(
   path: string,
-  source: string,
+  source: Extract<DiskAccess, { path: string }>,
   size_bytes: number,
   signal: AbortSignal,
   progress: (done_bytes: number) => void,
 ): Promise<void> {
-  await filesFor(source).withFile(source, constants.O_RDONLY | constants.O_NOFOLLOW, (from) =>
+  // The path of a block device is usually a link.
+  const flags = constants.O_RDONLY | (source.kind === 'file' ? constants.O_NOFOLLOW : 0);
+  await filesFor(source.path).withFile(source.path, flags, (from) =>
     filesFor(path).withFile(path, new_file, async (to) => {
       let unsynced = 0;
       for (let at = 0; at < size_bytes; ) {

@@ -58,7 +58,7 @@ export function createImageFileDriver(
       await createImage(where, disk.size, async (path, size_bytes) => {
         if (may_share && source.kind === 'file' && (await takeOver(path, source.path, size_bytes))) return;
         await checkFreeSpace(where, size_bytes);
-        await copyBytes(path, source.path, size_bytes, signal, progress);
+        await copyBytes(path, source, size_bytes, signal, progress);
       });
     },
 

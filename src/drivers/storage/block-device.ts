@@ -1,0 +1,112 @@
+/**
+ * What all drivers share whose volumes are block devices. Unlike a new file, a new device may contain earlier data, and it
+ * may be larger than its disk, because storage allocates whole extents.
+ */
+
+import { constants } from 'node:fs';
+import { runCommand } from '../process/run-command.ts';
+import { DriverError } from '../types.ts';
+import { filesFor } from './storage-files.ts';
+import type { DiskAccess, DiskCopyOptions, DiskSpec } from './types.ts';
+import type { WithVolume } from './volume-io.ts';
+
+const chunk_bytes = 4 << 20;
+/** More in the page cache would hold up other writers. */
+const unsynced_bytes = 256 << 20;
+/** Each command zeroes this much, so that one time limit fits every size of disk. */
+const zeroing_bytes = 1 << 30;
+const zeroing_timeout_ms = 300_000;
+const zeros = Buffer.alloc(chunk_bytes);
+
+/** Resolves links such as /dev/VG/LV. Rejects for anything but a block device, so that no file in /dev is ever written. */
+async function deviceNode(path: string): Promise<string> {
+  const files = filesFor(path);
+  const node = await files.realpath(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error;
+    throw new DriverError('not-found', `block device "${path}" does not exist or is not active`);
+  });
+  if (!(await files.stat(node)).is_block_device)
+    throw new DriverError('invalid', `"${path}" is not a block device`);
+  return node;
+}
+
+/** For `createVolumeIo` and `withFencedWrites`. It runs for every read and write, so `pathOf` must be cheap. */
+export function withBlockDevice(pathOf: (disk: DiskSpec) => string | Promise<string>): WithVolume {
+  return async (disk, flags, use) => {
+    const path = await pathOf(disk);
+    const node = await deviceNode(path);
+    return filesFor(path).withFile(node, flags, (file) => use(file, node));
+  };
+}
+
+/** Durably zeroes a range, given in bytes that are multiples of the sector size. A guest may have the device open. */
+export async function zeroRange(
+  path: string,
+  offset: number,
+  length: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  const node = await deviceNode(path);
+  await filesFor(path).withFile(node, constants.O_RDWR, async (device) => {
+    const end = offset + length;
+    // blkdiscard would silently stop at the end of the device.
+    if (length > 0 && (await device.read(1, end - 1)).length === 0) throw tooSmall(path, end);
+    for (let at = offset; at < end; at += zeroing_bytes) {
+      signal?.throwIfAborted();
+      const range = ['--offset', String(at), '--length', String(Math.min(zeroing_bytes, end - at))];
+      await runCommand(['blkdiscard', '--zeroout', '--force', ...range, node], {
+        timeout_ms: zeroing_timeout_ms,
+        ...(signal && { signal }),
+      });
+    }
+    await device.sync();
+  });
+}
+
+export interface DeviceCopyOptions extends Pick<DiskCopyOptions, 'signal' | 'progress'> {
+  /** The device is known to read as zeros, as a new thin volume does, so zeros are not written. */
+  readonly zeroed?: boolean;
+}
+
+/**
+ * Durably overwrites the first `size_bytes` of the device with `source`, and with zeros where the source is shorter. The rest
+ * of a larger device stays as it is: see {@link zeroRange}.
+ */
+export async function copyToDevice(
+  path: string,
+  source: DiskAccess,
+  size_bytes: number,
+  { signal, progress, zeroed = false }: DeviceCopyOptions,
+): Promise<void> {
+  if (source.kind === 'uri')
+    throw new DriverError('unsupported', `cannot copy ${source.uri}: expected a file or a block device`);
+  const node = await deviceNode(path);
+  const flags = constants.O_RDONLY | (source.kind === 'file' ? constants.O_NOFOLLOW : 0);
+  await filesFor(source.path).withFile(source.path, flags, (from) =>
+    filesFor(path).withFile(node, constants.O_RDWR, async (to) => {
+      if ((await to.read(1, size_bytes - 1)).length === 0) throw tooSmall(path, size_bytes);
+      let unsynced = 0;
+      for (let at = 0; at < size_bytes; ) {
+        signal.throwIfAborted();
+        const length = Math.min(chunk_bytes, size_bytes - at);
+        const read = await from.read(length, at);
+        const bytes = read.length === 0 ? zeros.subarray(0, length) : read;
+        if (!zeroed || !bytes.equals(zeros.subarray(0, bytes.length))) {
+          await to.write(bytes, at);
+          unsynced += bytes.length;
+        }
+        at += bytes.length;
+        if (unsynced >= unsynced_bytes) {
+          await to.sync();
+          unsynced = 0;
+        }
+        progress(at);
+      }
+      await to.sync();
+    }),
+  );
+}
+
+function tooSmall(path: string, size_bytes: number): DriverError {
+  return new DriverError('invalid', `block device "${path}" is smaller than ${size_bytes} bytes`);
+}
