@@ -195,6 +195,16 @@ export const cluster_parameters = {
     init: 'also',
     ganeti: 'export',
   },
+  volume_group_name: {
+    type: text(127),
+    default: '',
+    optional: true,
+    level: 3,
+    title: 'VgName',
+    help: 'LVM volume group on each node for plain disks',
+    flag: '--vg-name <name>',
+    init: 'also',
+  },
   enabled_user_shutdown: {
     type: boolean,
     default: false,

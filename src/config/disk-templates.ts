@@ -33,6 +33,7 @@ export const storage_pools = {
     storage_type: 'sharedfile',
     label: 'shared storage directory',
   },
+  'volume-group': { setting: 'volume_group_name', storage_type: 'lvm-vg', label: 'volume group' },
 } as const satisfies Record<string, StoragePool>;
 
 /** The storage types that Ganeti's `list-storage` accepts, whether or not a pool has them here. */
@@ -44,6 +45,8 @@ export type PoolName = keyof typeof storage_pools;
 export interface NewVolume {
   readonly uuid: string;
   readonly instance_name: string;
+  /** The disk's index at its creation. Absent: 0. */
+  readonly index?: number;
   /** The value of the pool's cluster parameter; '' for a template without a pool. */
   readonly location: string;
   /** The instance's own `file_storage_dir`. */
@@ -87,6 +90,13 @@ const rows = {
     detaches_as: 'file',
     ganeti_name: 'drbd',
     logicalId: imageFileId,
+  },
+  plain: {
+    locality: 'local',
+    pool: 'volume-group',
+    grow: true,
+    level: 3,
+    logicalId: ({ location, uuid, index = 0 }: NewVolume): LogicalId => [location, `${uuid}.disk${index}`],
   },
 } as const satisfies Record<string, DiskTemplate>;
 
@@ -171,12 +181,12 @@ export function poolOf(template: string): (typeof storage_pools)[PoolName] | nul
   return pool === null ? null : storage_pools[pool];
 }
 
-type PoolSettings = Readonly<Record<(typeof storage_pools)[PoolName]['setting'], string>>;
+type PoolSettings = { readonly [setting in (typeof storage_pools)[PoolName]['setting']]?: string };
 
 /** Where the template's pool is in this cluster; '' if it has none, or none is configured. */
 export function poolLocation(cluster: PoolSettings, template: string): string {
   const pool = poolOf(template);
-  return pool === null ? '' : cluster[pool.setting];
+  return pool === null ? '' : (cluster[pool.setting] ?? '');
 }
 
 export function isPoolEnabled(

@@ -20,6 +20,7 @@ import {
   checkMac,
   checkMacPrefix,
   checkTag,
+  checkVolumeGroupName,
   type Verdict,
 } from './validate.ts';
 import type { Params } from './value-types.ts';
@@ -139,6 +140,7 @@ export const cluster_fields = {
     mac_prefix: checked(checkMacPrefix),
     file_storage_dir: checked(checkDirectory),
     shared_file_storage_dir: checked(checkDirectory),
+    volume_group_name: checked(checkVolumeGroupName),
     admission_loss: z
       .string()
       .max(cluster_parameters.admission_loss.type.max_chars)

@@ -94,3 +94,9 @@ export function checkTagCount(kind: string, count: number): Verdict {
   if (count <= limits.tags_per_object) return null;
   return `the ${kind} would have ${count} tags: expected ${limits.tags_per_object} at most`;
 }
+
+/** LVM's rules. '' means that there is no volume group. */
+export function checkVolumeGroupName(name: string): string | null {
+  if (name === '' || (/^[\w+.][\w+.-]{0,126}$/.test(name) && name !== '.' && name !== '..')) return null;
+  return `invalid volume group name ${JSON.stringify(name)}: expected at most 127 characters of A-Z, a-z, 0-9 and +_.- that do not start with -`;
+}

@@ -130,13 +130,13 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     ipolicy: policyThere(fillIPolicy(cluster, null)),
     osparams_private_cluster: {},
     ...stateThere(cluster, 'the cluster', notes),
+    volume_group_name: cluster.volume_group_name ?? null,
     ...fixed_settings,
   };
 }
 
 /** What Ganeti has to have, and Skein has not: Ganeti's defaults. */
 const fixed_settings = {
-  volume_group_name: null,
   drbd_usermode_helper: null,
   reserved_lvs: [],
   gluster_storage_dir: '',

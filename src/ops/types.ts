@@ -88,6 +88,8 @@ export interface LiveNode {
   readonly sockets?: number;
   readonly total_disk_mib: number;
   readonly free_disk_mib: number;
+  /** The two above are of the file storage directory. Absent: no enabled template uses a volume group, or it is not measured yet. */
+  readonly volume_group?: { readonly total_disk_mib: number; readonly free_disk_mib: number };
   readonly guests: readonly {
     readonly name: string;
     readonly uuid: string;

@@ -10,7 +10,13 @@ import { durationText } from './list-parameters.ts';
 
 const subjects: Readonly<Record<string, readonly ClusterParameterName[]>> = {
   'High availability': ['candidate_pool_size', 'admission', 'admission_loss', 'balancing', 'ha'],
-  Storage: ['enabled_disk_templates', 'file_storage_dir', 'shared_file_storage_dir', 'diskparams'],
+  Storage: [
+    'enabled_disk_templates',
+    'file_storage_dir',
+    'shared_file_storage_dir',
+    'volume_group_name',
+    'diskparams',
+  ],
   Network: [
     'master_netdev',
     'master_netmask',

@@ -6,6 +6,7 @@ import { sameData } from '../canonical.ts';
 import { cluster_parameter_list } from '../cluster-parameters.ts';
 import { checkShape } from '../command-schemas.ts';
 import type { Command } from '../commands.ts';
+import { templateOf } from '../disk-templates.ts';
 import { checkIPolicy, fillIPolicy } from '../ipolicy.ts';
 import { cluster_key, meta_key } from '../keys.ts';
 import { checkLevel, checkLowerLevel, checkTemplateLevels, forgetAbove, requireLevel } from '../levels.ts';
@@ -33,6 +34,7 @@ export function applyClusterInit(draft: Draft, command: Of<'cluster-init'>): str
     );
   }
   checkTemplateLevels(cluster);
+  checkVolumeGroup(cluster);
   refuseBadPolicies(cluster, [group]);
   const born = { serial_no: 1, ctime: time, mtime: time };
   draft.put('cluster', cluster_key, { ...cluster, ...born, beparams: withoutMemoryAlias(cluster.beparams) });
@@ -94,9 +96,16 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
     }
   }
   checkTemplateLevels(after);
+  checkVolumeGroup(after);
   refuseBadPolicies(after, draft.values('groups'));
   draft.put('cluster', cluster_key, { ...after, beparams: withoutMemoryAlias(after.beparams) });
   return null;
+}
+
+function checkVolumeGroup({ enabled_disk_templates, volume_group_name = '' }: Cluster): void {
+  const template = enabled_disk_templates.find((name) => templateOf(name).pool === 'volume-group');
+  if (template !== undefined && volume_group_name === '')
+    refuse('invalid', `disk template ${template} needs a volume group; name one with --vg-name`);
 }
 
 /** Fields that a lower feature level does not have, each with the value that means "not set". */

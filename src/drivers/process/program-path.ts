@@ -12,6 +12,7 @@ export const default_path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/
 
 const debian_packages: Readonly<Record<string, string>> = {
   arping: 'iputils-arping',
+  blkdiscard: 'util-linux',
   bridge: 'iproute2',
   busybox: 'busybox-static',
   cpio: 'cpio',
@@ -19,6 +20,7 @@ const debian_packages: Readonly<Record<string, string>> = {
   gzip: 'gzip',
   ip: 'iproute2',
   kvm: 'qemu-system-x86',
+  lvm: 'lvm2',
   mcopy: 'mtools',
   mformat: 'mtools',
   ndptool: 'libndp-tools',

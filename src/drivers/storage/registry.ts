@@ -3,6 +3,7 @@
 import { poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createImageFileDriver } from './file/image-file.ts';
+import { createLogicalVolumeDriver } from './lvm/logical-volumes.ts';
 import type { StorageDriver, StorageHost } from './types.ts';
 
 const storage_drivers: Record<TemplateName, (host: StorageHost) => StorageDriver> = {
@@ -10,6 +11,7 @@ const storage_drivers: Record<TemplateName, (host: StorageHost) => StorageDriver
   file: (host) => imageFiles('file', host),
   sharedfile: (host) => imageFiles('sharedfile', host),
   mirror: (host) => imageFiles('mirror', host),
+  plain: (host) => createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? ''),
 };
 
 function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {

@@ -11,6 +11,7 @@ import { recordedChoices } from '../../ops/planning/choices.ts';
 import { evacuation_modes, evacuationRefusal, planEvacuation } from '../../ops/planning/evacuation.ts';
 import { readLost } from '../../ops/planning/loss-query.ts';
 import { createPlacementViewer } from '../../ops/planning/placement-view.ts';
+import { mainLocalTemplate, reportsFor } from '../../ops/planning/pool-space.ts';
 import { OpError } from '../../ops/types.ts';
 import { balanceLines } from '../../placement/balance/balance-plan.ts';
 import { maintenanceLines } from '../../placement/maintenance/maintenance-text.ts';
@@ -51,7 +52,8 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
 
   function viewNow(): PlacementView {
     const live = member.liveNodes();
-    return createPlacementViewer(state).view((uuid) => live.get(uuid), recordedChoices(state));
+    const reports = reportsFor((uuid) => live.get(uuid), mainLocalTemplate(state.get('cluster', 'cluster')));
+    return createPlacementViewer(state).view(reports, recordedChoices(state));
   }
 
   async function report<R extends Report>(ask: R): Promise<ReportOf<R>> {

@@ -17,7 +17,7 @@ import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
 import { defaultHypervisor } from './host-resources.ts';
-import { spaceOfPool } from './pools.ts';
+import { spaceOfPool, watchVolumeGroup } from './pools.ts';
 import { createStorageWatch } from './storage-watch.ts';
 
 export interface NodeReportDeps {
@@ -79,6 +79,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     diskSpace,
   );
 
+  const volumeGroupSpace = watchVolumeGroup({ env, state, drivers });
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
 
   return {
@@ -87,9 +88,11 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       const storage_problems = storage.problems();
       const { reboot_program } = options;
       const can_reboot = await measures.isProgram(reboot_program);
+      const volume_group = volumeGroupSpace();
       const found = {
         ...(await facts.collect(defaultHypervisor(state))),
         levels: env.levels ?? known_levels,
+        ...(volume_group && { volume_group }),
         ...(!can_reboot && { no_reboot_program: reboot_program }),
         ...(storage_problems.length > 0 && { storage_problems }),
       };

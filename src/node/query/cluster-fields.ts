@@ -45,7 +45,6 @@ const of_info = [
   ['export_version', 'ExportVersion', 'number', 'Export format version of that Ganeti release'],
   ['vcs_version', 'VCSVersion', 'text', 'Skein version'],
   ['architecture', 'ArchInfo', 'other', 'Word size and CPU architecture'],
-  ['volume_group_name', 'VgName', 'text', 'Volume group name (always empty: LVM is not supported)'],
 ] as const;
 
 const leader = ({ state, leader: member }: QueryContext): Node | undefined =>

@@ -4,6 +4,7 @@ import { timeOnlyReason } from '../../config/ha/fencing.ts';
 import type { Node, Params } from '../../config/model.ts';
 import { fillNdParams, oobProgram } from '../../config/params.ts';
 import { inheritedState } from '../../ops/opcodes/common/static-state.ts';
+import { mainLocalTemplate, spaceFor } from '../../ops/planning/pool-space.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { nodeCondition } from './condition.ts';
 import type { QueryContext } from './context.ts';
@@ -46,12 +47,12 @@ function reported(
   title: string,
   kind: FieldKind,
   doc: string,
-  read: (report: LiveNode) => unknown,
+  read: (report: LiveNode, context: QueryContext) => unknown,
 ): Field<NodeRow> {
   const get = ({ context, node }: NodeRow): unknown => {
     if (node.offline) return offline;
     const report = context.heard(node);
-    return report && read(report);
+    return report && read(report, context);
   };
   return field(name, title, kind, doc, get, { live: true });
 }
@@ -203,14 +204,14 @@ const reports: readonly Field<NodeRow>[] = [
     'DTotal',
     'unit',
     'Total storage space on storage unit for instance disk allocation',
-    ({ total_disk_mib }) => total_disk_mib,
+    (report, { cluster }) => spaceFor(report, mainLocalTemplate(cluster))?.total_disk_mib,
   ),
   reported(
     'dfree',
     'DFree',
     'unit',
     'Available storage space on storage unit',
-    ({ free_disk_mib }) => free_disk_mib,
+    (report, { cluster }) => spaceFor(report, mainLocalTemplate(cluster))?.free_disk_mib,
   ),
   reported(
     'sptotal',

@@ -14,7 +14,7 @@ const ganeti = { version: ganeti_version, config_version: 3_000_000, os_api: 20 
 
 /** What is the same in every cluster: Ganeti has a setting for it, Skein has not. */
 const fixed = {
-  ...{ volume_group_name: null, vg_name: null, drbd_usermode_helper: null, drbd_helper: null },
+  ...{ drbd_usermode_helper: null, drbd_helper: null },
   ...{ gluster_storage_dir: '', maintain_node_health: false, reserved_lvs: [] },
   ...{ default_iallocator: 'hail', default_iallocator_params: {}, prealloc_wipe_disks: false },
   ...{ compression_tools: [], enabled_data_collectors: {}, data_collector_interval: {} },
@@ -30,6 +30,8 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
   return {
     ...fixed,
     ...ganetiParameters(cluster),
+    volume_group_name: cluster.volume_group_name ?? null,
+    vg_name: cluster.volume_group_name ?? null,
     software_version: ganeti.version,
     protocol_version: ganeti.config_version,
     config_version: ganeti.config_version,

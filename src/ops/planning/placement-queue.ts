@@ -6,6 +6,7 @@
  * thread in an agent. Whether one node has the memory is no search, and is answered here.
  */
 import type { StateView } from '../../config/api.ts';
+import { usesNodeSpace } from '../../config/disk-templates.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
 import { answerAsk } from '../../placement/answer-ask.ts';
 import type { PlacementAnswer, PlacementAsk, PlacementView } from '../../placement/placement-ask.ts';
@@ -15,6 +16,7 @@ import { type LiveNode, OpError } from '../types.ts';
 import { type Choice, plan_step, recordedChoices } from './choices.ts';
 import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
+import { mainLocalTemplate, reportsFor } from './pool-space.ts';
 
 /** Searches; changes nothing. */
 export interface PlacementEngine {
@@ -80,9 +82,10 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
       const about = subjectOf(ask);
       const others = choices().filter((choice) => choice.kind !== 'move' || choice.instance !== about);
       const only = decidingNodes(state, ask);
+      const reports = reportsFor(live, templateOfAsk(state, ask));
       // A viewer of its own: the other one and the engine keep their rows of the whole cluster.
-      if (only) answer = answerAsk(createPlacementViewer(state).view(live, others, only), ask);
-      else answer = await engine.answer(viewer.parts(live, others, scopeOf(ask, others)), ask);
+      if (only) answer = answerAsk(createPlacementViewer(state).view(reports, others, only), ask);
+      else answer = await engine.answer(viewer.parts(reports, others, scopeOf(ask, others)), ask);
     } catch (error) {
       throw noAnswer(error);
     }
@@ -98,7 +101,8 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
     forget: (job) => void on_their_way.delete(job),
     async report(ask) {
       try {
-        return await engine.report(viewer.view(live, choices()), ask);
+        const reports = reportsFor(live, mainLocalTemplate(state.get('cluster', 'cluster')));
+        return await engine.report(viewer.view(reports, choices()), ask);
       } catch (error) {
         throw noAnswer(error);
       }
@@ -117,6 +121,15 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
       return served;
     },
   };
+}
+
+/** The template whose pool the answer depends on. */
+function templateOfAsk(state: StateView, ask: PlacementAsk): string {
+  const template =
+    ask.type === 'relocate' ? state.get('instances', ask.instance)?.disk_template : ask.instance.template;
+  return template !== undefined && usesNodeSpace(template)
+    ? template
+    : mainLocalTemplate(state.get('cluster', 'cluster'));
 }
 
 /**

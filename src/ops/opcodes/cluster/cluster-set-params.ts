@@ -124,6 +124,8 @@ const parse = parser({
   remove_uids: nullable(uid_ranges),
   zeroing_image: nullable(image_source),
   install_image: nullable(image_source),
+  /** Ganeti's name for `volume_group_name`. */
+  vg_name: nullable(text),
   ...state_params,
   ...idle_cluster_params,
 });
@@ -155,6 +157,8 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       );
     return {
       ...given,
+      vg_name: null,
+      volume_group_name: given.volume_group_name ?? given.vg_name,
       hvparams: given.hvparams && checkHvParamSets(given.hvparams),
       os_hvp: given.os_hvp && mapValues(given.os_hvp, checkOsSets),
       beparams: given.beparams && checkBeParams(given.beparams),

@@ -10,6 +10,7 @@ import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
+import { spaceFor } from '../../planning/pool-space.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -104,7 +105,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     .get('disks', found.spec.uuid)
     ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
-  if (usesNodeSpace(disk_template)) checkFreeSpace(ctx, nodes, size - before);
+  if (usesNodeSpace(disk_template)) checkFreeSpace(ctx, disk_template, nodes, size - before);
   const instance = needInstance(state, facts.uuid);
   if (facts.forthcoming) {
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -129,9 +130,15 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
 }
 
 /** A node that says nothing of itself is not asked: images take room only as they are written. */
-function checkFreeSpace({ state, ports }: RunContext, nodes: readonly string[], more_mib: number): void {
+function checkFreeSpace(
+  { state, ports }: RunContext,
+  template: string,
+  nodes: readonly string[],
+  more_mib: number,
+): void {
   for (const uuid of nodes) {
-    const free_mib = ports.live(uuid)?.free_disk_mib;
+    const report = ports.live(uuid);
+    const free_mib = report && spaceFor(report, template)?.free_disk_mib;
     if (free_mib === undefined || free_mib >= more_mib) continue;
     throw new OpError(
       'OpPrereqError',

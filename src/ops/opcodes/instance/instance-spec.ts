@@ -191,7 +191,7 @@ export function planDisks(
       dev_type: template,
       size: request.size_mib,
       mode: request.mode,
-      logical_id: templateOf(template).logicalId({ ...home, uuid: id }),
+      logical_id: templateOf(template).logicalId({ ...home, uuid: id, index }),
       iv_name: `disk/${index}`,
       instance: instance.uuid,
     };

@@ -1,4 +1,4 @@
-/** Ganeti's OP_NODE_QUERY_STORAGE: the directories that disk files of nodes are in, with their room. */
+/** Ganeti's OP_NODE_QUERY_STORAGE: the storage directories or the volume group of nodes, with their free space. */
 import { ganeti_storage_types, poolOf, storage_pools } from '../../../config/disk-templates.ts';
 import type { Cluster } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -90,7 +90,7 @@ export function unitOf(cluster: Cluster, asked: string | null): { type: string; 
     return refuse(`storage of type ${asked ?? units[0]} is not enabled: expected ${known}`);
   }
   const type = pool.storage_type;
-  const directory = cluster[pool.setting];
+  const directory = cluster[pool.setting] ?? '';
   if (directory === '') refuse(`the cluster has no directory for storage of type ${type}`);
   return { type, directory };
 }
