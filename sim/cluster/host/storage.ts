@@ -41,7 +41,8 @@ export function createSimStorage(
 
   function images(template: string): StorageDriver {
     const files = isShared(template) ? shared_files : own_files;
-    const pathOf = (disk: DiskSpec) => String(disk.logical_id[1]);
+    const pathOf = ({ logical_id }: DiskSpec) =>
+      templateOf(template).pool === 'volume-group' ? logical_id.join('/') : String(logical_id[1]);
     const location = (): string => {
       const cluster = host.cluster();
       return cluster === undefined ? '' : poolLocation(cluster, template);

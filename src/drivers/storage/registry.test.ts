@@ -1,12 +1,13 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { hasDisks, templatesWhere } from '../../config/disk-templates.ts';
+import { poolOf, templatesWhere } from '../../config/disk-templates.ts';
 import type { Cluster } from '../../config/model.ts';
 import { createStorageDrivers } from './registry.ts';
 import { storageContract } from './testing/contract.ts';
 
-for (const template of templatesWhere(hasDisks)) {
+// Templates that need a volume group run the contract in test/hosts.
+for (const template of templatesWhere((name) => poolOf(name)?.setting.endsWith('_dir') === true)) {
   storageContract(template, async (t) => {
     const directory = await mkdtemp(join(tmpdir(), 'storage-contract-'));
     t.after(() => rm(directory, { recursive: true }));

@@ -47,6 +47,8 @@ export interface PoolUsage {
   /** Both are 0 if the pool does not exist. */
   readonly total_mib: number;
   readonly free_mib: number;
+  /** The size of a volume must be a multiple of it. Absent: any size is possible. */
+  readonly extent_mib?: number;
   /** Why the pool cannot be read; its sizes are 0 then. */
   readonly problem?: string;
 }

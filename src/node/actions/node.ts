@@ -150,9 +150,9 @@ export const verifyNode: Actions['node.verify'] = async (world) => {
 
 export const storageOfNode: Actions['node.storage'] = async (world, { directory }) => {
   if (directory === world.state.get('cluster', 'cluster')?.volume_group_name) {
-    const { total_mib, free_mib, problem } = await spaceOfPool(world, directory);
+    const { total_mib, free_mib, extent_mib = 1, problem } = await spaceOfPool(world, directory);
     if (problem !== undefined) throw new DriverError('failed', problem);
-    return { size: total_mib, used: total_mib - free_mib, free: free_mib };
+    return { size: total_mib, used: total_mib - free_mib, free: free_mib, extent: extent_mib };
   }
   const [space, used] = await Promise.all([spaceOfPool(world, directory), world.measures.usedBy(directory)]);
   return { size: space.total_mib, used, free: space.free_mib };

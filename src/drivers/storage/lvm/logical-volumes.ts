@@ -5,13 +5,11 @@
  * growing one has a tag with its old size until the new part is zeroed. Both survive a crash.
  */
 
-import { constants } from 'node:fs';
 import { checkVolumeGroupName } from '../../../config/validate.ts';
-import { runCommand } from '../../process/run-command.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
-import { filesFor } from '../storage-files.ts';
-import type { DiskCopyOptions, DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
+import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
+import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
 import { createVolumeIo } from '../volume-io.ts';
 import { createLvm } from './lvm-command.ts';
 
@@ -30,10 +28,6 @@ interface Volume {
 
 const mib = 1 << 20;
 const growing_tag = 'skein_zero_from+';
-const zero_step_mib = 1024;
-const zero_step_timeout_ms = 600_000;
-const copy_step_bytes = 4 * mib;
-const unsynced_bytes = 256 * mib;
 /** Changes by this driver are seen at once; this is for those of the administrator. */
 const usage_max_age_ms = 10_000;
 
@@ -49,34 +43,6 @@ function nameOf({ logical_id }: DiskSpec): VolumeName {
   if ([group, name].some((part) => part === '' || checkVolumeGroupName(part) !== null))
     throw new DriverError('invalid', `invalid logical volume ${JSON.stringify(logical_id)}`);
   return { group, name };
-}
-
-async function zero(path: string, from_mib: number, to_mib: number, signal?: AbortSignal): Promise<void> {
-  for (let at = from_mib; at < to_mib; at += zero_step_mib) {
-    const range = ['--offset', `${at}MiB`, '--length', `${Math.min(zero_step_mib, to_mib - at)}MiB`];
-    const argv = ['blkdiscard', '--zeroout', '--force', ...range, path];
-    await runCommand(argv, { timeout_ms: zero_step_timeout_ms, signal });
-  }
-  await filesFor(path).withFile(path, constants.O_WRONLY, (file) => file.sync());
-}
-
-/** The target must be zeroed: zeros are not written. */
-function copyData(path: string, source: string, size_bytes: number, options: DiskCopyOptions): Promise<void> {
-  const zeros = Buffer.alloc(copy_step_bytes);
-  return filesFor(source).withFile(source, constants.O_RDONLY, (from) =>
-    filesFor(path).withFile(path, constants.O_WRONLY, async (to) => {
-      for (let at = 0; at < size_bytes; ) {
-        options.signal.throwIfAborted();
-        const bytes = await from.read(Math.min(copy_step_bytes, size_bytes - at), at);
-        if (bytes.length === 0) break;
-        if (!bytes.equals(zeros.subarray(0, bytes.length))) await to.write(bytes, at);
-        at += bytes.length;
-        if (at % unsynced_bytes === 0) await to.sync();
-        options.progress(at);
-      }
-      await to.sync();
-    }),
-  );
 }
 
 /** @param volumeGroup the cluster's, or ''; it is called each time, because the configuration can change */
@@ -98,8 +64,7 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
 
   async function usageOf(location: string): Promise<PoolUsage> {
     try {
-      const { total_mib, free_mib } = await spaceOf(location);
-      return { pool: 'volume-group', location, total_mib, free_mib };
+      return { pool: 'volume-group', location, ...(await spaceOf(location)) };
     } catch (error) {
       return { pool: 'volume-group', location, total_mib: 0, free_mib: 0, problem: (error as Error).message };
     }
@@ -181,7 +146,7 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
   }
 
   async function finishGrowing(volume: VolumeName, from_mib: number, to_mib: number): Promise<void> {
-    await zero(pathOf(volume), from_mib, to_mib);
+    await zeroRange(pathOf(volume), from_mib * mib, (to_mib - from_mib) * mib);
     await lvm.change('lvchange', '--deltag', `${growing_tag}${from_mib}`, idOf(volume));
   }
 
@@ -195,10 +160,7 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
   }
 
   return {
-    ...createVolumeIo(async (disk, flags, use) => {
-      const path = pathOf(nameOf(disk));
-      return await filesFor(path).withFile(path, flags, (file) => use(file, path));
-    }),
+    ...createVolumeIo(withBlockDevice((disk) => pathOf(nameOf(disk)))),
 
     async capabilities() {
       const group = volumeGroup();
@@ -230,16 +192,9 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
       return { exists: found !== undefined, size: found?.usable_mib ?? 0, path: pathOf(volume) };
     },
 
-    create: (disk) => create(disk, (path) => zero(path, 0, disk.size)),
+    create: (disk) => create(disk, (path) => zeroRange(path, 0, disk.size * mib)),
 
-    async copy(disk, source, options) {
-      if (source.kind === 'uri')
-        throw new DriverError('unsupported', `cannot copy ${source.uri}: expected a file or a block device`);
-      await create(disk, async (path) => {
-        await zero(path, 0, disk.size, options.signal);
-        await copyData(path, source.path, disk.size * mib, options);
-      });
-    },
+    copy: (disk, source, options) => create(disk, (path) => copyToDevice(path, source, disk.size * mib, options)),
 
     grow: (disk) =>
       changing(disk, async (volume) => {

@@ -172,7 +172,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
   async run(ctx: RunContext, given) {
     const changes = await ctx.learn('changes', () => {
       if (given.admission_loss !== null) needLoss(ctx.state, given.admission_loss);
-      for (const field of ['file_storage_dir', 'shared_file_storage_dir'] as const)
+      for (const field of ['file_storage_dir', 'shared_file_storage_dir', 'volume_group_name'] as const)
         if (given[field] !== null) needNoDisksIn(ctx.state, field, given[field]);
       if (given.enabled_disk_templates !== null) needNoDetachedBut(ctx.state, given.enabled_disk_templates);
       const ref = given.instance_communication_network;
@@ -299,17 +299,18 @@ function changedOsHvp(
 /** Nodes use no disk outside of the directory: instances with disks in the one of now could not be started any more. */
 function needNoDisksIn(
   state: StateView,
-  field: 'file_storage_dir' | 'shared_file_storage_dir',
+  field: 'file_storage_dir' | 'shared_file_storage_dir' | 'volume_group_name',
   wanted: string,
 ): void {
   const { [field]: now } = clusterOf(state);
   // What is no directory is refused as that when it is recorded.
-  if (wanted === now || checkDirectory(wanted) !== null) return;
+  const is_group = field === 'volume_group_name';
+  if (wanted === now || (!is_group && checkDirectory(wanted) !== null)) return;
   const types: readonly string[] = templatesWhere((name) => poolOf(name)?.setting === field);
   const held = state
     .list('disks')
     .filter(
-      ({ dev_type, logical_id: [, path] }) => types.includes(dev_type) && String(path).startsWith(`${now}/`),
+      ({ dev_type, logical_id: [, path] }) => types.includes(dev_type) && (is_group || String(path).startsWith(`${now}/`)),
     )
     .map(({ instance, uuid }) => state.get('instances', instance)?.name ?? `detached disk ${uuid}`);
   if (held.length === 0) return;
@@ -317,7 +318,7 @@ function needNoDisksIn(
   const more = names.length > 5 ? ` and ${names.length - 5} more` : '';
   throw new OpError(
     'OpPrereqError',
-    `${field} cannot be changed to ${wanted}: these instances have disks in ${now} and could no longer start: ${names.slice(0, 5).join(', ')}${more}`,
+    `${field} cannot be changed to ${wanted}: these instances have disks in ${now}${is_group ? '' : ' and could no longer start'}: ${names.slice(0, 5).join(', ')}${more}`,
     'wrong_state',
   );
 }

@@ -10,7 +10,6 @@ import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
-import { spaceFor } from '../../planning/pool-space.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -57,12 +56,13 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
   summary: (given) => summary('OP_INSTANCE_GROW_DISK', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { facts, disk, size, nodes, ignored, shared, as_it_is } = await ctx.learn('plan', () =>
+    const { facts, disk, size, nodes, ignored, shared, group, as_it_is } = await ctx.learn('plan', () =>
       makePlan(ctx, given),
     );
     if (ignored) await ctx.log(ignored, 'warning');
     const { uuid, owner } = facts;
     if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
+    if (group) await checkVolumeGroup(ctx, owner.node, group.name, size, group.more_mib);
     if (!as_it_is)
       await ctx.commit('grow', [
         { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
@@ -105,7 +105,8 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     .get('disks', found.spec.uuid)
     ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
-  if (usesNodeSpace(disk_template)) checkFreeSpace(ctx, disk_template, nodes, size - before);
+  const in_group = templateOf(disk_template).pool === 'volume-group' && !facts.forthcoming;
+  if (usesNodeSpace(disk_template) && !in_group) checkFreeSpace(ctx, nodes, size - before);
   const instance = needInstance(state, facts.uuid);
   if (facts.forthcoming) {
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -125,20 +126,15 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
       templateOf(disk_template).pool === 'shared-dir' && !facts.forthcoming
         ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }
         : null,
+    ...(in_group && { group: { name: String(found.spec.logical_id[0]), more_mib: size - before } }),
     ignored: obeyPolicy(name, violations, given.ignore_ipolicy),
   };
 }
 
 /** A node that says nothing of itself is not asked: images take room only as they are written. */
-function checkFreeSpace(
-  { state, ports }: RunContext,
-  template: string,
-  nodes: readonly string[],
-  more_mib: number,
-): void {
+function checkFreeSpace({ state, ports }: RunContext, nodes: readonly string[], more_mib: number): void {
   for (const uuid of nodes) {
-    const report = ports.live(uuid);
-    const free_mib = report && spaceFor(report, template)?.free_disk_mib;
+    const free_mib = ports.live(uuid)?.free_disk_mib;
     if (free_mib === undefined || free_mib >= more_mib) continue;
     throw new OpError(
       'OpPrereqError',
@@ -168,4 +164,19 @@ async function checkSharedRoom(
     `${directory} has ${room.free} MiB free for disks, but ${more_mib} MiB are needed`,
     'insufficient_resources',
   );
+}
+
+/** The new size is recorded before the volume grows, so the node is asked first whether it can. */
+async function checkVolumeGroup(ctx: RunContext, node: string, group: string, size_mib: number, more_mib: number): Promise<void> {
+  const { free, extent = 1 } = await ctx.step('room', node, 'node.storage', { directory: group });
+  if (size_mib % extent !== 0)
+    throw wrongInput(
+      `disk size ${size_mib} MiB is not a multiple of ${extent} MiB, the extent size of volume group ${group}; use ${Math.ceil(size_mib / extent) * extent} MiB`,
+    );
+  if (free < more_mib)
+    throw new OpError(
+      'OpPrereqError',
+      `volume group ${group} has ${free} MiB free, but ${more_mib} MiB are needed`,
+      'insufficient_resources',
+    );
 }

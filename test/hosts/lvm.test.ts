@@ -1,0 +1,106 @@
+/** The disk template plain on real LVM, as an administrator uses it. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type CliResult, waitUntil } from '../cluster/support.ts';
+import { ok, whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
+
+const skip = await whyNoUmlHosts();
+const mib = 1 << 20;
+
+async function refused(running: Promise<CliResult>, message: RegExp): Promise<void> {
+  const { code, stdout, stderr } = await running;
+  assert.notEqual(code, 0, stdout);
+  assert.match(stderr + stdout, message);
+}
+
+test('the storage contract holds on LVM', { skip }, async (t) => {
+  const host = (await withUmlHosts(t, 1))[0]!;
+  await ok(host.sh(`vgcreate contract ${host.disks[0]}`));
+  assert.match(await ok(host.sh(`node ${import.meta.dirname}/support/lvm-contract.ts`)), /pass [1-9]/);
+});
+
+test('instances on logical volumes', { skip }, async (t) => {
+  const host = (await withUmlHosts(t, 1))[0]!;
+  const sh = async (script: string) => (await ok(host.sh(script))).trim();
+  const skein = async (line: string) => (await ok(host.skein(...line.split(' ')))).trim();
+  const fails = (line: string, message: RegExp) => refused(host.skein(...line.split(' ')), message);
+  const add = 'instance add -t plain -o skein-busybox+default --ignore-ipolicy -B memory=64m';
+  const volumes = () => sh('lvs --noheadings -o lv_name xenvg');
+  const deviceOf = (name: string) => sh(`lvs --noheadings -o lv_path @originstname+${name}`);
+  const nonZeroBytes = async (device: string) => Number(await sh(`tr -d '\\0' <${device} | wc -c`));
+  const checksum = (path: string) => sh(`md5sum <${path}`);
+  const listed = (line: string, text: string) =>
+    waitUntil(async () => (await skein(`${line} --no-headers`)) === text, `${line}: ${text}`, 60_000, 500);
+
+  await t.test('plain needs a volume group', async () => {
+    await skein(`cluster init c1 --primary-ip ${host.address}`);
+    await fails('cluster modify --enabled-disk-templates plain,file', /needs a volume group/);
+    await fails('cluster modify --vg-name=-a', /invalid volume group name/);
+    await skein('cluster modify --enabled-disk-templates plain,file --vg-name xenvg');
+    await fails(`${add} -n h1 -s 16m --no-install a`, /volume group xenvg does not exist/);
+  });
+
+  await t.test('nodes report the space of the volume group', async () => {
+    await sh(`pvcreate --yes --setphysicalvolumesize 201m ${host.disks[0]}; vgcreate xenvg ${host.disks[0]}`);
+    await sh(`lvcreate -L 64m -n old xenvg; yes | head -c ${64 * mib} >/dev/xenvg/old; lvremove --yes xenvg/old`);
+    await listed('node list -o dfree --units m', '200');
+    assert.match(await skein('node list-storage -t lvm-vg --units m'), /xenvg +200 +0 +200/);
+  });
+
+  await t.test('a new or grown volume shows no earlier data', async () => {
+    await skein(`${add} -s 16m --no-install --no-start a`);
+    const device = await deviceOf('a');
+    assert.match(device, /^\/dev\/xenvg\/[-0-9a-f]{36}\.disk0$/);
+    await skein('instance grow-disk a 0 8m');
+    assert.equal(await sh(`blockdev --getsize64 ${device}`), String(24 * mib));
+    assert.equal(await nonZeroBytes(device), 0);
+  });
+
+  await t.test('a grow that was interrupted is zeroed before the guest starts', async () => {
+    const device = await deviceOf('a');
+    await sh(`lvchange --addtag skein_zero_from+24 ${device}; lvextend -L 32m ${device}`);
+    assert.notEqual(await nonZeroBytes(device), 0);
+    await skein('instance start a');
+    assert.equal(await nonZeroBytes(device), 0);
+    await skein('instance grow-disk --absolute a 0 32m');
+  });
+
+  await t.test('what does not fit is refused and leaves nothing', async () => {
+    const before = await volumes();
+    await fails(`${add} -s 400m --no-install b`, /disk|space/);
+    await fails(`${add} -n h1 --disk 0:size=8m --disk 1:size=400m --no-install b`, /disk|not enough space/);
+    await fails(`${add} -s 10m --no-install b`, /not a multiple of 4 MiB/);
+    await fails('instance grow-disk a 0 400m', /xenvg has 168 MiB free/);
+    await fails('instance grow-disk a 0 1m', /not a multiple of 4 MiB/);
+    await fails('cluster modify --vg-name other', /have disks in xenvg: a/);
+    assert.equal(await volumes(), before);
+    await skein('instance remove --force --shutdown-timeout 0 a');
+    assert.equal(await volumes(), '');
+  });
+
+  await t.test('an installed guest runs, grows, and runs again after a power loss', async () => {
+    await skein(`${add} -s 64m web`);
+    await skein('instance grow-disk web 0 4m');
+    await sh('sync');
+    await host.powerOff();
+    await host.powerOn();
+    await waitUntil(async () => (await host.sh('pgrep qemu-system')).code === 0, 'the guest', 120_000, 1_000);
+    await skein('instance stop --timeout 0 web');
+  });
+
+  await t.test('a backup and a conversion keep the data', async () => {
+    const device = await deviceOf('web');
+    await sh(`echo end | dd of=${device} bs=1M seek=67 conv=fsync`);
+    const sum = await checksum(device);
+    await skein('backup export --force -n h1 web');
+    await skein('backup import -t plain --src-node h1 --src-dir web -n h1 --ignore-ipolicy copy');
+    assert.equal(await checksum(await deviceOf('copy')), sum);
+    await skein('instance remove --force --shutdown-timeout 0 copy');
+    await skein('instance modify -t file web');
+    assert.deepEqual([await volumes(), await checksum('/srv/skein/file-storage/web/*')], ['', sum]);
+    await skein('instance modify -t plain web');
+    assert.equal(await checksum(await deviceOf('web')), sum);
+    await skein('instance remove --force web');
+    assert.equal(await volumes(), '');
+  });
+});
