@@ -134,7 +134,7 @@ export function takeNdParams(given: Params, about: string, notes: Notes): Params
 
 /** Settings of Ganeti's that have no like here: the values that ask for nothing, and what becomes of others. */
 const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[], becomes: string])[] = [
-  ['reserved_lvs', [[]], 'Skein does not use LVM'],
+  ['reserved_lvs', [[]], 'Skein leaves logical volumes alone that it did not create'],
   ['maintain_node_health', [false], 'isolated nodes fence their instances themselves'],
   ['prealloc_wipe_disks', [false], 'new disks are empty files: there is nothing to wipe'],
   ['default_iallocator', ['hail', ''], 'placement is built in'],

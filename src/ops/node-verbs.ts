@@ -264,7 +264,10 @@ export interface NodeVerbs {
     result: import('../drivers/network/types.ts').FoundName | null;
   };
   /** In MiB: the file system that a directory is in, and what its files take of it, holes not counted. */
-  'node.storage': { args: { directory: string }; result: { size: number; used: number; free: number; extent?: number } };
+  'node.storage': {
+    args: { directory: string };
+    result: { size: number; used: number; free: number; extent?: number };
+  };
   /** Everything `cluster verify` wants to know of a node. */
   'node.verify': { args: Record<string, never>; result: NodeVerifyReport };
   /** Done when its remote API shows no certificate of a former authority any more. `given`: the operator's file that it shows; '': none. */

@@ -16,7 +16,7 @@ const create = { instance_name: 'web', mode: 'create', disks: [{ size: 10 }], ni
 /** Refused while parsing: before the job begins, so that nothing can have changed. */
 const bad: readonly [id: string, params: Record<string, unknown>, message: RegExp][] = [
   ['OP_INSTANCE_CREATE', { ...create, instance_name: 'no spaces' }, /"no spaces" is not a valid host name/],
-  ['OP_INSTANCE_CREATE', { ...create, disk_template: 'plain' }, /plain is not supported in this release/],
+  ['OP_INSTANCE_CREATE', { ...create, disk_template: 'gluster' }, /gluster is not supported in this release/],
   ['OP_CLUSTER_SET_PARAMS', { enabled_hypervisors: ['kvm', 'lxc'] }, /lxc is not supported in this release/],
   [
     'OP_INSTANCE_CREATE',
@@ -136,7 +136,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
     /cpu_mask is "0;1": expected all, CPUs such as/,
   ],
   ['OP_CLUSTER_SET_PARAMS', { hvparams: { xen: {} } }, /unknown hypervisor "xen": expected one of kvm, fake/],
-  ['OP_CLUSTER_SET_PARAMS', { vg_name: 'xenvg' }, /invalid vg_name "xenvg".*LVM is not supported/],
+  ['OP_CLUSTER_SET_PARAMS', { drbd_helper: '/bin/x' }, /invalid drbd_helper "\/bin\/x".*without DRBD/],
   ['OP_CLUSTER_SET_PARAMS', { nicparams: { vlan: 5000 } }, /vlan is "5000": expected 10 or/],
   [
     'OP_CLUSTER_IMPORT',

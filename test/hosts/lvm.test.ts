@@ -42,7 +42,9 @@ test('instances on logical volumes', { skip }, async (t) => {
 
   await t.test('nodes report the space of the volume group', async () => {
     await sh(`pvcreate --yes --setphysicalvolumesize 201m ${host.disks[0]}; vgcreate xenvg ${host.disks[0]}`);
-    await sh(`lvcreate -L 64m -n old xenvg; yes | head -c ${64 * mib} >/dev/xenvg/old; lvremove --yes xenvg/old`);
+    await sh(
+      `lvcreate -L 64m -n old xenvg; yes | head -c ${64 * mib} >/dev/xenvg/old; lvremove --yes xenvg/old`,
+    );
     await listed('node list -o dfree --units m', '200');
     assert.match(await skein('node list-storage -t lvm-vg --units m'), /xenvg +200 +0 +200/);
   });
@@ -51,7 +53,7 @@ test('instances on logical volumes', { skip }, async (t) => {
     await skein(`${add} -s 16m --no-install --no-start a`);
     const device = await deviceOf('a');
     assert.match(device, /^\/dev\/xenvg\/[-0-9a-f]{36}\.disk0$/);
-    await skein('instance grow-disk a 0 8m');
+    await skein('instance grow-disk --ignore-ipolicy a 0 8m');
     assert.equal(await sh(`blockdev --getsize64 ${device}`), String(24 * mib));
     assert.equal(await nonZeroBytes(device), 0);
   });
@@ -62,7 +64,7 @@ test('instances on logical volumes', { skip }, async (t) => {
     assert.notEqual(await nonZeroBytes(device), 0);
     await skein('instance start a');
     assert.equal(await nonZeroBytes(device), 0);
-    await skein('instance grow-disk --absolute a 0 32m');
+    await skein('instance grow-disk --ignore-ipolicy --absolute a 0 32m');
   });
 
   await t.test('what does not fit is refused and leaves nothing', async () => {
@@ -70,8 +72,8 @@ test('instances on logical volumes', { skip }, async (t) => {
     await fails(`${add} -s 400m --no-install b`, /disk|space/);
     await fails(`${add} -n h1 --disk 0:size=8m --disk 1:size=400m --no-install b`, /disk|not enough space/);
     await fails(`${add} -s 10m --no-install b`, /not a multiple of 4 MiB/);
-    await fails('instance grow-disk a 0 400m', /xenvg has 168 MiB free/);
-    await fails('instance grow-disk a 0 1m', /not a multiple of 4 MiB/);
+    await fails('instance grow-disk --ignore-ipolicy a 0 400m', /xenvg has 168 MiB free/);
+    await fails('instance grow-disk --ignore-ipolicy a 0 1m', /not a multiple of 4 MiB/);
     await fails('cluster modify --vg-name other', /have disks in xenvg: a/);
     assert.equal(await volumes(), before);
     await skein('instance remove --force --shutdown-timeout 0 a');
@@ -80,7 +82,7 @@ test('instances on logical volumes', { skip }, async (t) => {
 
   await t.test('an installed guest runs, grows, and runs again after a power loss', async () => {
     await skein(`${add} -s 64m web`);
-    await skein('instance grow-disk web 0 4m');
+    await skein('instance grow-disk --ignore-ipolicy web 0 4m');
     await sh('sync');
     await host.powerOff();
     await host.powerOn();

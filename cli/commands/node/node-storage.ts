@@ -87,10 +87,10 @@ function printTable(
 
 export function registerNodeStorage(node: Command, wrap: Wrap): void {
   addTableOptions(addExamples(node.command('list-storage'), 'skein node list-storage n1'))
-    .description('list the storage directories of nodes and their free space')
+    .description('list the storage directories or volume groups of nodes and their free space')
     .option(
       '-t, --storage-type <type>',
-      'file or sharedfile (default: that of the first enabled disk template)',
+      'file, sharedfile or lvm-vg (default: that of the first enabled disk template)',
     )
     .action(
       wrap((session, nodes: string[], options: TableOptions) => {
@@ -99,7 +99,7 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
       }),
     );
   addTableOptions(addExamples(node.command('volumes'), 'skein node volumes n1'))
-    .description('list LVM volumes (for Ganeti compatibility; always empty)')
+    .description('for Ganeti compatibility; always empty, use lvs')
     .action(
       wrap((session, nodes: string[], options: TableOptions) =>
         printTable(session, { OP_ID: 'OP_NODE_QUERYVOLS', nodes }, volume_fields, options),
@@ -109,7 +109,7 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
     addSubmitOptions(node.command(name)).argument('<node>').argument('<storage-type>').argument('<name>');
   addExamples(unit('modify-storage'), 'skein node modify-storage --allocatable no n1 lvm-pv /dev/sdb1')
     .description(
-      'allow or forbid new disks on an LVM physical volume (for Ganeti compatibility; LVM is not supported)',
+      'allow or forbid new disks on an LVM physical volume (for Ganeti compatibility; not supported, use pvchange)',
     )
     .option('--allocatable <yes|no>', 'whether it accepts new disks')
     .action(
@@ -132,7 +132,7 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
       ),
     );
   addExamples(unit('repair-storage'), 'skein node repair-storage n1 lvm-vg xenvg')
-    .description('repair an LVM volume group (for Ganeti compatibility; LVM is not supported)')
+    .description('repair an LVM volume group (for Ganeti compatibility; not supported, use vgreduce)')
     .option('--ignore-consistency', 'accepted for Ganeti compatibility; has no effect')
     .action(
       wrap((session, node_name: string, storage_type: string, name: string, options: SubmitOptions) =>

@@ -11,7 +11,11 @@ const proc = {
   sleep: async () => undefined,
 } as unknown as SimProcess;
 const knobs = { range: (least: number) => least } as unknown as Knobs;
-const cluster = { file_storage_dir: '/srv', shared_file_storage_dir: '/shared', volume_group_name: 'xenvg' } as Cluster;
+const cluster = {
+  file_storage_dir: '/srv',
+  shared_file_storage_dir: '/shared',
+  volume_group_name: 'xenvg',
+} as Cluster;
 
 for (const template of templatesWhere(hasDisks)) {
   storageContract(

@@ -145,7 +145,7 @@ const failing: readonly ApiCall[] = [
   create('web1'),
   create('new1', { os_type: 'nosuch' }),
   create('new2', { pnode: 'nosuch' }),
-  create('new3', { disk_template: 'plain', disks: [{ size: 64 }] }),
+  create('new3', { disk_template: 'gluster', disks: [{ size: 64 }] }),
   create('new4', { disk_template: 'file', disks: [{ size: 99_999_999 }] }),
   create('new5', { beparams: { vcpus: 64 } }),
   create('new6', { hvparams: { nosuch: 1 } }),

@@ -194,7 +194,8 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
 
     create: (disk) => create(disk, (path) => zeroRange(path, 0, disk.size * mib)),
 
-    copy: (disk, source, options) => create(disk, (path) => copyToDevice(path, source, disk.size * mib, options)),
+    copy: (disk, source, options) =>
+      create(disk, (path) => copyToDevice(path, source, disk.size * mib, options)),
 
     grow: (disk) =>
       changing(disk, async (volume) => {

@@ -310,7 +310,8 @@ function needNoDisksIn(
   const held = state
     .list('disks')
     .filter(
-      ({ dev_type, logical_id: [, path] }) => types.includes(dev_type) && (is_group || String(path).startsWith(`${now}/`)),
+      ({ dev_type, logical_id: [, path] }) =>
+        types.includes(dev_type) && (is_group || String(path).startsWith(`${now}/`)),
     )
     .map(({ instance, uuid }) => state.get('instances', instance)?.name ?? `detached disk ${uuid}`);
   if (held.length === 0) return;

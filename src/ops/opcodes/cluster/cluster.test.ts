@@ -48,10 +48,7 @@ test('settings without a use here are taken as they are anyway, and refused othe
   assert.equal(world.state.list('cluster')[0], before);
   const refused: readonly [object, RegExp][] = [
     [{}, /nothing to change/],
-    [
-      { vg_name: 'xenvg' },
-      /invalid vg_name "xenvg": expected null or "": disks are files, and LVM is not supported/,
-    ],
+    [{ prealloc_wipe_disks: true }, /invalid prealloc_wipe_disks true: expected null or false/],
     [{ enabled_data_collectors: { lv: false } }, /all true: Skein has no data collectors/],
     [{ hidden_os: [['drop', 'x']] }, /invalid hidden_os .*"add" or "remove"/],
   ];

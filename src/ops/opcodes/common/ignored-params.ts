@@ -28,7 +28,7 @@ export const idle_cluster_params = {
   drbd_helper: idle(no_drbd, null, '', '/bin/true'),
   max_tracked_jobs: idle('Skein does not track job files; use max_running_jobs', null, 25),
   maintain_node_health: idle('an isolated host always stops its own guests', null, false),
-  prealloc_wipe_disks: idle('new disks are empty files and need no wiping', null, false),
+  prealloc_wipe_disks: idle('new disks never show earlier data', null, false),
   default_iallocator: idle('placement is built in', null, '', 'hail'),
   default_iallocator_params: idle('placement is built in', null, {}),
   modify_etc_hosts: idle('Skein neither needs nor changes /etc/hosts', null, true, false),

@@ -167,7 +167,13 @@ async function checkSharedRoom(
 }
 
 /** The new size is recorded before the volume grows, so the node is asked first whether it can. */
-async function checkVolumeGroup(ctx: RunContext, node: string, group: string, size_mib: number, more_mib: number): Promise<void> {
+async function checkVolumeGroup(
+  ctx: RunContext,
+  node: string,
+  group: string,
+  size_mib: number,
+  more_mib: number,
+): Promise<void> {
   const { free, extent = 1 } = await ctx.step('room', node, 'node.storage', { directory: group });
   if (size_mib % extent !== 0)
     throw wrongInput(
