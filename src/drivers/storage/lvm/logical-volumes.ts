@@ -5,7 +5,6 @@
  * growing one has a tag with its old size until the new part is zeroed. Both survive a crash.
  */
 
-import { checkVolumeGroupName } from '../../../config/validate.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
@@ -27,6 +26,8 @@ interface Volume {
 }
 
 const mib = 1 << 20;
+/** LVM's rules, which also keep a name from being read as an option or a path. */
+const valid_name = /^(?!\.\.?$)[\w+.][\w+.-]*$/;
 const growing_tag = 'skein_zero_from+';
 /** Changes by this driver are seen at once; this is for those of the administrator. */
 const usage_max_age_ms = 10_000;
@@ -39,8 +40,7 @@ const ownerTag = ({ instance_name }: DiskSpec): string =>
 
 function nameOf({ logical_id }: DiskSpec): VolumeName {
   const [group = '', name = ''] = logical_id.map(String);
-  // Both have the same rules, which also keep them from being read as options or paths.
-  if ([group, name].some((part) => part === '' || checkVolumeGroupName(part) !== null))
+  if (!valid_name.test(group) || !valid_name.test(name))
     throw new DriverError('invalid', `invalid logical volume ${JSON.stringify(logical_id)}`);
   return { group, name };
 }
