@@ -86,7 +86,10 @@ test('instances on logical volumes', { skip }, async (t) => {
     await sh('sync');
     await host.powerOff();
     await host.powerOn();
-    await waitUntil(async () => (await host.sh('pgrep qemu-system')).code === 0, 'the guest', 120_000, 1_000);
+    const running = async () =>
+      /^running/.test((await host.skein('instance', 'list', '-o', 'status', '--no-headers')).stdout);
+    await waitUntil(running, 'the guest', 120_000, 2_000);
+    assert.match(await sh('lvs --noheadings -o lv_attr xenvg'), /^-wi-ao/);
     await skein('instance stop --timeout 0 web');
   });
 
