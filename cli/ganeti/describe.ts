@@ -1,5 +1,6 @@
 /** What Ganeti's `info` commands tell of an object, under the words that scripts look for. Pure. */
 
+import { poolOf } from '../../src/config/disk-templates.ts';
 import { formatSize } from '../options/sizes.ts';
 import { formatTime, type Row } from '../output/fields.ts';
 import { pythonText } from './job-lines.ts';
@@ -9,6 +10,11 @@ const dict = (value: unknown): Dict => (value ?? {}) as Dict;
 const list = (value: unknown): readonly unknown[] => (value ?? []) as readonly unknown[];
 
 const joined = (value: unknown): string => list(value).join(', ');
+
+/** The path of a logical volume is /dev/GROUP/NAME. */
+function logicalIdText(template: string, path: string): string {
+  return poolOf(template)?.storage_type === 'lvm-vg' ? path.replace(/^\/dev\//, '') : `['loop', '${path}']`;
+}
 
 /** Ganeti prints parameters in the order of their names, at every level. */
 function sorted(value: unknown): unknown {
@@ -78,7 +84,7 @@ function describeInstance(row: Row): Dict {
     Disks: list(row['disk.sizes']).map((size, at) => ({
       [`disk/${at}`]: `${row.disk_template}, size ${formatSize(Number(size), 'h')}`,
       'access mode': list(row['disk.modes'])[at],
-      logical_id: `['loop', '${list(row['disk.paths'])[at]}']`,
+      logical_id: logicalIdText(String(row.disk_template), String(list(row['disk.paths'])[at])),
       'on primary': `${list(row['disk.paths'])[at]} (N/A:N/A)`,
       name: list(row['disk.names'])[at],
       UUID: list(row['disk.uuids'])[at],

@@ -67,6 +67,8 @@ export interface DiskTemplate {
   readonly detaches_as?: string;
   /** The name that Ganeti's clients use for it, if Ganeti does not have it. */
   readonly ganeti_name?: string;
+  /** For volumes that are block devices: the path of one, as it is shown to users. */
+  devicePath?(logical_id: LogicalId): string;
   /** Pure, and known before the volume exists, so that a rollback can name the volume. */
   logicalId(volume: NewVolume): LogicalId;
 }
@@ -96,6 +98,7 @@ const rows = {
     pool: 'volume-group',
     grow: true,
     level: 3,
+    devicePath: ([group, name]: LogicalId) => `/dev/${group}/${name}`,
     logicalId: ({ location, uuid, index = 0 }: NewVolume): LogicalId => [location, `${uuid}.disk${index}`],
   },
 } as const satisfies Record<string, DiskTemplate>;
@@ -169,6 +172,15 @@ export function usesNodeSpace(template: string): boolean {
 /** See {@link DiskTemplate.disk_gate}. */
 export function usesDiskGate(template: string): boolean {
   return templateOf(template).disk_gate === true;
+}
+
+export function usesBlockDevices(template: string): boolean {
+  return templateOf(template).devicePath !== undefined;
+}
+
+/** Where a volume is on its node, for messages and reports. To open it, ask its driver. */
+export function volumePath(template: string, logical_id: LogicalId): string {
+  return templateOf(template).devicePath?.(logical_id) ?? String(logical_id[1]);
 }
 
 /** The template that a disk has after it is detached. If it differs, the disk is copied. */

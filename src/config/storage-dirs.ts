@@ -13,6 +13,14 @@ export interface StorageDir {
   readonly needed: boolean;
 }
 
+/** The volume group that a node needs; undefined if no enabled disk template uses one, or the node runs no guests. */
+export function volumeGroupOf(state: Pick<StateView, 'get'>, node_uuid: string): string | undefined {
+  const cluster = state.get('cluster', cluster_key);
+  const needed =
+    cluster && state.get('nodes', node_uuid)?.vm_capable && isPoolEnabled(cluster, 'volume-group');
+  return needed ? cluster.volume_group_name : undefined;
+}
+
 /** Those of the enabled disk templates; none on a node that runs no guests. */
 export function storageDirsOf(
   state: Pick<StateView, 'get' | 'list'>,

@@ -6,6 +6,7 @@
 import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
 import { ganetiParameters } from '../config/cluster-parameters.ts';
 import { default_ndparams } from '../config/defaults.ts';
+import { usesBlockDevices } from '../config/disk-templates.ts';
 import { fillIPolicy } from '../config/ipolicy.ts';
 import type {
   Disk,
@@ -31,7 +32,7 @@ export interface Export {
   readonly notes: readonly Note[];
 }
 
-const templates: readonly string[] = ['diskless', 'file', 'sharedfile'];
+const templates: readonly string[] = ['diskless', 'file', 'sharedfile', 'plain'];
 /** Mirrored disks are image files, too: Ganeti knows the owner's copy. */
 const templateThere = (ours: string): string => (templates.includes(ours) ? ours : 'file');
 
@@ -72,7 +73,7 @@ export function exportDocument(present: Present, release: Release, master: strin
       ctime: present.cluster.ctime,
       mtime: newest,
       cluster: clusterThere(present, leading, notes),
-      nodegroups: table(present.groups, (group) => groupThere(group, known, notes)),
+      nodegroups: table(present.groups, (group) => groupThere(present, group, known, notes)),
       nodes: table(present.nodes, (node) => nodeThere(node, notes)),
       instances: table(present.instances, (instance) => instanceThere(present, instance, known, notes)),
       disks: table(present.disks, (disk) => diskThere(present, disk)),
@@ -97,10 +98,14 @@ function notePrivate(sets: readonly Params[], about: string, notes: Notes): void
     notes.add(about, 'its private OS parameters are not exported: no command reveals them');
 }
 
-function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy): object {
+function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy, enabled: readonly string[]): object {
   const allowed = policy['disk-templates'];
   if (allowed === undefined) return policy;
-  return { ...policy, 'disk-templates': [...new Set(allowed.map(templateThere))] };
+  // A policy may name plain although it is not enabled, which Ganeti does not accept.
+  const there = allowed.map((each) =>
+    usesBlockDevices(each) && !enabled.includes(each) ? 'file' : templateThere(each),
+  );
+  return { ...policy, 'disk-templates': [...new Set(there)] };
 }
 
 function clusterThere({ cluster }: Present, master: Node, notes: Notes): object {
@@ -127,7 +132,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     nicparams: { default: fillNicParams(cluster, { nicparams: {} }) },
     ndparams: { ...default_ndparams, ...cluster.ndparams },
     diskparams: {},
-    ipolicy: policyThere(fillIPolicy(cluster, null)),
+    ipolicy: policyThere(fillIPolicy(cluster, null), cluster.enabled_disk_templates),
     osparams_private_cluster: {},
     ...stateThere(cluster, 'the cluster', notes),
     volume_group_name: cluster.volume_group_name ?? null,
@@ -162,7 +167,12 @@ const fixed_settings = {
   rsahostkeypub: '',
 };
 
-function groupThere(group: NodeGroup, networks: ReadonlySet<string>, notes: Notes): object {
+function groupThere(
+  { cluster }: Present,
+  group: NodeGroup,
+  networks: ReadonlySet<string>,
+  notes: Notes,
+): object {
   const connections = Object.entries(group.networks ?? {}).filter(([uuid]) => networks.has(uuid));
   return {
     ...aged(group),
@@ -171,7 +181,7 @@ function groupThere(group: NodeGroup, networks: ReadonlySet<string>, notes: Note
     alloc_policy: group.alloc_policy,
     ndparams: group.ndparams,
     diskparams: {},
-    ipolicy: policyThere(group.ipolicy ?? {}),
+    ipolicy: policyThere(group.ipolicy ?? {}, cluster.enabled_disk_templates),
     ...stateThere(group, `node group ${group.name}`, notes),
     networks: Object.fromEntries(connections),
   };

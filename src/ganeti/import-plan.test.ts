@@ -295,3 +295,19 @@ test('a forthcoming instance is a reservation here, without a guest to take over
   });
   assert.equal(world.state.get('instances', given.uuid)!.forthcoming, undefined);
 });
+
+test('logical volumes are exported as they are, and a policy allows plain only if it is enabled', () => {
+  const world = createFakeWorld(1);
+  world.addInstance('web');
+  const present = presentIn(world.state);
+  const disk = { ...present.disks[0]!, dev_type: 'plain', logical_id: ['xenvg', 'a.disk0'] };
+  const exported = (enabled_disk_templates: readonly string[], disks: typeof present.disks) => {
+    const ipolicy = { 'disk-templates': ['plain'] };
+    const cluster = { ...present.cluster, enabled_disk_templates, volume_group_name: 'xenvg', ipolicy };
+    return JSON.parse(JSON.stringify(exportDocument({ ...present, cluster, disks }, '3.0', null).document));
+  };
+  const { cluster, disks } = exported(['plain'], [disk]);
+  assert.deepEqual([disks[disk.uuid].dev_type, disks[disk.uuid].logical_id], ['plain', disk.logical_id]);
+  assert.deepEqual([cluster.volume_group_name, cluster.ipolicy['disk-templates']], ['xenvg', ['plain']]);
+  assert.deepEqual(exported(['file'], present.disks).cluster.ipolicy['disk-templates'], ['file']);
+});

@@ -1,8 +1,8 @@
 /** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
 
 import { basename } from 'node:path';
-import { templateOf } from '../../config/disk-templates.ts';
-import { storageDirsOf } from '../../config/storage-dirs.ts';
+import { templateOf, volumePath } from '../../config/disk-templates.ts';
+import { storageDirsOf, volumeGroupOf } from '../../config/storage-dirs.ts';
 import { probe_file_prefix } from '../../drivers/health/types.ts';
 import type { NodeVerifyReport, StorageReport } from '../../ops/node-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -13,6 +13,8 @@ import type { ActionWorld } from './types.ts';
 /** Asks a node whether it sees a marker file in the shared directory. */
 export const marker_method = 'storage.has-marker';
 const most_peers_asked = 2;
+/** A volume group may also hold the host's own volumes, which are not named after a disk. */
+const disk_volume = /\/[0-9a-f-]{36}\.disk\d+(\.new)?$/;
 
 export function hasMarker({ state, measures }: ActionWorld, name: string): Promise<boolean> {
   const directory = state.get('cluster', 'cluster')?.shared_file_storage_dir ?? '';
@@ -75,7 +77,7 @@ export interface DirectoriesReport extends Pick<NodeVerifyReport, 'orphan_files'
 
 export async function lookAtDirectories(world: ActionWorld): Promise<DirectoriesReport> {
   const { state, measures } = world;
-  const known_paths = new Set(state.list('disks').map((disk) => String(disk.logical_id[1] ?? '')));
+  const known_paths = new Set(state.list('disks').map((disk) => volumePath(disk.dev_type, disk.logical_id)));
   const orphan_files: string[] = [];
   const free_mib: Record<string, number> = {};
   const storage: Record<string, StorageReport> = {};
@@ -101,6 +103,15 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
       };
     } catch (error) {
       storage[path] = { problem: { kind: 'fails', text: `cannot be read: ${(error as Error).message}` } };
+    }
+  }
+  const group = volumeGroupOf(state, world.node_uuid);
+  if (group !== undefined) {
+    try {
+      const volumes = (await driverOfPool(world, group)?.list()) ?? [];
+      orphan_files.push(...volumes.filter((path) => disk_volume.test(path) && !known_paths.has(path)));
+    } catch (error) {
+      storage[group] = { problem: { kind: 'fails', text: `cannot be read: ${(error as Error).message}` } };
     }
   }
   return { orphan_files, free_mib, storage };

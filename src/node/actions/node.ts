@@ -4,6 +4,7 @@
 
 import { join } from 'node:path';
 import { diskLabel } from '../../config/apply/apply-detached.ts';
+import { volumePath } from '../../config/disk-templates.ts';
 import { known_levels } from '../../config/levels.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { DriverError } from '../../drivers/types.ts';
@@ -61,10 +62,10 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
 
 /** A disk whose storage directory does not exist is a missing disk, not the end of the report. */
 const absent =
-  ({ logical_id }: Pick<DiskSpec, 'logical_id'>) =>
+  (template: string, { logical_id }: Pick<DiskSpec, 'logical_id'>) =>
   (error: unknown) => {
     if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
-    return { exists: false, path: String(logical_id[1]) };
+    return { exists: false, path: volumePath(template, logical_id) };
   };
 
 export async function verifyReport(world: ActionWorld): ReturnType<Actions['node.verify']> {
@@ -74,13 +75,15 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     (path) => (storage[path]?.problem?.kind ?? 'missing') !== 'missing',
   );
   const inBroken = ({ logical_id }: Pick<DiskSpec, 'logical_id'>) =>
-    broken.some((path) => String(logical_id[1]).startsWith(join(path, '/')));
+    broken.some((path) => path === logical_id[0] || String(logical_id[1]).startsWith(join(path, '/')));
   const missing_disks: { instance: string; disk: string; path: string }[] = [];
   for (const instance of world.state.list('instances')) {
     if (instance.owner.node !== world.node_uuid || instance.forthcoming) continue;
     for (const spec of diskSpecs(world.state, instance)) {
       if (inBroken(spec)) continue;
-      const info = await storageOf(world.drivers, instance.disk_template).info(spec).catch(absent(spec));
+      const info = await storageOf(world.drivers, instance.disk_template)
+        .info(spec)
+        .catch(absent(instance.disk_template, spec));
       if (!info.exists)
         missing_disks.push({ instance: instance.name, disk: `disk/${spec.index}`, path: info.path });
     }
@@ -98,7 +101,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
         instance_name: '',
         index: 0,
       })
-      .catch(absent(disk));
+      .catch(absent(disk.dev_type, disk));
     if (!exists) missing_detached.push({ disk: diskLabel(disk), path });
   }
   const guests = [];

@@ -1,6 +1,6 @@
 /** Fields of instances. */
 
-import { toGanetiTemplate } from '../../config/disk-templates.ts';
+import { toGanetiTemplate, volumePath } from '../../config/disk-templates.ts';
 import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import { addressesOf } from '../../config/pool.ts';
 import { redactedParams } from '../../config/secrets.ts';
@@ -226,7 +226,7 @@ const skeins_own: readonly Field<InstanceRow>[] = [
     instance.nics.flatMap(addressesOf),
   ),
   field('disk.paths', 'Disk_paths', 'other', 'Path of each disk on the primary node', ({ disks }) =>
-    disks.map(({ logical_id }) => logical_id[1] ?? null),
+    disks.map(({ dev_type, logical_id }) => volumePath(dev_type, logical_id)),
   ),
   field(
     'mirror',

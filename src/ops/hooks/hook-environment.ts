@@ -2,7 +2,9 @@
  * What Ganeti's hook scripts are told of an object, in its names and spellings (those of Python), without the prefix
  * `GANETI_` or `GANETI_POST_`. Pure functions of the configuration.
  */
+
 import type { StateView } from '../../config/api.ts';
+import { poolOf } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Network, Nic, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
@@ -109,10 +111,11 @@ function diskEnvironment(
   { uuid, name, size, mode, dev_type, logical_id }: KnownDisk,
   at: number,
 ): Environment {
-  const [driver, path] = logical_id;
+  const [place, id] = logical_id;
+  const place_name = poolOf(dev_type)?.storage_type === 'lvm-vg' ? 'VG' : 'DRIVER';
   return named(`INSTANCE_DISK${at}_`, {
     ...(name === null ? {} : { NAME: name }),
-    ...(path === undefined ? {} : { DRIVER: driver, ID: path }),
+    ...(id === undefined ? {} : { [place_name]: place, ID: id }),
     SIZE: size,
     MODE: mode,
     UUID: uuid,

@@ -1,10 +1,12 @@
 /** The instance whose disks are copied to a backup or to another cluster: its guest is down meanwhile. */
+
 import type { Command } from '../../../config/commands.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from '../common/lookup.ts';
+import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { setAdminState, startGuest, stopGuest } from '../instance/instance-steps.ts';
 import { awaitDown } from '../instance/need-down.ts';
 import { checkRestart } from '../move/target-check.ts';
@@ -46,6 +48,7 @@ export async function readyForExport(
   facts: InstanceFacts,
   given: ExportSource,
 ): Promise<InstanceFacts> {
+  await needRecordedSizes(ctx, facts);
   const zeroing = given.zero_free_space && (await ctx.learn('zeroing', () => planZeroing(ctx, facts, given)));
   if (facts.admin_state === 'up' && !given.remove_instance) await checkRestart(ctx, facts);
   await stopForExport(ctx, facts, given.shutdown_timeout);

@@ -34,6 +34,7 @@ import {
 import { checkHvConflicts } from '../common/param-check.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
+import { needRecordedSizes } from './whole-volumes.ts';
 
 /** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
 export const convertible = templatesWhere(hasDisks);
@@ -69,6 +70,7 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   const plan = await ctx.learn('plan', () => makePlan(ctx, given));
   const { facts, second, others, disks } = plan;
   for (const warning of plan.warnings) await ctx.log(warning, 'warning');
+  await needRecordedSizes(ctx, facts);
   const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
   const { node } = facts.owner;
   if (!facts.forthcoming) {

@@ -2,7 +2,9 @@
  * Everything about one instance, in the form that Ganeti's OP_INSTANCE_QUERY_DATA answers: names, order and nesting are
  * those that its clients read. Pure.
  */
+
 import type { StateView } from '../../../config/api.ts';
+import { volumePath } from '../../../config/disk-templates.ts';
 import type { Cluster, Disk, Instance, Nic, NodeGroup } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../config/params.ts';
 import type { LiveNode } from '../../types.ts';
@@ -104,7 +106,7 @@ function diskData(
 
 /** A tuple: path, major, minor, sync percent, estimated seconds, is degraded, state. null: its node says nothing. */
 function diskStatus(
-  { uuid, size, mirror, logical_id }: Disk,
+  { uuid, size, mirror, dev_type, logical_id }: Disk,
   node: string,
   owner: LiveNode | undefined,
   holder: LiveNode | undefined,
@@ -114,5 +116,5 @@ function diskStatus(
   const left_bytes = owner?.mirrors?.find(({ disk }) => disk === uuid)?.left_bytes;
   const behind = degraded && mirror?.in_sync.includes(node) === false && left_bytes !== undefined;
   const percent = behind ? Math.max(0, 100 * (1 - left_bytes / (size * bytes_per_mib))) : null;
-  return [logical_id[1] ?? null, null, null, percent, null, degraded, disk_is_well];
+  return [volumePath(dev_type, logical_id), null, null, percent, null, degraded, disk_is_well];
 }

@@ -42,6 +42,7 @@ import {
   refOf,
 } from '../common/lookup.ts';
 import { neverCopied } from '../disk/secondary-replica.ts';
+import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest } from '../instance/instance-steps.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
@@ -336,7 +337,10 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   const { uuid, hypervisor, owner } = facts;
   const named = { instance: uuid, name: facts.name, hypervisor };
 
-  if (with_disks) await refuseUnsentData(ctx, facts, guest);
+  if (with_disks) {
+    await refuseUnsentData(ctx, facts, guest);
+    await needRecordedSizes(ctx, facts);
+  }
   const begin = { type: 'migration-begin', time: ctx.wall(), uuid, if_epoch: owner.epoch } as const;
   const [begun] = await ctx.commit(
     'begin',

@@ -25,6 +25,7 @@ import {
   needInstance,
   refOf,
 } from '../common/lookup.ts';
+import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest, stopGuest } from '../instance/instance-steps.ts';
 import { awaitDown } from '../instance/need-down.ts';
 import { policyOfMove } from './instance-failover.ts';
@@ -84,6 +85,7 @@ export const instanceMove: Opcode<MoveParams> = {
     ctx.foretell({ target: target.uuid });
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
+    await needRecordedSizes(ctx, facts);
     await checkTarget(ctx, plan);
     await endGuest(ctx, facts, given.shutdown_timeout);
     const epoch = await copyDisks(ctx, plan, given.compress);

@@ -131,6 +131,7 @@ export function verifyNodes(
   }
   const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
   const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
+  const volumes = `/dev/${clusterOf(state).volume_group_name ?? ''}/`;
   /** Every node sees these: once is enough. */
   const told = new Set<string>();
   for (const { uuid, name, report } of answered) {
@@ -138,11 +139,10 @@ export function verifyNodes(
       found.push([type, code, 'node', name, what]);
     for (const file of report.orphan_files.filter((path) => !told.has(path))) {
       if (shared_dir !== '/' && file.startsWith(shared_dir)) told.add(file);
-      say(
-        'ENODEFILESTORAGEPATHS',
-        `has the orphaned file ${file}, which belongs to no known disk`,
-        'WARNING',
-      );
+      const [code, what] = file.startsWith(volumes)
+        ? ['ENODEORPHANLV', 'volume']
+        : ['ENODEFILESTORAGEPATHS', 'file'];
+      say(code, `has the orphaned ${what} ${file}, which belongs to no known disk`, 'WARNING');
     }
     for (const { instance, disk, path } of report.missing_disks)
       say('EINSTANCEMISSINGDISK', `is missing disk ${instance} ${disk}: ${path}`);
