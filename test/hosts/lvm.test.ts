@@ -28,7 +28,7 @@ test('instances on logical volumes', { skip }, async (t) => {
   const volumes = () => sh('lvs --noheadings -o lv_name xenvg');
   const deviceOf = (name: string) => sh(`lvs --noheadings -o lv_path @originstname+${name}`);
   const nonZeroBytes = async (device: string) => Number(await sh(`tr -d '\\0' <${device} | wc -c`));
-  const checksum = (path: string) => sh(`md5sum <${path}`);
+  const checksum = (path: string) => sh(`cat ${path} | md5sum`);
   const listed = (line: string, text: string) =>
     waitUntil(async () => (await skein(`${line} --no-headers`)) === text, `${line}: ${text}`, 60_000, 500);
 
@@ -90,20 +90,23 @@ test('instances on logical volumes', { skip }, async (t) => {
       /^running/.test((await host.skein('instance', 'list', '-o', 'status', '--no-headers')).stdout);
     await waitUntil(running, 'the guest', 120_000, 2_000);
     assert.match(await sh('lvs --noheadings -o lv_attr xenvg'), /^-wi-ao/);
-    await skein('instance stop --timeout 0 web');
+    await skein('instance remove --force --shutdown-timeout 0 web');
   });
 
   await t.test('a backup and a conversion keep the data', async () => {
+    await skein(`${add} -s 16m --no-install --no-start web`);
     const device = await deviceOf('web');
-    await sh(`echo end | dd of=${device} bs=1M seek=67 conv=fsync`);
+    await sh(`dd if=/dev/urandom of=${device} bs=1M seek=6 count=10 conv=fsync`);
     const sum = await checksum(device);
     await skein('backup export --force -n h1 web');
-    await skein('backup import -t plain --src-node h1 --src-dir web -n h1 --ignore-ipolicy copy');
-    assert.equal(await checksum(await deviceOf('copy')), sum);
-    await skein('instance remove --force --shutdown-timeout 0 copy');
-    await skein('instance modify -t file web');
+    await skein('instance remove --force web');
+    // Under another name, the OS definition's rename script would change the disk.
+    await skein('backup import -t plain --src-node h1 --src-dir web -n h1 --ignore-ipolicy web');
+    assert.equal(await checksum(await deviceOf('web')), sum);
+    await skein('instance stop --timeout 0 web');
+    await skein('instance modify --ignore-ipolicy -t file web');
     assert.deepEqual([await volumes(), await checksum('/srv/skein/file-storage/web/*')], ['', sum]);
-    await skein('instance modify -t plain web');
+    await skein('instance modify --ignore-ipolicy -t plain web');
     assert.equal(await checksum(await deviceOf('web')), sum);
     await skein('instance remove --force web');
     assert.equal(await volumes(), '');
