@@ -142,7 +142,7 @@ test('a request that became two jobs', () => {
       ),
     ),
     null,
-  ); // prettier-ignore
+  );
   const twice = [1, 2].map((id) => ({ id, request: 'client-1', ...one }));
   assert.match(jobTwice(state(twice, [])) ?? '', /^O3: client-1 became job 1 and job 2/);
 });

@@ -182,7 +182,7 @@ for (const [OP_ID, params, message] of bad) {
         assert.equal(error.ecode, 'wrong_input');
         return true;
       },
-    ); // prettier-ignore
+    );
   });
 }
 

@@ -147,7 +147,7 @@ const wrong_params: readonly Wrong[] = [
   ['cluster.join', { token: 'x' }, 'exists', /already a member of cluster lab/],
   ['no.such.method', {}, 'invalid', /unknown method "no.such.method"/],
   ['toString', {}, 'invalid', /unknown method "toString"/],
-]; // prettier-ignore
+];
 
 describe('bad input: the API', () => {
   const cleaning = cleanUpOf(after);

@@ -30,7 +30,7 @@ test('power status shows a row for each node, and fails when one could not be as
       [0, 'n2'],
       [0, { powered: false }],
     ],
-  ]); // prettier-ignore
+  ]);
   const good = await run('power', 'status', '--oob-timeout', '5');
   assert.deepEqual([good.status, good.out], [0, 'Node Status\nn1   powered\nn2   unpowered\n']);
   assert.deepEqual(submitted(), [
@@ -45,7 +45,7 @@ test('power status shows a row for each node, and fails when one could not be as
       [0, 'n2'],
       [3, null],
     ],
-  ]); // prettier-ignore
+  ]);
   const bad = await run('power', 'status', '--no-headers', '--separator', ':');
   assert.deepEqual([bad.status, bad.out], [1, 'n1:(nodata)\nn2:(unavail)\n']);
 });
@@ -66,7 +66,7 @@ test('health: an item a line', async () => {
       [0, 'n2'],
       [0, []],
     ],
-  ]); // prettier-ignore
+  ]);
   const { status, out } = await run('health', '--no-headers');
   assert.deepEqual([status, out], [0, 'n1 fan=OK\n   psu=CRITICAL\nn2\n']);
 });
@@ -103,7 +103,7 @@ test('off and cycle name what will be lost and ask; without a terminal nothing i
       [0, 'n2'],
       [0, null],
     ],
-  ]); // prettier-ignore
+  ]);
   const done = await run('power', 'off', '-f', '--ignore-status', 'n2');
   assert.deepEqual([done.status, done.out], [0, 'Node Status\nn2   invoked\n']);
   assert.deepEqual(submitted(), [

@@ -51,7 +51,7 @@ test('what it leaves is removed with it where that is wanted, and it says so', a
   const stops = [
     ['web', 5_000],
     ['web', -1],
-  ]; // prettier-ignore
+  ];
   assert.deepEqual(await stopOn(['uuid-1'], { cleanup: true }), { was_running: true, cleaned: true, stops });
   const { cleaned } = await stopOn(['uuid-1'], { cleanup: true, stuck: true });
   assert.equal(cleaned, false);

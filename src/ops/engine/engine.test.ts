@@ -17,7 +17,7 @@ const create: OpInput = {
   disks: [{ size: 128 }, { size: '1g' }],
   nics: [{}],
   pnode: 'n2',
-}; // prettier-ignore
+};
 
 test('a no-op job costs two commits after its submission; a hundred run at once', async () => {
   const world = createFakeWorld();

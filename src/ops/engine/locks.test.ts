@@ -62,7 +62,7 @@ test('lower priority numbers go first, then lower ids; slots bound a grant', () 
   assert.deepEqual(table.grant(2), [4, 2]);
   table.request(1, -20, [shared('cluster')]);
   assert.deepEqual(table.grant(1), [1]);
-}); // prettier-ignore
+});
 
 test('a job that more urgent ones keep overtaking is served in the end', () => {
   const table = createLockTable();

@@ -84,7 +84,7 @@ const create: OpInput = {
   disks: [{ size: 128 }, { size: '1g' }],
   nics: [{}],
   pnode: 'n2',
-}; // prettier-ignore
+};
 
 const sendAway: OpInput = {
   ...{ OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', mode: 'remote' },
@@ -1098,7 +1098,7 @@ const scenarios: readonly Scenario[] = [
     check: (w) => assert.match(JSON.stringify(w.state.list('jobs')[0]?.ops[0]?.log), /OS parameters: pin/),
   },
   ...config_scenarios,
-]; // prettier-ignore
+];
 
 function setUp(scenario: Scenario): FakeWorld {
   const world = createFakeWorld(scenario.nodes ?? 3);

@@ -415,7 +415,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           wall_time: 1_000_000 + now_ms / 1000,
           hypervisors: { fake: { available: true, reason: '' }, lxc: { available: true, reason: '' } },
           free_mib: { memory: 4096 },
-        }; // prettier-ignore
+        };
       case 'node.reboot':
       case 'node.oob': {
         const target = state.get('nodes', verb === 'node.reboot' ? uuid : String(args.node))!;
@@ -509,7 +509,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       levels: known_levels,
       backups: [...node.backups.keys()],
       age_ms: 100,
-    }; // prettier-ignore
+    };
   }
 
   function ports(hooks: Hooks = {}): OpsPorts {
@@ -616,7 +616,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       health: 'member',
       health_since: 1,
       health_reason: '',
-    }; // prettier-ignore
+    };
   }
 
   const cluster: Cluster = {
@@ -647,7 +647,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
     ha: default_ha,
     generation: 0,
     feature_level: known_levels.newest,
-  }; // prettier-ignore
+  };
   const group: NodeGroup = {
     ...born,
     uuid: 'group-1',
@@ -786,7 +786,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           iv_name: 'disk/0',
           instance: uuid,
         })),
-      }); // prettier-ignore
+      });
       for (const id of disks) for (const on of [node, second]) if (on !== null) nodes.get(on)!.disks.add(id);
       for (const id of second === null ? [] : disks)
         apply({ type: 'mirror-in-sync', time: 1, uuid, if_epoch: 1, disk: id, if_disk_epoch: 1 });

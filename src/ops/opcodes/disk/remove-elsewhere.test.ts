@@ -100,7 +100,7 @@ test('a node that is silent, lost, not well, offline or not vm_capable is not as
     ],
     ['offline', set({ offline: true })],
     ['not vm_capable', set({ vm_capable: false })],
-  ]; // prettier-ignore
+  ];
   for (const [context, prepare] of cases) {
     const { warnings, asked } = await run('sharedfile', prepare);
     assert.deepEqual(asked, [node_uuid(3), node_uuid(3)], context);

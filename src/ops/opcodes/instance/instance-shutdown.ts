@@ -114,7 +114,7 @@ async function endWithNode(ctx: RunContext, facts: InstanceFacts): Promise<void>
         boot: node_boot,
         evidence,
       },
-    ]); // prettier-ignore
+    ]);
   }
   await ctx.log(
     `node ${facts.node_name} is down; the instance is marked as stopped, and if it is still running there it is killed when the node returns`,

@@ -42,7 +42,7 @@ export async function ownForStart(
       boot: node_boot,
       evidence,
     },
-  ]); // prettier-ignore
+  ]);
   return (given as Owner).epoch;
 }
 
@@ -58,7 +58,7 @@ export function setAdminState(
     uuid,
     if_epoch: null,
     changes: { admin_state, admin_state_source: source },
-  }; // prettier-ignore
+  };
 }
 
 /** Commits an admin state unless it is that already; undone, it is again what it was. */

@@ -255,7 +255,7 @@ async function changeOwner(ctx: RunContext, plan: Plan, given: FailoverParams): 
         text: `${evidence.text}; job ${ctx.job} vouched for the copy on ${target.name}`,
       },
     }),
-  }); // prettier-ignore
+  });
   if (plan.source === 'rebooted') {
     const text = `node ${facts.node_name} is in boot ${facts.node_boot}; the instance was owned in boot ${facts.owner.boot}`;
     const [owner] = await ctx.commit('owner', [change({ kind: 'boot', text })]);

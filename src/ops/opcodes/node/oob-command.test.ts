@@ -114,7 +114,7 @@ test('one that has no program, or whose program fails, is a status; the others a
       [0, 'n3'],
       [0, { powered: true }],
     ],
-  ]); // prettier-ignore
+  ]);
   assert.match(warnings.join(), /power-status of node n1: .*exit status 3: no route/);
 });
 
