@@ -79,7 +79,7 @@ gnt-cluster repair-disk-sizes old
 gnt-backup export --noshutdown -n "$HERE" old
 gnt-backup import --src-node "$HERE" --src-dir old -s 12m --no-nics --file-storage-dir ssd new
 is 'the copy' "$(tr -d '\0' <"$(disk new)") $(wc -c <"$(disk new)")" 'precious 12582912'
-gnt-instance rename --name-check --ip-check old 127.0.0.1 2>&1 | grep 'is in use' >/dev/null
+gnt-instance rename --name-check --ip-check old 127.0.0.1 2>&1 | grep 'is already in use' >/dev/null
 gnt-instance start -B memory=32m new
 for _ in $(seq 100); do
   memory=$(gnt-instance list --no-headers --separator=: -o oper_ram,be/maxmem new)
