@@ -132,5 +132,8 @@ test('queries as jobs answer as those without the queue, within a bound', async 
   assert.deepEqual(await diagnose('name'), []);
   assert.deepEqual(await diagnose('hidden'), [[true]]);
   assert.match(String(await config(...Array(100).fill('osparams'))), /a job result is limited to 65536/);
-  assert.match(String(await run('TEST_DUMMY', { fail: true, result: 7 })), /^OpExecError.*fail: 7/);
+  assert.match(
+    String(await run('TEST_DUMMY', { fail: true, result: 7 })),
+    /^OpExecError.*failed as requested: 7/,
+  );
 });
