@@ -202,7 +202,7 @@ export interface NodeVerbs {
     };
     result: null;
   };
-  /** Sends the state of a guest of this node to where its migration goes. It stands still when this has ended well. */
+  /** Sends the state of a guest of this node to its migration target. If this succeeds, the guest is paused. */
   'instance.send': {
     args: {
       instance: string;
@@ -285,7 +285,7 @@ export interface NodeVerbs {
   };
   /** Has the watchdog reset this host, unless it has left the boot `boot` already. Fails when the host lives on. */
   'node.fence-test': { args: { boot: number }; result: null };
-  /** Runs this host's scripts for an operation, one after the other. `problem`: '' for one that ended well. */
+  /** Runs this host's scripts for an operation, one after the other. `problem` is '' for one that succeeded. */
   'node.hooks': {
     args: { hook: string; phase: 'pre' | 'post'; env: Readonly<Record<string, string>> };
     result: { scripts: readonly HookReport[] };

@@ -1,6 +1,6 @@
 /** The driver interface for the administrator's hook scripts. */
 
-/** What became of one hook script; `problem` is '' when it ended well. */
+/** The result of one hook script. `problem` is '' if it succeeded. */
 export interface HookReport {
   readonly script: string;
   readonly problem: string;

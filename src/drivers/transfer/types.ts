@@ -24,7 +24,7 @@ export interface TransferDriver {
   removeKey(name: string): Promise<void>;
   /**
    * Opens a port at `host` for each of `disks` disks, for whoever proves itself by `peer_cert`. They are closed when that has
-   * come, after `timeout_ms`, and by {@link close}. `cert`: what proves this end. Open already under this `id`: opened anew.
+   * come, after `timeout_ms`, and by {@link close}. `cert` identifies this end. Ports that are open under this `id` are reopened.
    */
   listen(
     id: string,

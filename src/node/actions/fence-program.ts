@@ -1,7 +1,7 @@
 /**
- * Hands a step's program to the keeper before it begins (docs/internals/fencing.md, "Programs that write to disks"). An agent that stood still since
- * the step was accepted may have a fresh lease, and not have read yet that the step was ended: so the log's word and the
- * request's leaving are one moment, as for a guest.
+ * Hands a step's program to the keeper before it begins (docs/internals/fencing.md, "Programs that write to disks").
+ * An agent that was frozen after it accepted the step may have a new lease without having read that the step has ended.
+ * As for a guest, there is therefore no await between checking the Raft log and sending the request.
  */
 
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';

@@ -27,8 +27,8 @@ const proof_ms = 50;
 /** Between two looks at a guest with which something failed. */
 const retry_ms = 250;
 /**
- * Between two glances at the clock and the log while they may ask for a look soon: a timer stands still while the host
- * is suspended and the lease does not, and an entry that changes nothing wakes nobody.
+ * How often the clock and the Raft log are polled while a pass may soon be due. Timers stop while the host is suspended
+ * but the lease keeps expiring, and an entry that changes nothing does not wake the guard.
  */
 const glance_ms = 50;
 /** A timer comes up to this much too early, or a rounding error does. */

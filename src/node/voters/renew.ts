@@ -1,5 +1,5 @@
 /**
- * Which faulty member (docs/internals/consensus.md) begins anew under a new number, if any. Pure. One at a time, never
+ * Which faulty member (docs/internals/consensus.md) rejoins under a new number, if any. Pure. One at a time, never
  * while half of the voters or more are faulty, and not before a vote that a sound learner can have has gone there.
  *
  * The renewal is one command of the log (`node-renew`): the node has another number from then on. What follows needs no
