@@ -51,6 +51,8 @@ export interface NewVolume {
   readonly location: string;
   /** The instance's own `file_storage_dir`. */
   readonly sub_directory: string | null;
+  /** The parameters that the disk will store. */
+  readonly params?: Params;
 }
 
 export interface DiskTemplate {
@@ -61,6 +63,12 @@ export interface DiskTemplate {
   readonly level: number;
   /** Its disk parameters, with their defaults. */
   readonly params?: Params;
+  /** Parameters that only a single disk can have, each with a value of its type. A disk can also override {@link params}. */
+  readonly own_params?: Params;
+  /** A disk may have parameters of any other name too; its driver checks them. */
+  readonly any_params?: true;
+  /** The parameters that say where a volume is. A new disk stores their values, so that a later change does not affect it. */
+  readonly fixed_params?: readonly string[];
   /** The hypervisor writes both replicas, the secondary one through the disk gate. */
   readonly disk_gate?: true;
   /** A detached disk is kept as a copy with this template. Absent: it is kept as it is. */

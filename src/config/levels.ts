@@ -33,7 +33,8 @@ type Feature =
   | 'a forthcoming instance'
   | 'a custom API certificate'
   | 'an underscore in an instance name'
-  | 'a link-local IPv6 gateway';
+  | 'a link-local IPv6 gateway'
+  | 'a disk with its own parameters';
 
 /** What the first level did not have. */
 const since: { readonly [type in Feature]?: number } = {
@@ -55,6 +56,7 @@ const since: { readonly [type in Feature]?: number } = {
   'devices-release': 3,
   'an underscore in an instance name': 3,
   'a link-local IPv6 gateway': 3,
+  'a disk with its own parameters': 3,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -65,6 +67,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
   ['cluster', 2, 'custom API certificates (renew-crypto --rapi-certificate)', 'rapi_pem'],
   ['instances', 3, 'disk or NIC changes that wait for the next start of their instance', 'retired'],
+  ['disks', 3, 'disks with their own parameters', 'params'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

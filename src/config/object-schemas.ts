@@ -479,6 +479,8 @@ export const newDisk = z.strictObject({
   instance: id,
   /** Only replicated disks have it. */
   mirror: z.exactOptional(diskMirror),
+  /** Its own disk parameters (feature level 3). */
+  params: z.exactOptional(params),
 });
 
 export const opStatus = z.enum(['queued', 'waiting', 'canceling', 'running', 'canceled', 'success', 'error']);

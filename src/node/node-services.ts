@@ -128,7 +128,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     hash: () => ({ index: state.index, hash: state.hash() }),
   };
   mirrors = createMirrorLoop({ ...node, mayStart: leaseRefusal, ask, propose });
-  drivers.follow(state, (tag) =>
+  drivers.follow(state, node_uuid, (tag) =>
     isAssignedHere(node, tag) ? mayStart() : `${tag} is not assigned to this node in its current boot`,
   );
   const warmUp = () => drivers.warmUp?.(state.get('cluster', 'cluster')?.enabled_hypervisors ?? []);

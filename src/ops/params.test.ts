@@ -43,7 +43,11 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
     /invalid osparams_secret \(value not shown\): expected an object/,
   ],
   ['OP_INSTANCE_CREATE', { ...create, disks: [{ size: -1 }] }, /disk 0: invalid size -1: expected a size/],
-  ['OP_INSTANCE_CREATE', { ...create, disks: [{ size: 1, color: 'red' }] }, /disk 0: unknown field "color"/],
+  [
+    'OP_INSTANCE_CREATE',
+    { ...create, disks: [{ size: 1, color: ['red'] }] },
+    /disk 0: "color" is .*expected a string/,
+  ],
   ['OP_INSTANCE_CREATE', { ...create, nics: [{ mac: 'zz' }] }, /nic 0: "zz" is not a valid MAC address/],
   ['OP_INSTANCE_CREATE', { ...create, nics: [{ mode: 'warp' }] }, /mode is "warp": expected one of bridged/],
   ['OP_INSTANCE_CREATE', { ...create, os_type: null }, /no OS was given/],

@@ -1,4 +1,5 @@
 /** The drivers of one agent's life on a simulated host; as make-drivers.ts, with simulated ones. */
+
 import type { StateView } from '../../../src/config/api.ts';
 import type { BackupDriver } from '../../../src/drivers/backup/types.ts';
 import type { OsDriver, OsRun } from '../../../src/drivers/os/types.ts';
@@ -7,6 +8,7 @@ import { createDisklessDriver } from '../../../src/drivers/storage/diskless.ts';
 import type { TransferDriver } from '../../../src/drivers/transfer/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { HostDrivers } from '../../../src/node/host/make-drivers.ts';
+import { storageHost } from '../../../src/node/host/storage-host.ts';
 import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
 import { guardedKeeper } from '../../../src/node/lease/guarded-keeper.ts';
 import type { Knobs } from '../../kit/knobs.ts';
@@ -65,6 +67,7 @@ export interface DriversDeps {
 export function createSimDrivers(deps: DriversDeps): HostDrivers {
   const { world, kernel, knobs, proc, keeper } = deps;
   let state: StateView | null = null;
+  let node_uuid = '';
   let refusal: (tag: string) => string | null = () => 'this host is in no cluster';
   const hypervisor = createSimHypervisor({
     world,
@@ -83,7 +86,7 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
       knobs: () => world.mirrors.draws,
     }),
     storage: createSimStorage(
-      { cluster: () => state?.get('cluster', 'cluster') },
+      storageHost(() => state && { state, node_uuid }),
       proc,
       knobs,
       deps.own_files,
@@ -146,8 +149,9 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
       },
     },
     keeper,
-    follow(view, mayStart) {
+    follow(view, node, mayStart) {
       state = view;
+      node_uuid = node;
       refusal = mayStart;
     },
   };

@@ -22,7 +22,7 @@ for (const template of templatesWhere(hasDisks)) {
     template,
     async () => {
       const drivers = createSimStorage(
-        { cluster: () => cluster },
+        { cluster: () => cluster, nodeUuid: () => 'n1', diskParams: () => ({}) },
         proc,
         knobs,
         new Map(),

@@ -12,6 +12,13 @@ for (const template of templatesWhere((name) => poolOf(name)?.setting.endsWith('
     const directory = await mkdtemp(join(tmpdir(), 'storage-contract-'));
     t.after(() => rm(directory, { recursive: true }));
     const cluster = { file_storage_dir: directory, shared_file_storage_dir: directory } as Cluster;
-    return { cluster, driver: createStorageDrivers({ cluster: () => cluster }).get(template)! };
+    return {
+      cluster,
+      driver: createStorageDrivers({
+        cluster: () => cluster,
+        nodeUuid: () => 'n1',
+        diskParams: () => ({}),
+      }).get(template)!,
+    };
   });
 }

@@ -4,13 +4,18 @@
  */
 
 import type { PoolName } from '../../config/disk-templates.ts';
-import type { Cluster } from '../../config/model.ts';
+import type { Cluster, Params } from '../../config/model.ts';
 import type { Capabilities } from '../types.ts';
+import type { Replication } from './replication.ts';
 
 /** What a driver may know about its host. */
 export interface StorageHost {
   /** The current configuration; undefined until this host is in a cluster. */
   cluster(): Cluster | undefined;
+  /** This host's node; undefined until it is in a cluster. */
+  nodeUuid(): string | undefined;
+  /** The template's parameters on this node: the defaults, the cluster's and its group's. {@link DiskSpec.params} override them. */
+  diskParams(template: string): Params;
 }
 
 export interface DiskSpec {
@@ -22,6 +27,8 @@ export interface DiskSpec {
   readonly mode: 'rw' | 'ro';
   /** As the template's row made it. Only the row and the driver know what it means. */
   readonly logical_id: readonly (string | number)[];
+  /** The disk's own parameters. */
+  readonly params?: Params;
 }
 
 /** How a process on this host opens an active volume. */
@@ -107,21 +114,6 @@ export interface Snapshots {
   /** The volume must not be open. */
   rollback(disk: DiskSpec, name: string): Promise<void>;
   remove(disk: DiskSpec, name: string): Promise<void>;
-}
-
-/** The Raft log decides which replica may write and which is overwritten; `epoch` is that of the committed decision. */
-export interface Replication {
-  status(disk: DiskSpec): Promise<ReplicationStatus>;
-  promote(disk: DiskSpec, epoch: number): Promise<void>;
-  demote(disk: DiskSpec): Promise<void>;
-  /** Overwrites this host's replica with the other one. */
-  resync(disk: DiskSpec, epoch: number): Promise<void>;
-}
-
-export interface ReplicationStatus {
-  readonly role: 'primary' | 'secondary';
-  readonly connected: boolean;
-  readonly out_of_sync_bytes: number;
 }
 
 /** Controls a process that writes disks. */

@@ -3,6 +3,7 @@
  */
 
 import { usesDiskGate } from '../../config/disk-templates.ts';
+import { volumeSpec } from '../../config/volume.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
@@ -32,10 +33,7 @@ export function specOf(
   uuid: string,
 ): { readonly spec: DiskSpec; readonly template: string } {
   const disk = world.state.get('disks', uuid);
-  if (disk?.detached !== undefined) {
-    const { size, mode, logical_id } = disk;
-    return { spec: { uuid, instance_name: '', index: 0, size, mode, logical_id }, template: disk.dev_type };
-  }
+  if (disk?.detached !== undefined) return { spec: volumeSpec(disk, '', 0), template: disk.dev_type };
   const instance = disk && world.state.get('instances', disk.instance);
   const spec = instance && diskSpecs(world.state, instance).find((one) => one.uuid === uuid);
   if (!spec) throw new Error(`disk ${uuid} does not exist in the configuration`);

@@ -63,6 +63,7 @@ const disk_spec = z.object({
   size: z.number(),
   mode: z.enum(['rw', 'ro']),
   logical_id: z.array(z.union([z.string(), z.number()])),
+  params: z.exactOptional(z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]))),
 });
 const removal = z.object({ template: z.string(), disk: disk_spec });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });

@@ -2,8 +2,10 @@
  * Activates disks before a guest or a step uses them on this host, and deactivates them afterwards. Deactivation never
  * fails its caller: a guest that was stopped is stopped, and the next stop, clean-up or removal tries again.
  */
+
 import type { StateView } from '../../config/api.ts';
 import type { Instance } from '../../config/model.ts';
+import { volumeSpec } from '../../config/volume.ts';
 import { accessPath, type DiskUse } from '../../drivers/storage/types.ts';
 import type { PlacedDisk } from '../../ops/node-verbs.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
@@ -57,8 +59,7 @@ export function heldDisks(
   return [...disks, ...(retired?.disks ?? []).map(({ uuid }) => uuid)].flatMap((uuid, index) => {
     const disk = state.get('disks', uuid);
     if (disk === undefined) return [];
-    const { size, mode, logical_id } = disk;
-    return { template: disk.dev_type, spec: { uuid, instance_name: name, index, size, mode, logical_id } };
+    return { template: disk.dev_type, spec: volumeSpec(disk, name, index) };
   });
 }
 

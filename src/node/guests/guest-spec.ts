@@ -6,6 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import { isShared } from '../../config/disk-templates.ts';
 import type { Instance, Network } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
+import { volumeSpec } from '../../config/volume.ts';
 import type { GuestMirror, GuestSpec } from '../../drivers/hypervisor/types.ts';
 import type { NicNetwork, NicSpec } from '../../drivers/network/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
@@ -18,14 +19,7 @@ export function diskSpecs(state: StateView, instance: Pick<Instance, 'name' | 'd
   return instance.disks.map((uuid, index) => {
     const disk = state.get('disks', uuid);
     if (!disk) throw new Error(`instance ${instance.name} refers to disk ${uuid}, which does not exist`);
-    return {
-      uuid,
-      instance_name: instance.name,
-      index,
-      size: disk.size,
-      mode: disk.mode,
-      logical_id: disk.logical_id,
-    };
+    return volumeSpec(disk, instance.name, index);
   });
 }
 

@@ -28,6 +28,7 @@ import { guardedKeeper } from '../lease/guarded-keeper.ts';
 import { mirror_patience_ms } from '../mirror/decide.ts';
 import type { Drivers } from './drivers.ts';
 import type { Env } from './env.ts';
+import { storageHost } from './storage-host.ts';
 
 const master_script_timeout_ms = 10_000;
 const power_program_timeout_ms = 60_000;
@@ -38,7 +39,7 @@ export interface HostDrivers extends Drivers {
    * A member follows its configuration: it says where disks may be, and, with the lease, what may start.
    * @param mayStart why this `uuid:epoch` may not start here in this moment; null: it may.
    */
-  follow(state: StateView, mayStart: (tag: string) => string | null): void;
+  follow(state: StateView, node_uuid: string, mayStart: (tag: string) => string | null): void;
   /** Has these hypervisors find out now what they find out once in a boot (KVM's is tried for seconds): no guest waits for it. */
   warmUp?(hypervisors: readonly string[]): void;
 }
@@ -51,9 +52,9 @@ export function createDrivers(
   gate_argv: readonly string[],
 ): HostDrivers {
   let state: StateView | null = null;
+  let node_uuid = '';
   const warm = new Set<string>();
   let refusal: (tag: string) => string | null = () => 'this host is not in a cluster';
-  const cluster = () => state?.get('cluster', 'cluster');
   const taps = { script: options.vif_script, onWarning: (text: string) => env.log('warn', 'NICs', { text }) };
   const network = new Map<string, NetworkDriver>(
     [
@@ -72,7 +73,7 @@ export function createDrivers(
     emulation_allowed: options.emulation_allowed === true,
     onWarning: (text) => env.log('warn', 'guests', { text }),
   });
-  const storage = createStorageDrivers({ cluster });
+  const storage = createStorageDrivers(storageHost(() => state && { state, node_uuid }));
   return {
     hypervisors,
     storage,
@@ -107,8 +108,9 @@ export function createDrivers(
     commands: createCommandDriver({ restricted_dir: options.restricted_dir }),
     hooks: createHookDriver({ dir: options.hooks_dir, data_dir: ssconfDir(options.run_dir) }),
     keeper,
-    follow(view, mayStart) {
+    follow(view, node, mayStart) {
       state = view;
+      node_uuid = node;
       refusal = mayStart;
     },
     warmUp(names) {

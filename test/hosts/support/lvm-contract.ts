@@ -8,5 +8,12 @@ const cluster = { volume_group_name: 'contract' } as Cluster;
 
 storageContract('plain', async (t) => {
   t.after(() => execFileSync('lvremove', ['--yes', 'contract'], { timeout: 60_000 }));
-  return { cluster, driver: createStorageDrivers({ cluster: () => cluster }).get('plain')! };
+  return {
+    cluster,
+    driver: createStorageDrivers({
+      cluster: () => cluster,
+      nodeUuid: () => 'n1',
+      diskParams: () => ({}),
+    }).get('plain')!,
+  };
 });

@@ -1,6 +1,7 @@
 /**
  * Finding what an opcode's parameters name. Everywhere a name is taken, the UUID is taken too.
  */
+
 import type { StateView } from '../../../config/api.ts';
 import { isToBeGuarded } from '../../../config/ha/protected.ts';
 import { cluster_key } from '../../../config/keys.ts';
@@ -13,6 +14,7 @@ import type {
   NodeGroup,
   Owner,
 } from '../../../config/model.ts';
+import { volumeSpec } from '../../../config/volume.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { shellWord } from '../../../text/escape.ts';
 import { name, nullable, optional, shorten, wrongInput } from '../../params.ts';
@@ -288,8 +290,8 @@ function diskOf(
       `disk ${uuid} of instance ${instance_name} is not in the configuration`,
       'internal_error',
     );
-  const { size, mode, logical_id, mirror } = disk;
-  const spec = { uuid, instance_name, index, size, mode, logical_id };
+  const { mirror } = disk;
+  const spec = volumeSpec(disk, instance_name, index);
   const others = mirror && [...mirror.nodes, ...(mirror.stale ?? [])].filter((node) => node !== owner.node);
   return { template: disk.dev_type, spec, ...(others === undefined ? {} : { others }) };
 }

@@ -53,7 +53,7 @@ function readLike(model: Scalar, value: Scalar): Scalar | undefined {
   }
 }
 
-function checkLike(what: string, model: Params, given: Params): Params {
+export function checkLike(what: string, model: Params, given: Params): Params {
   const checked: Record<string, Scalar> = {};
   for (const [key, value] of Object.entries(given)) {
     const like = Object.hasOwn(model, key) ? model[key] : undefined;

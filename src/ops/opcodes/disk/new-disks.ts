@@ -7,10 +7,11 @@
 import type { Command } from '../../../config/commands.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Disk, Instance } from '../../../config/model.ts';
+import { volumeSpec } from '../../../config/volume.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { PlacedDisk } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
-import { clusterOf, type InstanceFacts, needNode } from '../common/lookup.ts';
+import { type InstanceFacts, needNode } from '../common/lookup.ts';
 import { planDisks } from '../instance/instance-spec.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
@@ -35,14 +36,14 @@ export function planNewDisks(
   const requests = disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
   const nodes = second === null ? null : [node, second];
   const home = { ...diskHomeOf(ctx.state, instance), ...(sub_directory !== null && { sub_directory }) };
-  return planDisks(clusterOf(ctx.state), template, home, requests, nodes, () => ctx.draw.uuid());
+  return planDisks(ctx.state, node, template, home, requests, nodes, () => ctx.draw.uuid());
 }
 
 /** As the hosts are told of them. */
 export function placed(instance_name: string, disks: readonly NewDisk[]): readonly PlacedDisk[] {
-  return disks.map(({ uuid, size, mode, logical_id, dev_type }, index) => ({
-    template: dev_type,
-    spec: { uuid, instance_name, index, size, mode, logical_id },
+  return disks.map((disk, index) => ({
+    template: disk.dev_type,
+    spec: volumeSpec(disk, instance_name, index),
   }));
 }
 

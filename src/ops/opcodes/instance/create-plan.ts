@@ -115,7 +115,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
 
   const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
-  const disks = planDisks(cluster, disk_template, made, given.disks, nodes, () => ctx.draw.uuid());
+  const disks = planDisks(state, node.uuid, disk_template, made, given.disks, nodes, () => ctx.draw.uuid());
   const nics = planNics(state, given.nics, new Set(), ctx.draw);
   const group_there = groupOfNode(state, node.uuid);
   const osparams_private = osParamTexts(given.osparams_private ?? {});

@@ -27,6 +27,7 @@ import {
 } from '../common/lookup.ts';
 import { checkHvParams } from '../common/param-check.ts';
 import { type NewDisk, planNewDisks } from '../disk/new-disks.ts';
+import { checkOwnParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { communicates } from './communication.ts';
 import type { CreateParams } from './create-params.ts';
@@ -162,9 +163,10 @@ function refuseOtherwise(
   sameParams('hvparams', checkHvParams(found.hypervisor, given.hvparams), fillHvParams(cluster, found));
   among('tags', given.tags, found.tags);
   same('the number of disks', given.disks.length || null, disks.length);
-  for (const [at, asked] of given.disks.entries()) {
-    const { size, mode, name } = disks[at]!;
-    sameParams(`disk ${at}`, { ...asked }, { size_mib: size, mode, name });
+  for (const [at, { params: own, ...asked }] of given.disks.entries()) {
+    const { size, mode, name, params } = disks[at]!;
+    const wanted = { ...checkOwnParams(`disk ${at}`, found.disk_template, own), ...asked };
+    sameParams(`disk ${at}`, wanted, { ...params, size_mib: size, mode, name });
   }
   same('instance_communication', given.instance_communication || null, found.nics.some(communicates));
   const nics = given.nics.some(communicates) ? found.nics : found.nics.filter((nic) => !communicates(nic));

@@ -4,6 +4,7 @@
  */
 
 import { fillHvParams } from '../../../config/params.ts';
+import { volumeSpec } from '../../../config/volume.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { backupEnv, instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { candidateLocks } from '../../planning/opportunistic.ts';
@@ -96,8 +97,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     else await ctx.commit('add', [add], [remove]);
     if (given.forthcoming) return [plan.node_name];
     for (const [index, disk] of disks.entries()) {
-      const { uuid, size, mode, logical_id } = disk;
-      const spec = { uuid, instance_name: instance.name, index, size, mode, logical_id };
+      const { uuid } = disk;
+      const spec = volumeSpec(disk, instance.name, index);
       const undo = { verb: 'disk.remove', args: { template: instance.disk_template, disk: spec } } as const;
       await ctx.step(`create-disk-${index}`, node, 'disk.create', { disk: uuid }, { undo });
       const second = disk.mirror?.nodes[1];

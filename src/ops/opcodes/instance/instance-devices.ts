@@ -196,7 +196,9 @@ function changeDisks(
       );
     const nodes = isReplicated(template) ? [instance.owner.node, second!] : null;
     const home = diskHomeOf(ctx.state, instance);
-    return planDisks(clusterOf(ctx.state), template, home, [request], nodes, () => ctx.draw.uuid())[0]!;
+    return planDisks(ctx.state, instance.owner.node, template, home, [request], nodes, () =>
+      ctx.draw.uuid(),
+    )[0]!;
   };
   const planCopy = (template: string, from: NewDisk): NewDisk => {
     const copy = plan(template, { size_mib: from.size, mode: from.mode, name: from.name });

@@ -6,18 +6,22 @@
 import type { StateView } from '../../../config/api.ts';
 import { poolLocation, poolOf, templateOf } from '../../../config/disk-templates.ts';
 import { limits } from '../../../config/limits.ts';
-import type { Cluster, Disk, Nic, Params } from '../../../config/model.ts';
+import type { Disk, Nic, Params } from '../../../config/model.ts';
+import { fillDiskParams } from '../../../config/params.ts';
 import { isWish, withAddresses } from '../../../config/pool.ts';
 import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
-import { clusterOf, needNetwork } from '../common/lookup.ts';
+import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 import { checkNicParams, sizeMib } from '../common/param-check.ts';
+import { checkOwnParams, paramsToStore, readOwnParams } from '../disk/own-params.ts';
 import type { DiskHome } from '../disk/sub-directory.ts';
 
 export interface DiskRequest {
   readonly size_mib: number;
   readonly mode: 'rw' | 'ro';
   readonly name: string | null;
+  /** All other fields; {@link planDisks} checks them against the template. */
+  readonly params?: Params;
 }
 
 export interface NicRequest {
@@ -59,7 +63,8 @@ export const nic_fields = {
 export const deviceSchema = (properties: object) => ({
   type: 'object',
   properties,
-  additionalProperties: { type: 'null' },
+  // The other fields of a disk are its parameters.
+  additionalProperties: { type: 'size' in properties ? ['string', 'number', 'boolean', 'null'] : 'null' },
 });
 
 /**
@@ -99,7 +104,7 @@ function newName(what: string, value: unknown): string | null {
 
 export function readDisk(given: Record<string, unknown>, index: number): DiskRequest {
   const what = `disk ${index}`;
-  only(what, given, Object.keys(disk_fields));
+  const params = readOwnParams(what, given, Object.keys(disk_fields));
   const size_mib = sizeMib(given.size);
   if (size_mib === null)
     throw wrongInput(
@@ -112,7 +117,7 @@ export function readDisk(given: Record<string, unknown>, index: number): DiskReq
   const mode = given.mode ?? 'rw';
   if (mode !== 'rw' && mode !== 'ro')
     throw wrongInput(`${what}: mode is ${shorten(mode)}: expected rw or ro`);
-  return { size_mib, mode, name: newName(what, given.name) };
+  return { size_mib, mode, name: newName(what, given.name), ...(params && { params }) };
 }
 
 export function readNic(given: Record<string, unknown>, index: number): NicRequest {
@@ -165,7 +170,8 @@ function readAddresses(what: string, value: unknown, in_network: boolean): reado
  * @param nodes of mirrored disks: the instance's, then the one of the second copy; null: they are not mirrored
  */
 export function planDisks(
-  cluster: Cluster,
+  state: StateView,
+  primary_node: string,
   template: string,
   instance: DiskHome,
   requests: readonly DiskRequest[],
@@ -173,6 +179,8 @@ export function planDisks(
   uuid: () => string,
 ): readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[] {
   if (requests.length === 0) return [];
+  const cluster = clusterOf(state);
+  const inherited = fillDiskParams(cluster, groupOfNode(state, primary_node) ?? undefined, template);
   const location = poolLocation(cluster, template);
   const field = poolOf(template)?.setting;
   if (field !== undefined && location === '') {
@@ -183,6 +191,11 @@ export function planDisks(
   const home = { location, sub_directory: instance.sub_directory, instance_name: instance.name };
   return requests.map((request, index) => {
     const id = uuid();
+    const params = paramsToStore(
+      template,
+      checkOwnParams(`disk ${index}`, template, request.params),
+      inherited,
+    );
     const mirror = nodes && { nodes, epoch: 1, in_sync: [nodes[0]!], since: 1 };
     return {
       ...(mirror === null ? {} : { mirror }),
@@ -191,7 +204,8 @@ export function planDisks(
       dev_type: template,
       size: request.size_mib,
       mode: request.mode,
-      logical_id: templateOf(template).logicalId({ ...home, uuid: id, index }),
+      logical_id: templateOf(template).logicalId({ ...home, uuid: id, index, ...(params && { params }) }),
+      ...(params && { params }),
       iv_name: `disk/${index}`,
       instance: instance.uuid,
     };
