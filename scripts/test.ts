@@ -1,13 +1,13 @@
 /**
  * Runs suites of tests (docs/internals/testing.md): `node scripts/test.ts [SUITE…] [FILE…]`, by default the quick suite `unit`.
- * Ends with one line of counts over all of them.
+ * Ends with the first failures and one line of counts over all of them.
  *
  * Random cases are drawn from SKEIN_TEST_SEED. Unless it is set, it comes from what is committed in src, so every change
  * of the code gets other cases, and the same code gets the same cases everywhere.
  */
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
@@ -94,6 +94,9 @@ interface Counts {
   skipped: number;
 }
 
+/** The runner prints a failure with its suite, which may be thousands of lines before the end of the output. */
+const failures: string[] = [];
+
 /** By the runner's own API: the command sorts files by name, and what takes longest would begin last. */
 async function runSuite(name: string, only: readonly string[]): Promise<Counts> {
   const { concurrency, timeout_ms } = suites[name]!;
@@ -109,6 +112,11 @@ async function runSuite(name: string, only: readonly string[]): Promise<Counts> 
     counts.pass = all.passed;
     counts.fail = all.tests - all.passed - all.skipped - all.todo;
     counts.skipped = all.skipped;
+  });
+  events.on('test:fail', ({ name: title, file = '', details: { error } }) => {
+    if ((error as { failureType?: string }).failureType === 'subtestsFailed') return;
+    const reason = String(error.cause ?? error).slice(0, 2_000);
+    failures.push(`\nFailed: ${title} (${relative('.', file)})\n${reason}\n`);
   });
   const report = events.compose(spec());
   report.pipe(process.stdout, { end: false });
@@ -136,5 +144,6 @@ for (const name of names) {
   total.fail += counts.fail;
   total.skipped += counts.skipped;
 }
+process.stdout.write(failures.slice(0, 10).join(''));
 process.stdout.write(`\n${total.pass} passed, ${total.fail} failed, ${total.skipped} skipped\n`);
 process.exitCode = total.fail === 0 ? 0 : 1;

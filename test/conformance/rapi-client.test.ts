@@ -8,7 +8,7 @@ import { describe, test } from 'node:test';
 import { type ConnectionOptions, connect, type DetailedPeerCertificate } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { type Lab, rowOf, submitAndWait, suiteLab, waitUntil } from '../cluster/support.ts';
+import { type Lab, rowOf, rows, submitAndWait, suiteLab, waitUntil } from '../cluster/support.ts';
 
 const timeout_ms = 540_000;
 /** Debian's own: its packages are there for no other. */
@@ -66,6 +66,9 @@ describe("Ganeti's clients as they are", { timeout: timeout_ms }, () => {
   test('every method of the Python client', { skip: no_client }, async (t) => {
     const lab = started();
     const last = () => rowOf(lab, 'n1', 'node', 'n3');
+    // The client reads figures that a node only has after its first report to the leader.
+    const reported = async () => (await rows(lab, 'n1', 'node')).every(({ mtotal }) => mtotal !== null);
+    await waitUntil(reported, 'every node to report');
     const { boot } = await last();
     const { stdout } = await run(python, [program, letWrite(lab)]);
     t.diagnostic(stdout.trim().replaceAll('\n', '; '));

@@ -12,7 +12,7 @@ export interface OsRow {
   readonly variants: readonly string[];
   /** Names of nodes that have it. */
   readonly nodes: readonly string[];
-  /** Every node that may run instances has it, and the same variant of it if it has any. */
+  /** Every node that may run instances and has answered has it, and the same variant of it if it has any. */
   readonly valid: boolean;
 }
 
@@ -31,7 +31,11 @@ export function osRows(context: QueryContext): readonly OsRow[] {
       found.set(name, variants.set(variant, (variants.get(variant) ?? new Set()).add(node.name)));
     }
   }
-  const capable = context.state.list('nodes').filter((node) => node.vm_capable && !node.offline);
+  // As in Ganeti, a node that has not answered does not count. Otherwise it would make every definition invalid.
+  const answered = context.definitions ?? context.live;
+  const capable = context.state
+    .list('nodes')
+    .filter((node) => node.vm_capable && !node.offline && answered.has(node.uuid));
   return [...found].map(([name, by_variant]) => {
     const nodes = new Set([...by_variant.values()].flatMap((names) => [...names]));
     const everywhere = [...by_variant].filter(([, names]) => names.size === nodes.size);

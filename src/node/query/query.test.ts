@@ -295,6 +295,16 @@ test('OS definitions: what the nodes have in common, and what each says', () => 
   assert.deepEqual(cells(world, 'os', 'noop', ['parameters']), [[2, null]], 'nobody was asked');
 });
 
+test('a node that has not reported its OS definitions does not make them invalid', () => {
+  const with_noop = { ...reportOf([]), os: ['noop'] };
+  const valid = (live: Parameters<typeof worldOf>[1], more = {}) =>
+    cells({ ...worldOf(two_nodes, live), ...more }, 'os', 'noop', ['valid'])?.[0]?.[1];
+  assert.equal(valid({ 'node-1': with_noop }), true);
+  const both = { 'node-1': with_noop, 'node-2': { ...with_noop, os: [] } };
+  assert.equal(valid(both), false);
+  assert.equal(valid(both, { definitions: new Map() }), true, 'it did not answer the survey');
+});
+
 test('a filter that names objects finds what a pass through all finds', () => {
   const world = worldOf([...['w.b', 'w', 'w.a', 'x.a'].map((name) => instanceAdd(name)), submit('r', 11)]);
   const any = (field: string, ...values: unknown[]) => ['|', ...values.map((value) => ['==', field, value])];
