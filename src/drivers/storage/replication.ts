@@ -19,6 +19,8 @@ export interface ReplicaLink {
   readonly two_primaries: boolean;
   /** This replica is out of sync in the Raft log, so it is overwritten if both have changed. Only for a secondary. */
   readonly discard_local: boolean;
+  /** The peer is out of sync in the Raft log. This replica then counts as changed, even if it has not been written. */
+  readonly discard_peer?: boolean;
 }
 
 export type ReplicaRole = 'primary' | 'secondary';
@@ -46,6 +48,11 @@ export interface Replication {
   up(disk: ReplicatedDisk): Promise<void>;
   /** Starts to connect, or changes the options of an existing connection. It does not wait for the peer. */
   connect(disk: ReplicatedDisk, link: ReplicaLink): Promise<void>;
+  /**
+   * Declares two new, zeroed replicas equal and up to date, without a resync. Call it on one of them, for a new disk only.
+   * Rejects until they are connected, and does nothing if either has ever had data.
+   */
+  initialize(disk: ReplicatedDisk): Promise<void>;
   /** Drops the connection without the peer's consent. A primary freezes its writes, as when it loses its peer. */
   disconnect(disk: ReplicatedDisk): Promise<void>;
   /** Never forced. Without a connection, DRBD asks the {@link onPeerLost} function, and this rejects unless that allows it. */
