@@ -6,6 +6,7 @@
 import { constants } from 'node:fs';
 import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
+import { withSource } from './copy-source.ts';
 import { filesFor } from './storage-files.ts';
 import type { DiskAccess, DiskCopyOptions, DiskSpec } from './types.ts';
 import type { WithVolume } from './volume-io.ts';
@@ -78,11 +79,8 @@ export async function copyToDevice(
   size_bytes: number,
   { signal, progress, zeroed = false }: DeviceCopyOptions,
 ): Promise<void> {
-  if (source.kind === 'uri')
-    throw new DriverError('unsupported', `cannot copy ${source.uri}: expected a file or a block device`);
   const node = await deviceNode(path);
-  const flags = constants.O_RDONLY | (source.kind === 'file' ? constants.O_NOFOLLOW : 0);
-  await filesFor(source.path).withFile(source.path, flags, (from) =>
+  await withSource(source, signal, (from) =>
     filesFor(path).withFile(node, constants.O_RDWR, async (to) => {
       if ((await to.read(1, size_bytes - 1)).length === 0) throw tooSmall(path, size_bytes);
       let unsynced = 0;

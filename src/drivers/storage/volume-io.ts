@@ -32,6 +32,13 @@ export function createVolumeIo(withVolume: WithVolume): VolumeIo {
     read,
     write: (disk, offset, bytes) => withVolume(disk, constants.O_WRONLY, (file) => file.write(bytes, offset)),
     sync: (disk) => withVolume(disk, constants.O_WRONLY, (file) => file.sync()),
+    ...hashingAndPacking(read),
+  };
+}
+
+/** The part of {@link VolumeIo} that does not depend on how a volume is opened. */
+export function hashingAndPacking(read: VolumeIo['read']): Pick<VolumeIo, 'hash' | 'packing'> {
+  return {
     async hash(disk, offset, length, block_bytes) {
       const bytes = await read(disk, offset, length);
       const hashes: string[] = [];

@@ -4,6 +4,7 @@
  */
 
 import type { NicSpec } from '../../network/types.ts';
+import { isDiskUri, uriBlockOptions } from '../../storage/uri/disk-uri.ts';
 import type { GuestSpec } from '../types.ts';
 import { numberOf } from './pci-slots.ts';
 
@@ -86,7 +87,7 @@ export function diskParts(
   const type = str(hvparams, 'disk_type', 'paravirtual');
   const boot = bootIndex(hvparams, 'disk', index);
   const name = diskName(guest.disks, index);
-  const file = {
+  const local = {
     driver: /^\/dev\/(?!shm\/)/.test(disk.path) ? 'host_device' : 'file',
     'node-name': `file${numberOf(disk, index)}`,
     filename: disk.path,
@@ -94,6 +95,9 @@ export function diskParts(
     // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the lock
     // of a paused and frozen copy on a lost host would only keep its successor from starting.
     locking: guest.protected ? 'off' : 'auto',
+  };
+  const file = {
+    ...(isDiskUri(disk.path) ? { ...uriBlockOptions(disk.path), 'node-name': local['node-name'] } : local),
     ...cacheOptions(hvparams, disk.shared),
     'read-only': disk.mode === 'ro',
     'auto-read-only': false,

@@ -1,6 +1,7 @@
 /** Checks that are made before a guest is started, to give a clearer error than QEMU would. */
 import { isUrl } from '../../../config/hypervisors/kvm-values.ts';
 import { filesFor, isHanging } from '../../storage/storage-files.ts';
+import { isDiskUri } from '../../storage/uri/disk-uri.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
 
@@ -33,7 +34,7 @@ export async function checkFiles(
   const wanted = [
     ...parameters.map((name) => [`hypervisor parameter ${name}`, guest.hvparams[name]] as const),
     ['helper image', guest.helper?.image] as const,
-    ...guest.disks.map((disk, index) => [`disk ${index}`, disk.path] as const),
+    ...guest.disks.map(({ path }, index) => [`disk ${index}`, isDiskUri(path) ? '' : path] as const),
   ];
   for (const [what, path] of wanted) {
     if (typeof path !== 'string' || path === '' || isUrl(path)) continue;

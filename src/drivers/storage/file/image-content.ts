@@ -3,6 +3,7 @@
  * stable storage when these resolve.
  */
 import { constants } from 'node:fs';
+import { withSource } from '../copy-source.ts';
 import { filesFor } from '../storage-files.ts';
 import type { DiskAccess } from '../types.ts';
 
@@ -45,14 +46,12 @@ export async function takeOver(path: string, source: string, size_bytes: number)
 /** Blocks of zeros take no room in the copy. Rejects when `signal` is aborted. */
 export async function copyBytes(
   path: string,
-  source: Extract<DiskAccess, { path: string }>,
+  source: DiskAccess,
   size_bytes: number,
   signal: AbortSignal,
   progress: (done_bytes: number) => void,
 ): Promise<void> {
-  // The path of a block device is usually a link.
-  const flags = constants.O_RDONLY | (source.kind === 'file' ? constants.O_NOFOLLOW : 0);
-  await filesFor(source.path).withFile(source.path, flags, (from) =>
+  await withSource(source, signal, (from) =>
     filesFor(path).withFile(path, new_file, async (to) => {
       let unsynced = 0;
       for (let at = 0; at < size_bytes; ) {

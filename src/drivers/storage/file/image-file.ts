@@ -53,8 +53,6 @@ export function createImageFileDriver(
 
     async copy(disk, source, { may_share, signal, progress }) {
       const where = pathOf(disk);
-      if (source.kind === 'uri')
-        throw new DriverError('unsupported', `cannot copy ${source.uri}: expected a file or a block device`);
       await createImage(where, disk.size, async (path, size_bytes) => {
         if (may_share && source.kind === 'file' && (await takeOver(path, source.path, size_bytes))) return;
         await checkFreeSpace(where, size_bytes);

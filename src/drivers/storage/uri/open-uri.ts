@@ -1,0 +1,123 @@
+/** Opens a disk by its URI. A qemu-nbd process talks to the storage, so storage that hangs never blocks the agent. */
+
+import { mkdtemp, rm } from 'node:fs/promises';
+import { connect, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { runCommand } from '../../process/run-command.ts';
+import { DriverError } from '../../types.ts';
+import type { WriteFence } from '../types.ts';
+import { uriFileName } from './disk-uri.ts';
+import { type NbdClient, nbdClient } from './nbd-client.ts';
+
+export interface OpenUri extends NbdClient {
+  /** Resolves when the process has ended. It never rejects. */
+  close(): Promise<void>;
+}
+
+export interface OpenOptions {
+  readonly writable: boolean;
+  readonly signal?: AbortSignal;
+  readonly admit?: WriteFence['admit'];
+}
+
+const open_timeout_ms = 60_000;
+const request_timeout_ms = 120_000;
+const close_timeout_ms = 10_000;
+/** The step that uses the process ends it sooner. */
+const lifetime_ms = 7 * 86_400_000;
+const poll_ms = 20;
+
+export interface QemuTool {
+  /** Resolves, with the reason, when the process has ended. */
+  readonly ended: Promise<DriverError>;
+  isRunning(): boolean;
+  /** Kills the process unless `work` settles in time. `work` must settle when the process ends. */
+  within<T>(timeout_ms: number, work: Promise<T>): Promise<T>;
+}
+
+/** Starts a program that serves `uri` and that dies with the agent. */
+export function startQemuTool(
+  uri: string,
+  argv: readonly string[],
+  { signal, admit }: Omit<OpenOptions, 'writable'>,
+): QemuTool {
+  const kill = new AbortController();
+  let running = true;
+  const ended = runCommand(['setpriv', '--pdeathsig', 'KILL', ...argv], {
+    timeout_ms: lifetime_ms,
+    signal: AbortSignal.any([kill.signal, ...(signal ? [signal] : [])]),
+    allow_failure: true,
+    admit,
+  })
+    .then(
+      ({ stderr }) => stderr.trim().replaceAll(uriFileName(uri), uri).slice(-2_000) || `${argv[0]} exited`,
+      (error: Error) => error.message.replace(/^"setpriv .*?" (?=was )/, `${argv[0]} `),
+    )
+    .then((why) => {
+      running = false;
+      if (kill.signal.aborted) return kill.signal.reason as DriverError;
+      const hint = /Unknown (driver|protocol)|failed to execute/.test(why)
+        ? 'install qemu-utils and qemu-block-extra'
+        : '';
+      return new DriverError('failed', `cannot use ${uri}: ${why}`, hint);
+    });
+  return {
+    ended,
+    isRunning: () => running,
+    within(timeout_ms, work) {
+      const late = () =>
+        kill.abort(new DriverError('timeout', `${uri} did not answer within ${timeout_ms / 1000} s`));
+      const timer = setTimeout(late, timeout_ms);
+      return work.finally(() => clearTimeout(timer));
+    },
+  };
+}
+
+async function connectWhenReady(path: string, tool: QemuTool): Promise<Socket> {
+  while (tool.isRunning()) {
+    const socket = await new Promise<Socket | null>((resolve) => {
+      const attempt: Socket = connect(path, () => resolve(attempt)).on('error', () => resolve(null));
+    });
+    if (socket !== null) return socket;
+    await sleep(poll_ms);
+  }
+  throw await tool.ended;
+}
+
+export async function openUri(uri: string, options: OpenOptions): Promise<OpenUri> {
+  const file = uriFileName(uri);
+  const directory = await mkdtemp(join(tmpdir(), 'skein-nbd-'));
+  const path = join(directory, 'socket');
+  const mode = options.writable ? [] : ['--read-only'];
+  const tool = startQemuTool(uri, ['qemu-nbd', '--cache=none', ...mode, '--socket', path, file], options);
+  let socket: Socket | undefined;
+
+  /** qemu-nbd closes the disk and exits when its client leaves. */
+  async function close(): Promise<void> {
+    socket?.destroy();
+    await tool.within(close_timeout_ms, tool.ended);
+  }
+
+  /** If the connection is lost, the process knows the reason. */
+  const explained = <T>(timeout_ms: number, work: Promise<T>): Promise<T> =>
+    tool.within(timeout_ms, work).catch(async (error: Error) => {
+      if (socket?.destroyed === false) throw error;
+      await close();
+      throw await tool.ended;
+    });
+
+  try {
+    socket = await tool.within(open_timeout_ms, connectWhenReady(path, tool));
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+  const client = await explained(open_timeout_ms, nbdClient(socket));
+  return {
+    size_bytes: client.size_bytes,
+    read: (length, offset) => explained(request_timeout_ms, client.read(length, offset)),
+    write: (bytes, offset) => explained(request_timeout_ms, client.write(bytes, offset)),
+    close,
+  };
+}

@@ -1,0 +1,133 @@
+/** Reads, writes and copies volumes that have a URI and no path. */
+
+import { createTurns } from '../../process/turns.ts';
+import { DriverError } from '../../types.ts';
+import { withSource } from '../copy-source.ts';
+import type { DiskAccess, DiskCopyOptions, DiskSpec, StorageDriver, VolumeIo } from '../types.ts';
+import { hashingAndPacking } from '../volume-io.ts';
+import { type OpenOptions, type OpenUri, openUri } from './open-uri.ts';
+
+type UriOf = (disk: DiskSpec) => string | Promise<string>;
+
+export interface UriIo extends VolumeIo {
+  /** A volume stays open for a moment after each call. Call this before it is deactivated, grown or removed. */
+  close(disk: DiskSpec): Promise<void>;
+}
+
+interface Kept {
+  readonly volume: OpenUri;
+  readonly writable: boolean;
+  timer?: NodeJS.Timeout;
+}
+
+/** Opening takes much longer than a request, and a copy makes many requests in a row. */
+const idle_ms = 2_000;
+const chunk_bytes = 4 << 20;
+const zeros = Buffer.alloc(chunk_bytes);
+
+function keptOpen(open: (disk: DiskSpec, writable: boolean) => Promise<OpenUri>, keep_ms: number | null) {
+  const kept = new Map<string, Kept>();
+  const turns = createTurns();
+
+  async function drop(uuid: string): Promise<void> {
+    const found = kept.get(uuid);
+    kept.delete(uuid);
+    clearTimeout(found?.timer);
+    await found?.volume.close();
+  }
+  const close = (uuid: string): Promise<void> => turns.take(uuid, () => drop(uuid));
+
+  const using = <T>(disk: DiskSpec, writable: boolean, use: (volume: OpenUri) => Promise<T>): Promise<T> =>
+    turns.take(disk.uuid, async () => {
+      if (writable && kept.get(disk.uuid)?.writable === false) await drop(disk.uuid);
+      const entry: Kept = kept.get(disk.uuid) ?? { volume: await open(disk, writable), writable };
+      kept.set(disk.uuid, entry);
+      clearTimeout(entry.timer);
+      try {
+        const result = await use(entry.volume);
+        if (keep_ms !== null) entry.timer = setTimeout(() => void close(disk.uuid), keep_ms);
+        return result;
+      } catch (error) {
+        await drop(disk.uuid);
+        throw error;
+      }
+    });
+
+  const read: VolumeIo['read'] = async (disk, offset, length) => {
+    const bytes = await using(disk, false, (volume) => volume.read(length, offset));
+    return new Uint8Array(bytes.buffer, bytes.byteOffset, length);
+  };
+  const io: VolumeIo = {
+    ...hashingAndPacking(read),
+    read,
+    write: (disk, offset, bytes) => using(disk, true, (volume) => volume.write(bytes, offset)),
+    // Each write is durable already.
+    sync: () => Promise.resolve(),
+  };
+  return { io, close, closeAll: () => Promise.all([...kept.keys()].map(close)) };
+}
+
+export function createUriIo(uriOf: UriOf): UriIo {
+  const { io, close } = keptOpen(async (disk, writable) => openUri(await uriOf(disk), { writable }), idle_ms);
+  return { ...io, close: (disk) => close(disk.uuid) };
+}
+
+/**
+ * Adds {@link StorageDriver.fenced}.
+ * @param opened runs after the process has opened a disk, and before it writes
+ */
+export function withFencedUriWrites(
+  driver: StorageDriver,
+  uriOf: UriOf,
+  opened?: (disk: DiskSpec) => Promise<void>,
+): StorageDriver {
+  return {
+    ...driver,
+    async fenced(fence, use) {
+      const { io, closeAll } = keptOpen(async (disk) => {
+        const volume = await openUri(await uriOf(disk), { ...fence, writable: true });
+        await opened?.(disk).catch(async (error: unknown) => {
+          await volume.close();
+          throw error;
+        });
+        return volume;
+      }, null);
+      try {
+        return await use({ ...driver, ...io });
+      } finally {
+        await closeAll();
+      }
+    },
+  };
+}
+
+/**
+ * Durably copies `source` over the first `size_bytes` of an existing volume.
+ * @param zeroed the volume is known to read as zeros, so zeros are not written
+ */
+export async function copyToUri(
+  uri: string,
+  source: DiskAccess,
+  size_bytes: number,
+  { signal, progress, zeroed = false }: Pick<DiskCopyOptions, 'signal' | 'progress'> & { zeroed?: boolean },
+): Promise<void> {
+  const options: OpenOptions = { writable: true, signal };
+  await withSource(source, signal, async (from) => {
+    const to = await openUri(uri, options);
+    try {
+      if (to.size_bytes < size_bytes)
+        throw new DriverError('invalid', `${uri} is smaller than ${size_bytes} bytes`);
+      for (let at = 0; at < size_bytes; ) {
+        signal.throwIfAborted();
+        const length = Math.min(chunk_bytes, size_bytes - at);
+        const read = await from.read(length, at);
+        const bytes = read.length === 0 ? zeros.subarray(0, length) : read;
+        if (!zeroed || !bytes.equals(zeros.subarray(0, bytes.length))) await to.write(bytes, at);
+        at += bytes.length;
+        progress(at);
+      }
+    } finally {
+      await to.close();
+    }
+  });
+}
