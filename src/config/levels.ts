@@ -11,6 +11,7 @@ import type { Draft } from './apply/draft.ts';
 import { refuse } from './apply/refused.ts';
 import { cluster_parameter_list } from './cluster-parameters.ts';
 import type { Command } from './commands.ts';
+import { setsLimits } from './disk-limits.ts';
 import { templateOf } from './disk-templates.ts';
 import type { Cluster, TableName } from './model.ts';
 import { hasLinkLocalGateway } from './pool.ts';
@@ -126,6 +127,8 @@ export function checkLowerLevel(draft: Draft, level: number): void {
       if (name.includes('_')) refuseFor('underscores in instance names');
     for (const network of draft.values('networks'))
       if (hasLinkLocalGateway(network)) refuseFor('link-local IPv6 gateways');
+    for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
+      if (setsLimits(diskparams)) refuseFor('I/O limits in disk parameters');
   }
   for (const [name, { level: needed = 1 }] of cluster_parameter_list) {
     if (needed > 1 && level < needed && name in draft.cluster())

@@ -1,6 +1,7 @@
 /**
  * Inheritance of parameters: what is in force for an object, every layer taken into account. Later layers win.
  */
+import type { StateView } from './api.ts';
 import {
   type BeParams,
   default_beparams,
@@ -10,7 +11,8 @@ import {
   type NicParams,
 } from './defaults.ts';
 import { default_hvparams } from './hypervisors/index.ts';
-import type { Cluster, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
+import { cluster_key } from './keys.ts';
+import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
 
 /** `debian+minimal` is variant `minimal` of the OS `debian`. */
 function osBase(os: string): string {
@@ -58,6 +60,17 @@ export function fillDiskParams(
   template: string,
 ): Params {
   return { ...default_diskparams[template], ...cluster.diskparams[template], ...group?.diskparams[template] };
+}
+
+/** What a disk inherits on `node`, with its own parameters on top. */
+export function paramsOfDisk(
+  state: Pick<StateView, 'get'>,
+  disk: Pick<Disk, 'dev_type' | 'params'>,
+  node: string,
+): Params {
+  const cluster = state.get('cluster', cluster_key) ?? { diskparams: {} };
+  const group = state.get('groups', state.get('nodes', node)?.group ?? '');
+  return { ...fillDiskParams(cluster, group, disk.dev_type), ...disk.params };
 }
 
 /** What a NIC has on a node that its network does not reach: no driver takes this. */

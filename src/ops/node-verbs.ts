@@ -346,6 +346,7 @@ export interface InstanceBackup {
   readonly disks: readonly {
     readonly uuid: string;
     readonly size: number;
+    readonly params?: Params;
     readonly mode: 'rw' | 'ro';
     readonly name: string | null;
   }[];

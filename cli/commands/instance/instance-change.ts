@@ -5,7 +5,7 @@ import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseDeviceChanges } from '../../options/device-changes.ts';
-import { parseHypervisorParams } from '../../options/key-values.ts';
+import { parseHypervisorParams, parseKeyValues } from '../../options/key-values.ts';
 import {
   addMigrationOptions,
   type MigrationOptions,
@@ -37,6 +37,7 @@ interface ModifyOptions extends SubmitOptions, OsParameterOptions {
   readonly online?: boolean;
   readonly offline?: boolean;
   readonly diskTemplate?: string;
+  readonly diskParameters?: string;
   readonly node?: string;
   readonly newPrimary?: string;
   readonly fileStorageDir?: string;
@@ -69,6 +70,8 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
   if (options.offline) op.offline = true;
   if (options.online) op.offline = false;
   if (options.diskTemplate !== undefined) op.disk_template = diskTemplateOption(options.diskTemplate);
+  if (options.diskParameters !== undefined)
+    op.ext_params = parseKeyValues(options.diskParameters, '--disk-parameters');
   if (options.node !== undefined) op.remote_node = options.node;
   if (options.newPrimary !== undefined) op.pnode = options.newPrimary;
   if (options.fileStorageDir !== undefined) op.file_storage_dir = options.fileStorageDir;
@@ -207,6 +210,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('-o, --os-type <os>', 'change the OS definition without reinstalling')
     .option('--force-variant', 'accept an OS variant that the OS definition does not list')
     .option('-t, --disk-template <template>', `convert its disks to ${listTemplates(hasDisks)}`)
+    .option('--disk-parameters <params>', 'with -t: parameters of the new disks, as KEY=VALUE,…')
     .option('-n, --node <node>', 'with -t mirror: the secondary node (default: chosen automatically)')
     .option(
       '-I, --iallocator <name>',
@@ -214,7 +218,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     )
     .option(
       '--disk <change>',
-      'change a disk: add:size=1g, 0:remove, 0:mode=ro, 0:detach, attach:name=data or attach:uuid=…; in place of 0, give any index (-1 is the last), name or UUID; can be repeated',
+      'change a disk: add:size=1g, 0:remove, 0:mode=ro, 0:total-iops=500, 0:detach, attach:name=data or attach:uuid=…; in place of 0, give any index (-1 is the last), name or UUID; can be repeated',
       collect,
     )
     .option(

@@ -52,9 +52,16 @@ function summary(row: Row): readonly Fact[] {
   ];
 }
 
+const assignments = (params: readonly (readonly [string, unknown])[]): string =>
+  joined(params.map(([key, value]) => `${key}=${value}`));
+
 function disks(row: Row): readonly Fact[] {
   const each = list(row['disk.sizes']).flatMap((mib, at): readonly Fact[] => {
     const of = (field: string): unknown => list(row[`disk.${field}`])[at];
+    const own = Object.entries(record(of('custom_params')));
+    const inherited = Object.entries(record(of('params'))).filter(
+      ([key]) => !own.some(([name]) => name === key),
+    );
     return [
       [
         `Disk ${at}`,
@@ -62,6 +69,8 @@ function disks(row: Row): readonly Fact[] {
       ],
       ['  Path', of('paths')],
       ['  UUID', of('uuids')],
+      ['  Parameters', assignments(own)],
+      ['  Inherited', assignments(inherited)],
     ];
   });
   // The field keeps its wording for the scripts that read it.

@@ -2,6 +2,7 @@
 
 import type { Command } from '../commands.ts';
 import { hasDisks, isReplicated } from '../disk-templates.ts';
+import { checkLevel } from '../levels.ts';
 import type { Disk } from '../model.ts';
 import { attachDisk, detachDisk } from './apply-detached.ts';
 import { checkNewDisks } from './apply-instance.ts';
@@ -54,12 +55,21 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
 function changeDisk(
   draft: Draft,
   had: Disk,
-  { name, mode, size, iv_name }: Pick<Disk, 'name' | 'mode' | 'size' | 'iv_name'>,
+  { name, mode, size, iv_name, params }: Pick<Disk, 'name' | 'mode' | 'size' | 'iv_name' | 'params'>,
   time: number,
 ): void {
-  if (had.name === name && had.mode === mode && had.size === size && had.iv_name === iv_name) return;
+  const { params: former, ...rest } = had;
+  const same = had.name === name && had.mode === mode && had.size === size && had.iv_name === iv_name;
+  // The order of keys may differ between replicas.
+  const keys = Object.keys({ ...former, ...params });
+  if (same && keys.every((key) => former?.[key] === params?.[key])) return;
+  if (params) checkLevel('a disk with its own parameters', draft.cluster().feature_level);
   // Both hosts would have to agree on it, which growing sees to.
   if (isReplicated(had.dev_type) && had.size !== size)
     refuse('invalid', `disk ${had.uuid} is mirrored, so this change must keep its size of ${had.size} MiB`);
-  draft.put('disks', had.uuid, touched({ ...had, name, mode, size, iv_name }, time));
+  draft.put(
+    'disks',
+    had.uuid,
+    touched({ ...rest, name, mode, size, iv_name, ...(params && { params }) }, time),
+  );
 }

@@ -1,8 +1,11 @@
 /** The driver interface for hypervisors: a small required part, and features that a hypervisor may lack. */
 
+import type { DiskLimits } from '../../config/disk-limits.ts';
 import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
+
+export type { DiskLimits };
 
 export interface GuestDisk {
   readonly path: string;
@@ -17,6 +20,7 @@ export interface GuestDisk {
   readonly shared?: boolean;
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
+  readonly limits?: DiskLimits;
 }
 
 export interface GuestMirror {
@@ -327,6 +331,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   retryWrites?(name: string): Promise<void>;
   /** Tells a running guest that a disk has grown. Not for mirrored disks. */
   growDisk?(name: string, disk: string, size_bytes: number): Promise<void>;
+  /** Replaces the I/O limits of a running guest's disks, by uuid. Other disks keep theirs. */
+  limitDisks?(name: string, limits: ReadonlyMap<string, DiskLimits | undefined>): Promise<void>;
   /** The end of a guest's serial console output on this host, also after it has stopped. */
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
   /** Whether a guest was started `paused` and has not run since. */

@@ -34,7 +34,9 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
     })),
     disks: instance.disks.flatMap((id) => {
       const disk = state.get('disks', id);
-      return disk === undefined ? [] : [{ uuid: id, size: disk.size, mode: disk.mode, name: disk.name }];
+      if (disk === undefined) return [];
+      const { size, mode, params } = disk;
+      return [{ uuid: id, size, mode, name: disk.name, ...(params && { params }) }];
     }),
   };
 }

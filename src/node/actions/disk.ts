@@ -109,7 +109,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
   };
   return await compareCopies(own, there, {
     size_bytes,
-    bytes_per_s: resyncRate(state, world.node_uuid),
+    bytes_per_s: resyncRate(state, mirrored, world.node_uuid),
     now_ms: env.now_ms,
     pause: (delay_ms) => new Promise((resolve) => void env.after(delay_ms, resolve)),
     progress(done) {

@@ -3,9 +3,10 @@
  */
 
 import type { StateView } from '../../config/api.ts';
+import { type DiskLimits, limitsIn } from '../../config/disk-limits.ts';
 import { isShared } from '../../config/disk-templates.ts';
 import type { Instance, Network } from '../../config/model.ts';
-import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
+import { fillBeParams, fillHvParams, fillNicParams, paramsOfDisk } from '../../config/params.ts';
 import { volumeSpec } from '../../config/volume.ts';
 import type { GuestMirror, GuestSpec } from '../../drivers/hypervisor/types.ts';
 import type { NicNetwork, NicSpec } from '../../drivers/network/types.ts';
@@ -21,6 +22,16 @@ export function diskSpecs(state: StateView, instance: Pick<Instance, 'name' | 'd
     if (!disk) throw new Error(`instance ${instance.name} refers to disk ${uuid}, which does not exist`);
     return volumeSpec(disk, instance.name, index);
   });
+}
+
+/** The I/O limits that a disk has on `node`. */
+export function limitsOfDisk(
+  state: Pick<StateView, 'get'>,
+  uuid: string,
+  node: string,
+): DiskLimits | undefined {
+  const disk = state.get('disks', uuid);
+  return disk && limitsIn(paramsOfDisk(state, disk, node));
 }
 
 /** NICs as they are on `node`, by whose group it is decided how they reach their networks. */
@@ -77,7 +88,8 @@ export function guestSpec(
     hvparams: { ...fillHvParams(cluster, instance), ...hvparams },
     disks: diskSpecs(state, instance).map((disk, index) => {
       const mirror = mirrors.get(disk.uuid);
-      const own = { path: disk_paths[index]!, mode: disk.mode, uuid: disk.uuid };
+      const limits = limitsOfDisk(state, disk.uuid, instance.owner.node);
+      const own = { path: disk_paths[index]!, mode: disk.mode, uuid: disk.uuid, ...(limits && { limits }) };
       if (isShared(instance.disk_template)) return { ...own, shared: true };
       return mirror === undefined ? own : { ...own, mirror };
     }),

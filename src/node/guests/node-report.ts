@@ -13,6 +13,7 @@ import type { Measures, Space } from '../host/host.ts';
 import { haParams } from '../lease/start.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';
 import { createStallWatch } from '../mirror/stalls.ts';
+import { followDiskLimits } from './disk-limits.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
@@ -81,6 +82,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
 
   const volumeGroupSpace = watchVolumeGroup({ env, state, drivers });
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
+  const limitDisks = followDiskLimits({ env, state, drivers, node_uuid, mayStart });
 
   return {
     async collect() {
@@ -97,6 +99,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(storage_problems.length > 0 && { storage_problems }),
       };
       void tryFullDisks(found.guests);
+      void limitDisks(found.guests);
       return progress.length === 0 ? found : { ...found, mirrors: progress };
     },
     storageProblems: () => storage.problems(),

@@ -100,7 +100,7 @@ export async function resumeResync(
   deps: Pick<MirrorLoopDeps, 'state' | 'node_uuid'>,
   { driver, mirrored, memory }: MirrorTarget,
 ): Promise<void> {
-  const rate_bytes_s = resyncRate(deps.state, deps.node_uuid);
+  const rate_bytes_s = resyncRate(deps.state, mirrored, deps.node_uuid);
   await featureOf(driver, 'mirror').resume(mirrored.instance.name, mirrored.disk.uuid, rate_bytes_s);
   memory.rate_bytes_s = rate_bytes_s;
 }

@@ -3,10 +3,9 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { templatesWhere, usesDiskGate } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
-import { fillDiskParams } from '../../config/params.ts';
+import { paramsOfDisk } from '../../config/params.ts';
 import type { MirrorJob, MirrorSpec } from '../../drivers/mirror/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -74,11 +73,7 @@ export function mirrorSpec(
   };
 }
 
-/** Bytes a second at which this node reads second copies, and writes them, beside its guests; 0: no limit. */
-export function resyncRate(state: Pick<StateView, 'get'>, node_uuid: string): number {
-  const cluster = state.get('cluster', cluster_key);
-  const group = state.get('groups', state.get('nodes', node_uuid)?.group ?? '');
-  const [template = ''] = templatesWhere(usesDiskGate);
-  const kib_s = cluster === undefined ? 0 : fillDiskParams(cluster, group, template)['resync-rate'];
-  return Number(kib_s) * 1024;
+/** The bytes per second at which this node resynchronizes or compares a disk; 0 means no limit. */
+export function resyncRate(state: Pick<StateView, 'get'>, { disk }: MirroredDisk, node_uuid: string): number {
+  return Number(paramsOfDisk(state, disk, node_uuid)['resync-rate']) * 1024;
 }

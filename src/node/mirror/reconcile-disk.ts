@@ -68,7 +68,7 @@ async function decideAndAct(
   if (gate?.mode === 'relay' && gate.waiting_ms > 0)
     noteProblem(mirrored, memory, writeProblem(gate.reason), env.now_ms());
   else if (mirrored.mirror.in_sync.length > 1) memory.problem = '';
-  const rate_bytes_s = resyncRate(state, deps.node_uuid);
+  const rate_bytes_s = resyncRate(state, mirrored, deps.node_uuid);
   if (job?.state === 'copying' && memory.rate_bytes_s !== null && memory.rate_bytes_s !== rate_bytes_s) {
     await within(
       env.after,

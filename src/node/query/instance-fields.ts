@@ -1,7 +1,7 @@
 /** Fields of instances. */
 
 import { toGanetiTemplate, volumePath } from '../../config/disk-templates.ts';
-import { fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
+import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../config/params.ts';
 import { addressesOf } from '../../config/pool.ts';
 import { redactedParams } from '../../config/secrets.ts';
 import { silentSince } from './condition.ts';
@@ -218,6 +218,21 @@ const skeins_own: readonly Field<InstanceRow>[] = [
   ),
   field('disk.modes', 'Disk_modes', 'other', 'Access mode of each disk: rw or ro', ({ disks }) =>
     disks.map(({ mode }) => mode),
+  ),
+  field(
+    'disk.params',
+    'Disk_params',
+    'other',
+    'Parameters of each disk (merged)',
+    ({ context, instance, disks }) =>
+      disks.map((disk) => paramsOfDisk(context.state, disk, instance.primary_node)),
+  ),
+  field(
+    'disk.custom_params',
+    'Disk_custom_params',
+    'other',
+    'Parameters that are set on each disk',
+    ({ disks }) => disks.map(({ params }) => params ?? {}),
   ),
   field('nic.addresses', 'NIC_addresses', 'other', 'IP addresses of each network interface', ({ instance }) =>
     instance.nics.map((nic) => addressesOf(nic).join('+') || null),

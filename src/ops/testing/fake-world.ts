@@ -222,11 +222,12 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           nics: instance!.nics.map(({ mac, ip, nicparams }) => ({
             ...{ name: null, mac, ips: ip === null ? [] : [ip], network: null, nicparams },
           })),
-          disks: disks.map(({ uuid: id, size, mode, name: disk_name }) => ({
+          disks: disks.map(({ uuid: id, size, mode, name: disk_name, params }) => ({
             uuid: id,
             size,
             mode,
             name: disk_name,
+            ...(params && { params }),
           })),
         });
         return { copied_bytes: 1 };

@@ -6,8 +6,9 @@
 /**
  * `exit`: ends QEMU by its `isa-debug-exit` device at port 0xf4. `tick`: writes a dot at every timer interrupt (18 a second).
  * `churn`: besides, counts in each page of half a MiB between two dots, and writes an X for a page that has not counted along.
+ * `write`: writes 31 KiB to its disk again and again, and a dot after each write.
  */
-export type BootSectorThen = 'exit' | 'tick' | 'churn';
+export type BootSectorThen = 'exit' | 'tick' | 'churn' | 'write';
 
 const load_address = 0x7c00;
 const max_text_bytes = 400;
@@ -20,6 +21,12 @@ const next_page = [
 const tails: Readonly<Record<BootSectorThen, readonly number[]>> = {
   exit: [0xba, 0xf4, 0x00, 0xb0, 0x00, 0xee, 0xf4, 0xeb, 0xfd], // mov dx,0xf4; mov al,0; out dx,al; L: hlt; jmp L
   tick: [0xfb, 0xf4, 0xb0, 0x2e, 0xee, 0xeb, 0xfa], // sti; L: hlt; mov al,'.'; out dx,al; jmp L
+  write: [
+    ...[0xfb, 0x31, 0xdb, 0x8e, 0xc3], // L: sti; xor bx,bx; mov es,bx
+    ...[0xb8, 0x3e, 0x03, 0xb9, 0x02, 0x00], // mov ax,0x033e (write 62 sectors); mov cx,2
+    ...[0xba, 0x80, 0x00, 0xcd, 0x13], // mov dx,0x80; int 0x13
+    ...[0xba, 0xf8, 0x03, 0xb0, 0x2e, 0xee, 0xeb, 0xe8], // mov dx,0x3f8; mov al,'.'; out dx,al; jmp L
+  ],
   churn: [
     ...[0xfb, 0x31, 0xc9], // sti; xor cx,cx
     ...[0xbb, 0x00, 0x10], // mov bx,0x1000

@@ -14,6 +14,7 @@ import { type Networks, networkOf } from './guest-nics.ts';
 import type { GuestProcesses } from './guest-processes.ts';
 import { freeSlots, plugProblem } from './pci-slots.ts';
 import type { QmpClient } from './qmp.ts';
+import { limitNewDisks } from './throttle.ts';
 
 const poll_ms = 100;
 
@@ -122,6 +123,7 @@ async function add(
     for (const each of [file, node])
       if (!nodes.has(each['node-name'])) await client.execute('blockdev-add', each, command_timeout_ms);
     await attach(device);
+    await limitNewDisks(client, guest.disks);
     return true;
   }
   const nic = withQueues(guest.hvparams, guest.nics[index]!);

@@ -2,6 +2,7 @@
  * The driver of hypervisor `kvm`: one QEMU process per guest, supervised by the keeper and controlled over QMP. This
  * file only connects the parts; see guest-processes.ts, start.ts, stop.ts and status.ts for their guarantees.
  */
+
 import { existsSync } from 'node:fs';
 import { readCpuTopology } from '../../process/cpu-topology.ts';
 import { runCommand } from '../../process/run-command.ts';
@@ -38,6 +39,7 @@ import { GuestStarter } from './start.ts';
 import { checkFiles } from './start-checks.ts';
 import { GuestStatus } from './status.ts';
 import { cleanUp, type StopDeps, stopGuest, stopHelper } from './stop.ts';
+import { changeLimits } from './throttle.ts';
 import { validateKvmParameters } from './validate.ts';
 
 export interface KvmDriverOptions {
@@ -209,6 +211,8 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       const disks = (await guests.record(name))?.guest.disks ?? [];
       await guests.monitor(name, (client) => growDisk(client, disks, disk, size_bytes));
     },
+    limitDisks: (name, limits) =>
+      guests.monitor(name, (client, files) => changeLimits(client, files, limits)),
     console: (name) => consoleOf(guests, starter, name),
     consoleLog: (name, most_bytes) => readConsoleLog(guests.files(name), most_bytes),
     isStartedPaused: (name) => guests.monitor(name, isStartedPaused),

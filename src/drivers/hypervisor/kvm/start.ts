@@ -2,6 +2,7 @@
  * Starts QEMU, to boot a guest or to receive a migration. A start that fails leaves no process and no tap. A start that
  * is repeated finishes what an agent that died had begun.
  */
+
 import { changesUser, isConfined } from '../../../config/hypervisors/kvm-values.ts';
 import { default_path } from '../../process/program-path.ts';
 import type { KeptProcess } from '../../process/types.ts';
@@ -33,6 +34,7 @@ import { beginReplicas } from './replica-disks.ts';
 import { prepareScreen } from './screen.ts';
 import { checkFiles, checkSize } from './start-checks.ts';
 import type { GuestStatus } from './status.ts';
+import { limitNewDisks } from './throttle.ts';
 import { validateKvmParameters } from './validate.ts';
 
 const image_lock_hint =
@@ -156,6 +158,8 @@ export class GuestStarter {
     const client = await firstContact(files, timeout_ms, () => guests.exists(guest.name));
     try {
       await cpus.bind(guest);
+      // If the start is repeated, only the record has the disks and slots of the process.
+      await limitNewDisks(client, (await readGuestRecord(files))?.guest.disks ?? []);
       return await finish(client, files);
     } finally {
       client.close();

@@ -1,9 +1,11 @@
 /** Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what they held. */
+
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceBackup } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { findNetwork, needNode } from '../common/lookup.ts';
+import { restoredParams } from '../disk/own-params.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
 
 export interface BackupSource {
@@ -62,6 +64,20 @@ export function disksOf(asked: readonly DiskRequest[], { disks }: InstanceBackup
       );
   }
   return asked;
+}
+
+/** Gives the disks the parameters that they have in the backup, unless the request overrides them. */
+export function withBackupParams(
+  disks: readonly DiskRequest[],
+  backup: InstanceBackup,
+  template: string,
+): readonly DiskRequest[] {
+  return disks.map((disk, at) => {
+    const params = backup.disks[at]?.params;
+    if (params === undefined) return disk;
+    const restored = restoredParams({ dev_type: backup.disk_template, params }, template);
+    return { ...disk, params: { ...restored, ...disk.params } };
+  });
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   default_ndparams,
   default_nicparams,
 } from '../../../config/defaults.ts';
+import { isLimitName, isLimitValue, largest_limit, no_limits } from '../../../config/disk-limits.ts';
 import { fromGanetiTemplate, toGanetiTemplate } from '../../../config/disk-templates.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
@@ -200,17 +201,27 @@ export function checkNdParams(given: Params): Params {
 
 const most_resync_kib_s = 100 * 1024 * 1024;
 
-/** For templates that have a table of defaults. */
+/** A template without a table of defaults takes any parameter, but its I/O limits are checked. */
 export function checkDiskParams(template: string, given: Params): Params {
   const model = default_diskparams[template];
-  if (model === undefined) return given;
-  const checked = checkLike(`${template} disk`, model, given);
+  const known = Object.entries(given).filter(([key]) => model !== undefined || isLimitName(key));
+  const checked = checkLike(`${template} disk`, { ...model, ...no_limits }, Object.fromEntries(known));
+  checkDiskRanges(`${template} disk`, checked);
+  return { ...given, ...checked };
+}
+
+/** For values that have their types already. */
+export function checkDiskRanges(what: string, checked: Params): void {
   const rate = checked['resync-rate'];
   if (typeof rate === 'number' && (!Number.isSafeInteger(rate) || rate < 0 || rate > most_resync_kib_s))
     throw wrongInput(
-      `${template} disk parameter resync-rate is ${rate}: expected 0 (unlimited) to ${most_resync_kib_s} KiB/s`,
+      `${what} parameter resync-rate is ${rate}: expected 0 (unlimited) to ${most_resync_kib_s} KiB/s`,
     );
-  return checked;
+  for (const [key, value] of Object.entries(checked))
+    if (isLimitName(key) && value !== 'default' && !isLimitValue(value))
+      throw wrongInput(
+        `${what} parameter ${key} is ${value}: expected a whole number from 0 (unlimited) to ${largest_limit}`,
+      );
 }
 
 /** By disk template. Values under Ganeti's name for a template are merged with those under its own name. */

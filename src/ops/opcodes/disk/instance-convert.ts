@@ -7,7 +7,7 @@
 import type { StateView } from '../../../config/api.ts';
 import { hasDisks, isLocal, isReplicated, templatesWhere } from '../../../config/disk-templates.ts';
 import { openChoice, soundNodeIn } from '../../../config/ha/good-replica.ts';
-import type { Instance, LockRequest, Node } from '../../../config/model.ts';
+import type { Instance, LockRequest, Node, Params } from '../../../config/model.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -47,6 +47,8 @@ export interface Conversion {
   readonly ignore_ipolicy: boolean;
   /** null: the one that its disks are in. */
   readonly file_storage_dir: string | null;
+  /** For each new disk. */
+  readonly params: Params;
 }
 
 interface Plan {
@@ -126,6 +128,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     facts.owner.node,
     second?.uuid ?? null,
     given.file_storage_dir,
+    given.params,
   );
   if (facts.forthcoming) await admitReservation(ctx, changed, disks);
   return {

@@ -6,18 +6,23 @@
 
 import type { Command } from '../../../config/commands.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
-import type { Disk, Instance } from '../../../config/model.ts';
+import type { Disk, Instance, Params } from '../../../config/model.ts';
 import { volumeSpec } from '../../../config/volume.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { PlacedDisk } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
 import { planDisks } from '../instance/instance-spec.ts';
+import { carriedParams } from './own-params.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
 export type NewDisk = Extract<Command, { type: 'instance-disks' }>['disks'][number];
 
-/** As large as the instance's own, and called so; for use inside `learn`. `second`: uuid of the node of the second copies. */
+/**
+ * Plans disks with the sizes, names and parameters of the instance's own. For use inside `learn`.
+ * @param second the uuid of the secondary node
+ * @param params for each new disk, on top of those that it takes over
+ */
 export function planNewDisks(
   ctx: RunContext,
   instance: Instance,
@@ -25,6 +30,7 @@ export function planNewDisks(
   node: string,
   second: string | null,
   sub_directory: string | null = null,
+  params: Params = {},
 ): readonly NewDisk[] {
   const disks = instance.disks.flatMap((uuid): Disk | readonly Disk[] => ctx.state.get('disks', uuid) ?? []);
   if (usesDiskGate(template) && disks.some(({ mode }) => mode === 'ro'))
@@ -33,7 +39,12 @@ export function planNewDisks(
       `instance ${instance.name} has a read-only disk (mode ro), which disk template ${template} does not support`,
       'wrong_state',
     );
-  const requests = disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
+  const requests = disks.map((disk) => ({
+    size_mib: disk.size,
+    mode: disk.mode,
+    name: disk.name,
+    params: { ...carriedParams(disk, template), ...params },
+  }));
   const nodes = second === null ? null : [node, second];
   const home = { ...diskHomeOf(ctx.state, instance), ...(sub_directory !== null && { sub_directory }) };
   return planDisks(ctx.state, node, template, home, requests, nodes, () => ctx.draw.uuid());

@@ -1,14 +1,16 @@
 /** The parameters that a disk stores itself. They override those of its node group and of the cluster. */
 
+import { isLimitName, no_limits, setsLimits } from '../../../config/disk-limits.ts';
 import { templateOf } from '../../../config/disk-templates.ts';
-import type { Params } from '../../../config/model.ts';
+import type { Cluster, Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
-import { checkLike } from '../common/param-check.ts';
+import { OpError } from '../../types.ts';
+import { checkDiskRanges, checkLike, mergeParams } from '../common/param-check.ts';
 
 /** With an example of each, which gives its type. */
 function allowedFor(template: string): Params {
   const { params, own_params } = templateOf(template);
-  return { ...params, ...own_params };
+  return { ...params, ...own_params, ...no_limits };
 }
 
 /** The fields of a disk request other than `standard`. Ganeti's clients send null for those that are not set. */
@@ -34,8 +36,9 @@ export function checkOwnParams(what: string, template: string, given: Params = {
       `${what}: unknown field ${JSON.stringify(others[0]![0])} for disk template ${template}: expected ${['size', 'mode', 'name', ...Object.keys(allowed)].join(', ')}`,
     );
   const known = Object.fromEntries(entries.filter(([key]) => Object.hasOwn(allowed, key)));
-  const checked = Object.entries(checkLike(what, allowed, known)).filter(([, value]) => value !== 'default');
-  return Object.fromEntries([...others, ...checked]);
+  const checked = checkLike(what, allowed, known);
+  checkDiskRanges(what, checked);
+  return mergeParams({}, { ...Object.fromEntries(others), ...checked });
 }
 
 /** What a new disk stores: its own parameters, and the inherited ones that must not change under an existing volume. */
@@ -45,4 +48,70 @@ export function paramsToStore(template: string, own: Params, inherited: Params):
   );
   const stored = { ...Object.fromEntries(fixed), ...own };
   return Object.keys(stored).length === 0 ? undefined : stored;
+}
+
+/** Whether a running guest gets a change of this parameter without a restart. */
+export const appliesAtOnce = (key: string): boolean => isLimitName(key) || key === 'resync-rate';
+
+/** Whether the parameter was used to create the volume, or says where it is. */
+function isFixed(template: string, key: string): boolean {
+  const { fixed_params = [], own_params = {} } = templateOf(template);
+  return fixed_params.includes(key) || Object.hasOwn(own_params, key);
+}
+
+/** The parameters of a disk after a change, in which `default` removes one. */
+export function changeOwnParams(
+  what: string,
+  { dev_type, params = {} }: Pick<Disk, 'dev_type' | 'params'>,
+  changes: Params,
+): Params | undefined {
+  const removed = Object.keys(changes).filter((key) => changes[key] === 'default' && key in params);
+  const without = (set: Params): Params =>
+    Object.fromEntries(Object.entries(set).filter(([key]) => !removed.includes(key)));
+  // A disk can lose a parameter that it kept from its former template.
+  const after = { ...without(params), ...checkOwnParams(what, dev_type, without(changes)) };
+  const fixed = Object.keys(changes).find((key) => isFixed(dev_type, key) && after[key] !== params[key]);
+  if (fixed !== undefined)
+    throw wrongInput(`${what}: ${fixed} cannot be changed, because the volume was created with it`);
+  return Object.keys(after).length === 0 ? undefined : after;
+}
+
+/** The parameters that a new disk of `template` takes over from the disk that it replaces. */
+export function carriedParams(
+  { dev_type, params = {} }: Pick<Disk, 'dev_type' | 'params'>,
+  template: string,
+): Params {
+  const allowed = allowedFor(template);
+  const takes_all = dev_type === template && templateOf(template).any_params;
+  return Object.fromEntries(
+    Object.entries(params).filter(([key]) => takes_all || Object.hasOwn(allowed, key)),
+  );
+}
+
+/** Like {@link carriedParams}, but the cluster that restores a backup decides where the volumes go. */
+export function restoredParams(disk: Pick<Disk, 'dev_type' | 'params'>, template: string): Params {
+  const { fixed_params = [], params = {} } = templateOf(template);
+  const is_inherited = (key: string): boolean => fixed_params.includes(key) && Object.hasOwn(params, key);
+  return Object.fromEntries(
+    Object.entries(carriedParams(disk, template)).filter(([key]) => !is_inherited(key)),
+  );
+}
+
+function needLevel(what: string, { feature_level }: Pick<Cluster, 'feature_level'>): void {
+  if (feature_level >= 3) return;
+  throw new OpError(
+    'OpPrereqError',
+    `${what} need feature level 3, but the cluster is at level ${feature_level}; run skein cluster upgrade`,
+    'wrong_state',
+  );
+}
+
+/** The log would refuse them too, but only after the volume has been created. */
+export function needLevelForParams(cluster: Cluster, params: Params | undefined): void {
+  if (params !== undefined) needLevel(`a disk's own parameters (${Object.keys(params).join(', ')})`, cluster);
+}
+
+/** For the `diskparams` of the cluster or a group. An older agent would ignore the limits. */
+export function needLevelForLimits(cluster: Cluster, diskparams: Cluster['diskparams'] | null): void {
+  if (setsLimits(diskparams ?? {})) needLevel('I/O limits', cluster);
 }

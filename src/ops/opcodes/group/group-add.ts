@@ -11,6 +11,7 @@ import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from '../commo
 import { cluster_shared, clusterOf, findNetwork, groupLock } from '../common/lookup.ts';
 import { checkDiskParamSets, checkNdParams, mergeByName, mergeParams } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
+import { needLevelForLimits } from '../disk/own-params.ts';
 import { connection } from '../instance/communication.ts';
 
 const parse = parser({
@@ -48,18 +49,21 @@ export const groupAdd: Opcode<NewGroup> = {
   summary: (given) => summary('OP_GROUP_ADD', given.group_name),
   locks: (given) => [cluster_shared, groupLock(given.group_name, true)],
   async run(ctx: RunContext, given) {
-    const { network, ...group } = await ctx.learn('group', () => ({
-      uuid: ctx.draw.uuid(),
-      tags: [],
-      network:
-        findNetwork(ctx.state, clusterOf(ctx.state).instance_communication_network ?? '')?.uuid ?? null,
-      name: given.group_name,
-      alloc_policy: given.alloc_policy ?? 'preferred',
-      ndparams: mergeParams({}, given.ndparams ?? {}),
-      diskparams: mergeByName({}, given.diskparams ?? {}),
-      ...changedState({}, given),
-      ...(given.ipolicy === null ? {} : { ipolicy: changedGroupIPolicy({}, given.ipolicy) }),
-    }));
+    const { network, ...group } = await ctx.learn('group', () => {
+      needLevelForLimits(clusterOf(ctx.state), given.diskparams);
+      return {
+        uuid: ctx.draw.uuid(),
+        tags: [],
+        network:
+          findNetwork(ctx.state, clusterOf(ctx.state).instance_communication_network ?? '')?.uuid ?? null,
+        name: given.group_name,
+        alloc_policy: given.alloc_policy ?? 'preferred',
+        ndparams: mergeParams({}, given.ndparams ?? {}),
+        diskparams: mergeByName({}, given.diskparams ?? {}),
+        ...changedState({}, given),
+        ...(given.ipolicy === null ? {} : { ipolicy: changedGroupIPolicy({}, given.ipolicy) }),
+      };
+    });
     await ctx.commit('add', [
       { type: 'group-add', time: ctx.wall(), group },
       ...(network ? [connection(ctx.wall(), network, group.uuid)] : []),

@@ -19,6 +19,7 @@ import {
   type ParamSets,
 } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
+import { needLevelForLimits } from '../disk/own-params.ts';
 
 const parse = parser({
   group_name: name,
@@ -70,6 +71,7 @@ export const groupSetParams: Opcode<GroupParams> = {
       const group = needGroup(ctx.state, given.group);
       const changes = changesOf(group, given);
       const cluster = clusterOf(ctx.state);
+      needLevelForLimits(cluster, given.diskparams);
       const after = violators(ctx.state, cluster, (uuid) =>
         uuid === group.uuid ? { ...group, ...changes } : ctx.state.get('groups', uuid),
       );

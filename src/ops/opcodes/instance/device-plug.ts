@@ -3,12 +3,14 @@
  * hypervisor can do that, or at its next start. What it is to lose then stays reserved until it has ended
  * (src/config/apply/apply-retired.ts).
  */
+
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, factsOfAny, type InstanceFacts } from '../common/lookup.ts';
+import { appliesAtOnce } from '../disk/own-params.ts';
 import { type DeviceChange, gives, takes } from './device-changes.ts';
 
 export interface PlugWish {
@@ -34,18 +36,18 @@ const down: Plugging = { when: 'down', reconnects: false };
 
 type PlugChange = NodeVerbs['instance.may-plug']['args']['change'];
 
-const names_only = ({ verb, fields }: DeviceChange): boolean =>
-  verb === 'modify' && Object.keys(fields).every((key) => key === 'name');
+const keepsDevice = ({ verb, fields }: DeviceChange): boolean =>
+  verb === 'modify' && Object.keys(fields).every((key) => key === 'name' || appliesAtOnce(key));
 
-/** Whether a guest is not concerned at all. */
-export const areNamesOnly = ({ disks, nics }: Changes): boolean => [...disks, ...nics].every(names_only);
+/** Whether the change needs neither hotplug nor a restart. */
+export const keepsDevices = ({ disks, nics }: Changes): boolean => [...disks, ...nics].every(keepsDevice);
 
 /** Of a disk that stays, the mode may change: that waits for the next start. */
 function changeOf({ disks, nics }: Changes): PlugChange {
   const all = [...disks, ...nics];
   return {
     disks: disks.some(({ verb }) => verb !== 'modify'),
-    nics: nics.some((change) => !names_only(change)),
+    nics: nics.some((change) => !keepsDevice(change)),
     more: Math.max(0, all.filter(gives).length - all.filter(takes).length),
   };
 }
@@ -64,7 +66,7 @@ export async function whenToPlug(
   instance: string,
   given: Changes & PlugWish,
 ): Promise<Plugging> {
-  if (areNamesOnly(given)) return down;
+  if (keepsDevices(given)) return down;
   const facts = await ctx.learn('guest', () => ({
     ...factsOfAny(ctx.state, instance),
     may_retire: levelHas(clusterOf(ctx.state).feature_level, 'devices-retire'),
@@ -82,7 +84,7 @@ export async function whenToPlug(
   const too_old = mirrored && problem === null && !able.includes('mirrored');
   if (problem === null && !too_old) return { when: 'now', reconnects: able.includes('reconnect') };
   const loses = [...given.disks, ...given.nics].some(takes);
-  const takes_away = loses || given.nics.some((each) => each.verb === 'modify' && !names_only(each));
+  const takes_away = loses || given.nics.some((each) => each.verb === 'modify' && !keepsDevice(each));
   if (takes_away && !facts.may_retire)
     throw refusal(
       facts,

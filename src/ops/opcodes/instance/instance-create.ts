@@ -11,7 +11,13 @@ import { candidateLocks } from '../../planning/opportunistic.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { expectDisks, takeDisks } from '../backup/instance-arrival.ts';
-import { disksOf, type FoundBackup, findBackup, nicsOf } from '../backup/instance-import.ts';
+import {
+  disksOf,
+  type FoundBackup,
+  findBackup,
+  nicsOf,
+  withBackupParams,
+} from '../backup/instance-import.ts';
 import { cluster_shared, clusterOf, diskLocks, findInstance, findNode, nodeLock } from '../common/lookup.ts';
 import { waitForSync } from '../disk/secondary-replica.ts';
 import { checkSecond, planAndCheck, runsScripts } from './create-checks.ts';
@@ -156,7 +162,7 @@ function withBackupDefaults(ctx: RunContext, asked: CreateParams, { backup }: Fo
     osparams_private: { ...backup.osparams_private, ...asked.osparams_private },
     tags: asked.tags.length > 0 ? asked.tags : backup.tags,
     nics: asked.nics.length > 0 || asked.skein_no_nics ? asked.nics : nicsOf(ctx, asked.name, backup),
-    disks: disksOf(asked.disks, backup),
+    disks: withBackupParams(disksOf(asked.disks, backup), backup, asked.disk_template ?? disk_template),
   };
 }
 

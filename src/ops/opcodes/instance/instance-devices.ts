@@ -28,9 +28,10 @@ import {
 import { diskToAttach, refuseEarly } from '../disk/detached-disks.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
+import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
-import { areNamesOnly, type Plugging, plug, unplug } from './device-plug.ts';
+import { keepsDevices, type Plugging, plug, unplug } from './device-plug.ts';
 import {
   type DiskRequest,
   deviceSchema,
@@ -100,7 +101,7 @@ export function planDevices(
   // A reservation has no data to give away, and would lose what it was given when it is made.
   const hands = given.disks.some(({ verb }) => verb === 'attach' || verb === 'detach');
   const facts = (hands ? instanceFacts : factsOfAny)(ctx.state, instance.uuid);
-  if (when === 'down' && !areNamesOnly(given)) refuseUnlessDown(facts);
+  if (when === 'down' && !keepsDevices(given)) refuseUnlessDown(facts);
   const had = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []).map(withoutBirth);
   const { node } = instance.owner;
   const second = had.flatMap(({ mirror }) => mirror?.nodes ?? []).find((uuid) => uuid !== node) ?? null;
@@ -201,7 +202,8 @@ function changeDisks(
     )[0]!;
   };
   const planCopy = (template: string, from: NewDisk): NewDisk => {
-    const copy = plan(template, { size_mib: from.size, mode: from.mode, name: from.name });
+    const { size, mode, name } = from;
+    const copy = plan(template, { size_mib: size, mode, name, params: carriedParams(from, template) });
     sources[copy.uuid] = placed(instance.name, [from])[0]!;
     return copy;
   };
@@ -242,7 +244,11 @@ function changeDisks(
       const shown: Params = Object.fromEntries(
         (['mode', 'name'] as const).flatMap((key) => (key in fields ? [[key, request[key]]] : [])),
       );
-      return { device: { ...disk, mode: request.mode, name: request.name }, shown };
+      const params = changeOwnParams(`disk ${index}`, disk, request.params ?? {});
+      needLevelForParams(clusterOf(ctx.state), params);
+      const { params: _former, ...rest } = disk;
+      const device = { ...rest, mode: request.mode, name: request.name, ...(params && { params }) };
+      return { device, shown: { ...shown, ...request.params } };
     },
   });
   if (changed.after.length === 0)

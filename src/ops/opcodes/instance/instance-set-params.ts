@@ -10,18 +10,7 @@ import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { modifiedInstance } from '../../hooks/hook-subjects.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
-import {
-  flag,
-  idle,
-  integer,
-  name,
-  nullable,
-  oneOf,
-  optional,
-  params,
-  parser,
-  wrongInput,
-} from '../../params.ts';
+import { flag, integer, name, nullable, oneOf, optional, params, parser, wrongInput } from '../../params.ts';
 import { admitGrowth, admitReservation, built_in_allocator } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
@@ -81,7 +70,7 @@ const parse = parser({
     ...nullable(oneOf(...convertible)),
     expected: `one of ${convertible.join(', ')} (conversion from or to diskless is not supported)`,
   },
-  ext_params: idle('the disk template ext is not supported', {}),
+  ext_params: nullable(params),
   file_driver,
   file_storage_dir: nullable(sub_directory),
   pnode: nullable(name),
@@ -166,6 +155,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       iallocator,
       file_storage_dir,
       pnode_uuid,
+      ext_params,
       ...rest
     } = others;
     const instance = refOf('instance_name', instance_name, instance_uuid);
@@ -180,11 +170,20 @@ export const instanceSetParams: Opcode<SetParams> = {
       throw wrongInput(
         `file_storage_dir ${file_storage_dir} is only valid when converting to another disk template`,
       );
+    if (Object.keys(ext_params ?? {}).length > 0 && disk_template === null)
+      throw wrongInput('ext_params is only valid when converting to another disk template');
     const { ignore_ipolicy } = rest;
     const given: SetParams = {
       ...rest,
       instance,
-      conversion: disk_template && { instance, disk_template, second, ignore_ipolicy, file_storage_dir },
+      conversion: disk_template && {
+        instance,
+        disk_template,
+        second,
+        ignore_ipolicy,
+        file_storage_dir,
+        params: ext_params ?? {},
+      },
       pnode: pnode_uuid ?? rest.pnode,
       osparams: osparams ?? {},
       osparams_private: osparams_private ?? {},

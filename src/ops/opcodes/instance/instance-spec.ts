@@ -13,7 +13,7 @@ import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 import { checkNicParams, sizeMib } from '../common/param-check.ts';
-import { checkOwnParams, paramsToStore, readOwnParams } from '../disk/own-params.ts';
+import { checkOwnParams, needLevelForParams, paramsToStore, readOwnParams } from '../disk/own-params.ts';
 import type { DiskHome } from '../disk/sub-directory.ts';
 
 export interface DiskRequest {
@@ -196,6 +196,7 @@ export function planDisks(
       checkOwnParams(`disk ${index}`, template, request.params),
       inherited,
     );
+    needLevelForParams(cluster, params);
     const mirror = nodes && { nodes, epoch: 1, in_sync: [nodes[0]!], since: 1 };
     return {
       ...(mirror === null ? {} : { mirror }),
