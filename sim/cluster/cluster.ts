@@ -9,12 +9,14 @@ import type { Member } from '../../src/node/member-types.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { Marks } from '../kit/marks.ts';
 import type { Trace } from '../kit/trace.ts';
+import { DrbdNet } from './host/drbd/net.ts';
 import { MirrorNet } from './host/mirror.ts';
 import { SimHost } from './host/sim-host.ts';
 import { type Delays, Links } from './links.ts';
 import { mark_names } from './mark-names.ts';
 import { Oracles } from './oracles.ts';
 import { ClockOracle } from './oracles-clocks.ts';
+import { DrbdOracle } from './oracles-drbd.ts';
 import { HarmOracle } from './oracles-harm.ts';
 import { doneAgain } from './oracles-jobs.ts';
 import { MirrorOracle } from './oracles-mirror.ts';
@@ -68,6 +70,7 @@ export class SimCluster {
   readonly weather: Weather;
   readonly rare: RareStates;
   readonly mirrors: MirrorOracle;
+  readonly drbd: DrbdOracle;
   readonly hosts: SimHost[] = [];
   readonly #clocks = new ClockOracle({
     hosts: this.hosts,
@@ -107,6 +110,9 @@ export class SimCluster {
       get mirrors() {
         return mirrors;
       },
+      get drbd() {
+        return drbd;
+      },
       time,
       trace: options.trace,
       marks,
@@ -142,6 +148,8 @@ export class SimCluster {
       fail: (what) => this.fail(what),
     });
     this.oracles.mirrors = this.mirrors;
+    this.drbd = new DrbdOracle(this, (name) => drbd.hosts.get(name));
+    const drbd: DrbdNet = new DrbdNet(this.#world, this.drbd);
     for (let index = 1; index <= options.nodes; index += 1) this.addHost();
     this.weather.start();
   }

@@ -47,7 +47,7 @@ export class MirrorOracle {
   }
 
   /** As the replica had it that had applied most of what happened to the disk; it may be gone by now. */
-  #committed(disk: string): Committed | null {
+  committed(disk: string): Committed | null {
     let exists = false;
     for (const { member } of this.#deps.members()) {
       const mirror = member.state.get('disks', disk)?.mirror;
@@ -60,7 +60,7 @@ export class MirrorOracle {
 
   acknowledged(host: string, disk: string, written: number): void {
     this.#acknowledged.set(disk, Math.max(written, this.#acknowledged.get(disk) ?? 0));
-    const committed = this.#committed(disk);
+    const committed = this.committed(disk);
     // Removed, with its instance.
     if (committed === null) return;
     const { mirror, names } = committed;
@@ -89,7 +89,7 @@ export class MirrorOracle {
 
   /** A guest is about to run whose hypervisor was told that there is nothing to copy. */
   takenForSame(host: string, disk: string): void {
-    const names = this.#committed(disk)?.nodes ?? [];
+    const names = this.committed(disk)?.nodes ?? [];
     const copies = names.map((name) => this.#deps.copyOf(name, disk) ?? 0);
     if (new Set(copies).size > 1)
       this.#deps.fail(
@@ -100,7 +100,7 @@ export class MirrorOracle {
   /** Of a copy that counts, in peace: what it lacks; null: nothing. */
   lacking(disk: string): string | null {
     const acknowledged = this.#acknowledged.get(disk) ?? 0;
-    for (const name of this.#committed(disk)?.names ?? []) {
+    for (const name of this.committed(disk)?.names ?? []) {
       const copy = this.#deps.copyOf(name, disk) ?? 0;
       if (copy < acknowledged) return `O2: ${name} has ${copy} of ${disk}, ${acknowledged} was acknowledged`;
     }

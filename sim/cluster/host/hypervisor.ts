@@ -210,7 +210,8 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     pause: (name, timeout_ms) =>
       turns.take(name, async () => {
         const guest = there(name);
-        const mute = knobs.chance(world.habits.mute_monitors) || world.mirrors.stalls(guest);
+        const stalls = world.mirrors.stalls(guest) || world.drbd.stalls(guest);
+        const mute = knobs.chance(world.habits.mute_monitors) || stalls;
         if (mute) await proc.sleep(timeout_ms);
         await monitor(guest, mute ? 0 : timeout_ms, () => {
           if (guest.monitor === 'running') guest.monitor = 'stopped';

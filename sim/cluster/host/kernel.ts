@@ -23,6 +23,8 @@ export interface SimGuest {
   held: boolean;
   /** Was sent SIGKILL. */
   dying: boolean;
+  /** It would have ended, but waits in the kernel for a write. Its CPUs no longer run. */
+  stuck?: true;
   gone: boolean;
   running: boolean;
   /** A copy that has not all of its state yet: it cannot run. */
@@ -106,6 +108,7 @@ export class Kernel {
   }
 
   spawn(spec: ProcessSpec, guest: GuestSpec): SimGuest {
+    this.#world.drbd.checkOpen(this.host, guest);
     const made: SimGuest = {
       spec,
       guest,
@@ -126,6 +129,7 @@ export class Kernel {
       waiting: [],
     };
     this.guests.set(spec.name, made);
+    this.#world.drbd.opened(this, made);
     this.#world.watcher.leases.started(this.host, guest.uuid, guest.epoch);
     return made;
   }
@@ -153,7 +157,7 @@ export class Kernel {
 
   /** A command arrives at a guest's monitor: it acts now, or when the guest is thawed. */
   command(guest: SimGuest, act: () => void): void {
-    if (guest.gone) return;
+    if (guest.gone || guest.stuck) return;
     if (guest.frozen || this.#frozen) guest.waiting.push(() => this.command(guest, act));
     else {
       act();
@@ -179,6 +183,13 @@ export class Kernel {
   /** Its process has ended. @param code 0: it shut itself down */
   end(guest: SimGuest, signal: string | null, code: number | null = null): void {
     if (guest.gone) return;
+    if (this.#on && this.#world.drbd.stalls(guest)) {
+      guest.stuck = true;
+      guest.dying = true;
+      this.settle(guest);
+      this.#world.drbd.afterWrite(guest, () => this.end(guest, signal, code));
+      return;
+    }
     guest.gone = true;
     this.guests.delete(guest.spec.name);
     this.settle(guest);
@@ -207,7 +218,7 @@ export class Kernel {
 
   settle(guest: SimGuest): void {
     const runs =
-      !guest.gone && guest.monitor === 'running' && !guest.awaits && !guest.frozen && !this.#frozen;
+      !guest.gone && !guest.stuck && guest.monitor === 'running' && !guest.awaits && !guest.frozen && !this.#frozen;
     if (runs === guest.running) return;
     guest.running = runs;
     if (runs) {

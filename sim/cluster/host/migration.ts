@@ -68,6 +68,8 @@ export function beginSending(
       guest.frozen ||
       copy.guest.frozen ||
       kernel.frozen ||
+      // QEMU waits for the guest's writes before it sends the last part.
+      (guest.monitor !== 'running' && world.drbd.stalls(guest)) ||
       copy.kernel.frozen ||
       !world.reaches(kernel.host, copy.kernel.host);
     if (!blocked) {

@@ -236,14 +236,20 @@ export class SimKeeper {
       processes_at_start: welcome.processes,
       spawn: (spec) => request(() => this.#spawn(spec, guestOf(spec))),
       adopt: (pid) => request(() => this.#adopt(pid)),
-      async kill(name) {
+      async kill(name, timeout_ms) {
         await request(
           () =>
-            new Promise<void>((resolve) => {
+            new Promise<void>((resolve, reject) => {
               const guest = kernel.guests.get(name);
               if (guest === undefined) return resolve();
               keeperKill(guest);
-              const look = () => (guest.gone ? resolve() : void keeper.after(2, look));
+              const until_ms = keeper.now_ms() + timeout_ms;
+              const look = (): void => {
+                if (guest.gone) resolve();
+                else if (!guest.stuck) keeper.after(2, look);
+                else if (keeper.now_ms() < until_ms) keeper.after(50, look);
+                else reject(new DriverError('timeout', `${name} has not ended`));
+              };
               look();
             }),
         );

@@ -1,0 +1,170 @@
+/** The DRBD devices of all simulated hosts, and the guests that write numbered records to them. */
+import type { GuestSpec } from '../../../../src/drivers/hypervisor/types.ts';
+import { DriverError } from '../../../../src/drivers/types.ts';
+import type { Knobs } from '../../../kit/knobs.ts';
+import type { World } from '../../world.ts';
+import type { Kernel, SimGuest } from '../kernel.ts';
+import { Device, type DeviceObserver, type Surroundings } from './device.ts';
+import type { Volume } from './volume.ts';
+
+export const device_prefix = '/dev/drbd';
+
+export interface DrbdObserver extends DeviceObserver {
+  /** The disk has new content: zeros, or a copy of another disk. */
+  filled(disk: string): void;
+  /** A guest runs on this device. */
+  reads(device: Device): void;
+  acknowledged(device: Device, record: number): void;
+}
+
+/** What a device is configured with, from its disk's `logical_id`. */
+export interface Addresses {
+  readonly minor: number;
+  readonly port: number;
+  readonly secret: string;
+}
+
+/** One boot of a host. Both maps are by disk, and only the volumes survive the boot. */
+export interface DrbdHost {
+  readonly kernel: Kernel;
+  readonly ip: string;
+  readonly volumes: Map<string, Volume>;
+  readonly devices: Map<string, Device>;
+  /** How the fence-peer handler reaches the agent; null while none has registered. */
+  askAgent: ((disk: string) => Promise<boolean>) | null;
+}
+
+export type DrbdWorld = Pick<World, 'time' | 'fork' | 'reaches'> & {
+  readonly mirrors: Pick<World['mirrors'], 'failing'>;
+};
+
+const handler_timeout_ms = 20_000;
+
+const drbdDisks = ({ disks }: GuestSpec): readonly string[] =>
+  disks.filter(({ path }) => path.startsWith(device_prefix)).map(({ uuid }) => uuid);
+
+export class DrbdNet implements Surroundings {
+  readonly hosts = new Map<string, DrbdHost>();
+  readonly addresses = new WeakMap<Device, Addresses>();
+  readonly time: World['time'];
+  readonly observer: DrbdObserver;
+  readonly #world: DrbdWorld;
+  /** By disk. */
+  readonly #last_record = new Map<string, number>();
+  /** The writes that each guest waits for, and what happens when one of them ends. */
+  readonly #waiting = new WeakMap<SimGuest, { writes: number; next: (() => void) | null }>();
+  #draws: Knobs | null = null;
+  #last_id = 0;
+
+  constructor(world: DrbdWorld, observer: DrbdObserver) {
+    this.#world = world;
+    this.time = world.time;
+    this.observer = observer;
+  }
+
+  /** Forked at the first use, so that runs without DRBD keep their draws. */
+  get draws(): Knobs {
+    this.#draws ??= this.#world.fork();
+    return this.#draws;
+  }
+
+  readonly reaches = (from: string, to: string): boolean => this.#world.reaches(from, to);
+  readonly newId = (): number => ++this.#last_id;
+
+  diskFails(host: string): boolean {
+    return this.#world.mirrors.failing.has(host);
+  }
+
+  booted(kernel: Kernel, ip: string): void {
+    const volumes = this.hosts.get(kernel.host)?.volumes ?? new Map();
+    this.hosts.set(kernel.host, { kernel, ip, volumes, devices: new Map(), askAgent: null });
+  }
+
+  addDevice({ kernel, devices }: DrbdHost, disk: string, volume: Volume): Device {
+    const device = new Device(this, kernel, disk, volume);
+    devices.set(disk, device);
+    return device;
+  }
+
+  findPeer(device: Device): Device | undefined {
+    const there = [...this.hosts.values()].find(({ ip }) => ip === device.link?.peer_ip);
+    const peer = there?.devices.get(device.disk);
+    if (peer === undefined || peer.link?.peer_ip !== device.link?.local_ip) return undefined;
+    const [own, other] = [this.addresses.get(device), this.addresses.get(peer)];
+    return own?.port === other?.port && own?.secret === other?.secret ? peer : undefined;
+  }
+
+  async runHandler({ host, disk, kernel }: Device): Promise<boolean> {
+    const { time, draws } = this;
+    await time.sleep(draws.range(1, 60));
+    const asked = kernel.on && this.hosts.get(host)?.askAgent?.(disk);
+    const allowed = await Promise.race([asked, time.sleep(handler_timeout_ms)]);
+    // On a busy host, the handler exits long after the agent has answered.
+    await time.sleep(draws.chance(0.05) ? draws.range(100, 3_000) : draws.range(1, 20));
+    await new Promise<void>((resolve) => kernel.whenOn(resolve));
+    return allowed === true;
+  }
+
+  // ---- Guests
+
+  /** @throws DriverError unless all its DRBD devices are primary */
+  checkOpen(host: string, guest: GuestSpec): void {
+    for (const disk of drbdDisks(guest))
+      if (this.hosts.get(host)?.devices.get(disk)?.role !== 'primary')
+        throw new DriverError('failed', `${guest.name} cannot open ${disk}: the device is not primary`);
+  }
+
+  opened(kernel: Kernel, guest: SimGuest): void {
+    for (const disk of drbdDisks(guest.guest)) {
+      if (!this.#waiting.has(guest)) this.#waiting.set(guest, { writes: 0, next: null });
+      this.#writeSoon(guest, this.hosts.get(kernel.host)!.devices.get(disk)!);
+    }
+  }
+
+  isOpen({ kernel }: DrbdHost, disk: string): boolean {
+    return [...kernel.guests.values()].some(({ guest }) => drbdDisks(guest).includes(disk));
+  }
+
+  /** Whether it waits for a write. It can neither be paused nor end meanwhile. */
+  stalls(guest: SimGuest): boolean {
+    return (this.#waiting.get(guest)?.writes ?? 0) > 0;
+  }
+
+  afterWrite(guest: SimGuest, next: () => void): void {
+    this.#waiting.get(guest)!.next ??= next;
+  }
+
+  #writeSoon(guest: SimGuest, device: Device): void {
+    this.time.after(this.draws.range(20, 300), () => {
+      if (guest.running) this.#write(guest, device);
+      else if (!guest.gone) this.#writeSoon(guest, device);
+    });
+  }
+
+  #write(guest: SimGuest, device: Device): void {
+    const record = (this.#last_record.get(device.disk) ?? 0) + 1;
+    this.#last_record.set(device.disk, record);
+    const waiting = this.#waiting.get(guest)!;
+    waiting.writes += 1;
+    this.observer.reads(device);
+    device.write(record, (ok) => {
+      waiting.writes -= 1;
+      const { next } = waiting;
+      waiting.next = null;
+      next?.();
+      if (ok) this.#tell(guest, device, record);
+      else this.#writeSoon(guest, device);
+    });
+  }
+
+  /** A guest that is frozen learns of the write only when it is thawed, and one that was killed never does. */
+  #tell(guest: SimGuest, device: Device, record: number): void {
+    if (guest.gone || guest.stuck) return;
+    if (guest.frozen) {
+      guest.waiting.push(() => this.#tell(guest, device, record));
+      return;
+    }
+    this.observer.acknowledged(device, record);
+    this.#writeSoon(guest, device);
+  }
+}
