@@ -6,6 +6,7 @@ import { limits } from '../../src/config/limits.ts';
 import type { Instance } from '../../src/config/model.ts';
 import { archive_after_s } from '../../src/ops/engine/archiver.ts';
 import type { SimCluster } from './cluster.ts';
+import { isDrbd } from './host/drbd/driver.ts';
 import { jobTwice, notUndone } from './oracles-jobs.ts';
 
 /** O8 and O11: one leader, equal replicas, jobs ended, instances as they should be. null: converged. */
@@ -29,6 +30,10 @@ export function notConverged(cluster: SimCluster): string | null {
     if (job.end_timestamp === null) return `job ${job.id} is ${job.status}`;
   for (const instance of state.list('instances')) {
     const wrong = wrongPlace(cluster, instance, nameOf(cluster, instance)) ?? notMirrored(cluster, instance);
+    if (wrong !== null) return wrong;
+  }
+  for (const { uuid, dev_type } of state.list('disks')) {
+    const wrong = isDrbd(dev_type) ? cluster.drbd.notConnected(state, uuid) : null;
     if (wrong !== null) return wrong;
   }
   const holders = cluster.oracles.holders;
@@ -114,6 +119,7 @@ export function leftOver(cluster: SimCluster): string | null {
   const shared = new Set<string>();
   const own = new Map<string, Set<string>>();
   for (const disk of state.list('disks')) {
+    if (isDrbd(disk.dev_type)) continue;
     const path = String(disk.logical_id[1]);
     if (disk.dev_type === 'sharedfile') shared.add(path);
     else {
@@ -131,7 +137,10 @@ export function leftOver(cluster: SimCluster): string | null {
     ? null
     : (differ('shared storage', cluster.shared_files, shared) ??
       here
-        .map((host) => differ(host.name, host.files, own.get(host.name) ?? new Set()))
+        .map(
+          ({ name, files }) =>
+            differ(name, files, own.get(name) ?? new Set()) ?? cluster.drbd.leftOn(state, name),
+        )
         .find((found) => found !== null) ??
       null);
   if (wrong !== null) return wrong;

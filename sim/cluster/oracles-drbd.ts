@@ -65,7 +65,9 @@ export class DrbdOracle implements DrbdObserver {
     const names = this.#inSync(disk);
     if (names === null || (names.includes(host) && (connection !== null || names.length === 1))) return;
     const how = connection === null ? 'without' : 'with';
-    this.#cluster.fail(`O2: ${host} is promoted for ${disk} ${how} its peer, but the log has ${names} in sync`);
+    this.#cluster.fail(
+      `O2: ${host} is promoted for ${disk} ${how} its peer, but the log has ${names} in sync`,
+    );
   }
 
   resyncs(source: Device, { disk, host, volume }: Device): void {

@@ -218,7 +218,12 @@ export class Kernel {
 
   settle(guest: SimGuest): void {
     const runs =
-      !guest.gone && !guest.stuck && guest.monitor === 'running' && !guest.awaits && !guest.frozen && !this.#frozen;
+      !guest.gone &&
+      !guest.stuck &&
+      guest.monitor === 'running' &&
+      !guest.awaits &&
+      !guest.frozen &&
+      !this.#frozen;
     if (runs === guest.running) return;
     guest.running = runs;
     if (runs) {

@@ -92,6 +92,7 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
       deps.own_files,
       world.shared_files,
       (disk) => removeCopy(deps.mirrors, disk),
+      { net: world.drbd, here: world.drbd.hosts.get(kernel.host)! },
     ),
     backup: no_backups,
     transfer: no_transfers,

@@ -2,6 +2,7 @@ import { hasDisks, templatesWhere } from '../../../src/config/disk-templates.ts'
 import type { Cluster } from '../../../src/config/model.ts';
 import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
 import type { Knobs } from '../../kit/knobs.ts';
+import { type DrbdDeps, isDrbd } from './drbd/driver.ts';
 import type { SimProcess } from './sim-process.ts';
 import { createSimStorage } from './storage.ts';
 
@@ -17,7 +18,8 @@ const cluster = {
   volume_group_name: 'xenvg',
 } as Cluster;
 
-for (const template of templatesWhere(hasDisks)) {
+// DRBD needs two hosts: see drbd/drbd.test.ts.
+for (const template of templatesWhere((name) => hasDisks(name) && !isDrbd(name))) {
   storageContract(
     template,
     async () => {
@@ -28,6 +30,7 @@ for (const template of templatesWhere(hasDisks)) {
         new Map(),
         new Map(),
         () => undefined,
+        { net: {}, here: {} } as DrbdDeps,
       );
       return { cluster, driver: drivers.get(template)! };
     },

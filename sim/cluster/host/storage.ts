@@ -16,6 +16,8 @@ import type { DiskSpec, StorageDriver, StorageHost } from '../../../src/drivers/
 import { accessPath } from '../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
+import { createSimDrbd, type DrbdDeps, isDrbd } from './drbd/driver.ts';
+import { device_prefix } from './drbd/net.ts';
 import type { SimProcess } from './sim-process.ts';
 
 export const total_disk_mib = 1_000_000;
@@ -31,6 +33,7 @@ export function createSimStorage(
   shared_files: Map<string, number>,
   /** The image of a mirrored disk is gone. */
   onCopyRemoved: (disk: string) => void,
+  drbd: Pick<DrbdDeps, 'net' | 'here'>,
 ): ReadonlyMap<string, StorageDriver> {
   /** The act, and its answer a while after: an agent that dies between the two has done it and knows nothing of it. */
   async function act<T>(fn: () => T): Promise<T> {
@@ -75,7 +78,7 @@ export function createSimStorage(
         await proc.sleep(knobs.range(1, 3_000));
         signal.throwIfAborted();
         await act(() => {
-          if (!own_files.has(source) && !shared_files.has(source))
+          if (!own_files.has(source) && !shared_files.has(source) && !source.startsWith(device_prefix))
             throw new DriverError('not-found', `no "${source}"`);
           make(disk);
         });
@@ -105,7 +108,10 @@ export function createSimStorage(
         })),
     };
   }
-  return new Map(
-    template_names.map((name) => [name, hasDisks(name) ? images(name) : createDisklessDriver()]),
-  );
+
+  function driverOf(template: string): StorageDriver {
+    if (isDrbd(template)) return createSimDrbd({ ...drbd, host, proc }, images(template));
+    return hasDisks(template) ? images(template) : createDisklessDriver();
+  }
+  return new Map(template_names.map((name) => [name, driverOf(name)]));
 }

@@ -43,7 +43,9 @@ export class Connection {
   /** Whether packets get from one end to the other and back now. */
   get alive(): boolean {
     const [a, b] = this.#ends;
-    return this.#ends.every((end) => end.connection === this && end.runs) && this.#around.reaches(a.host, b.host);
+    return (
+      this.#ends.every((end) => end.connection === this && end.runs) && this.#around.reaches(a.host, b.host)
+    );
   }
 
   /** Each end learns the other's state, if packets get through. */

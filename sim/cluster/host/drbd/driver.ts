@@ -1,4 +1,5 @@
 /** The storage driver of the template `drbd` on a simulated host. It does to the model what the real one does to DRBD. */
+import { isReplicated, usesDiskGate } from '../../../../src/config/disk-templates.ts';
 import type { ReplicatedDisk, Replication } from '../../../../src/drivers/storage/replication.ts';
 import type { DiskSpec, StorageDriver, StorageHost } from '../../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../../src/drivers/types.ts';
@@ -6,6 +7,8 @@ import type { SimProcess } from '../sim-process.ts';
 import type { Device } from './device.ts';
 import { type Addresses, type DrbdHost, type DrbdNet, device_prefix } from './net.ts';
 import { newVolume, type Volume } from './volume.ts';
+
+export const isDrbd = (template: string): boolean => isReplicated(template) && !usesDiskGate(template);
 
 export interface DrbdDeps {
   readonly net: DrbdNet;

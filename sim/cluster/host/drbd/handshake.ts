@@ -34,8 +34,7 @@ function compareData<T extends Side>(a: T, b: T): Outcome<T> {
   const resync = (source: T, full: boolean): Outcome<T> => {
     const target = source === a ? b : a;
     if (source.data === 'inconsistent') return refused('the source is inconsistent');
-    if (target.role === 'primary' && target.data !== 'inconsistent')
-      return refused('the target is primary');
+    if (target.role === 'primary' && target.data !== 'inconsistent') return refused('the target is primary');
     return { kind: 'resync', source, target, full };
   };
   const whole = sides.filter(({ data }) => data !== 'inconsistent');
