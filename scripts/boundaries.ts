@@ -62,6 +62,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/config/ha-parameters.ts'),
       typesOf('src/config/'),
       disk_templates,
+      all('src/config/template-aliases.ts'),
       all('sim/history/'),
     ],
   },

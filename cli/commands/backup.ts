@@ -6,7 +6,6 @@ import type { OpInput } from '../../src/config/model.ts';
 import { collect } from '../options/collect.ts';
 import { parseIndexed } from '../options/key-values.ts';
 import { addOsParameterOptions, type OsParameterOptions, osParametersOf } from '../options/os-parameters.ts';
-import { diskTemplateOption } from '../options/own-templates.ts';
 import { parseBackendParams } from '../options/param-types.ts';
 import { parseDuration } from '../options/sizes.ts';
 import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
@@ -57,7 +56,7 @@ export function importOp(name: string, options: ImportOptions): OpInput {
     pnode,
     snode,
     group_name: options.nodeGroup,
-    disk_template: diskTemplateOption(options.diskTemplate),
+    disk_template: options.diskTemplate,
     disks: options.disk === undefined && options.osSize === undefined ? undefined : disksOf(options),
     skein_no_nics: options.nics === false ? true : undefined,
     beparams:

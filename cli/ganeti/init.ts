@@ -1,6 +1,8 @@
 /** `gnt-cluster init NAME`: addresses that were not given are those of the names, as Ganeti has it. */
+
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
+import { parseYesNo } from '../options/key-values.ts';
 import { CliError } from '../runtime/exit-status.ts';
 
 async function addressOf(name: string, option: string): Promise<string> {
@@ -16,8 +18,17 @@ async function addressOf(name: string, option: string): Promise<string> {
   );
 }
 
+/** There is no cluster to ask yet, so only this command's options say what `drbd` means. */
+function translateTemplates(init: Command): void {
+  const { drbdEnabled, enabledDiskTemplates } = init.opts();
+  if (typeof enabledDiskTemplates !== 'string') return;
+  if (drbdEnabled !== undefined && parseYesNo(drbdEnabled, '--drbd-enabled')) return;
+  init.setOptionValue('enabledDiskTemplates', enabledDiskTemplates.replaceAll(/\bdrbd\b/g, 'mirror'));
+}
+
 export function lookUpAddresses(init: Command | undefined): void {
   init?.hook('preAction', async () => {
+    translateTemplates(init);
     if (init.getOptionValue('primaryIp') === undefined)
       init.setOptionValue('primaryIp', await addressOf(hostname(), '--primary-ip'));
     if (init.getOptionValueSource('masterIp') === 'default')

@@ -3,14 +3,13 @@
 import { parseJson } from '../../src/text/decode.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';
-import { ownTemplates } from '../options/own-templates.ts';
 import { CliError, usageError } from '../runtime/exit-status.ts';
 
 /** @throws CliError that names the file and shows an example */
 export function readJsonList(path: string, example: string): readonly Readonly<Record<string, unknown>>[] {
   let list: unknown;
   try {
-    list = parseJson(readTextFileSync(path, input_limits.job_file), ownTemplates);
+    list = parseJson(readTextFileSync(path, input_limits.job_file));
   } catch (error) {
     throw new CliError(`${path}: ${(error as Error).message}`, `a file with ${example}`);
   }

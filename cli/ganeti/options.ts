@@ -257,20 +257,9 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
 /** Short names that are global options of `skein`, and free in Ganeti's programs. */
 const short_names: Readonly<Record<string, string>> = { '--nic-parameters': '-N' };
 
-const template_options = [
-  ['disk-template', 'diskTemplate'],
-  ['enabled-disk-templates', 'enabledDiskTemplates'],
-  ['ipolicy-disk-templates', 'ipolicyDiskTemplates'],
-] as const;
-
 /** Gives a command the options of Ganeti's that it lacks. */
 export function addGanetiOptions(command: Command, noun: GanetiNoun): void {
   command.on('option:submit', () => command.setOptionValue('sayJobId', true));
-  // Both are disks on two nodes.
-  for (const [option, key] of template_options)
-    command.on(`option:${option}`, (value: string) =>
-      command.setOptionValue(key, value.replaceAll(/\bdrbd\b/g, 'mirror')),
-    );
   for (const option of command.options) {
     const short = short_names[option.long ?? ''];
     if (short !== undefined) option.short = short;

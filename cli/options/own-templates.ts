@@ -1,15 +1,25 @@
-/** Files of opcodes that were written for Ganeti call mirrored disks `drbd`. */
-import { fromGanetiTemplate } from '../../src/config/disk-templates.ts';
+/** Until a cluster enables real DRBD, `drbd` is Ganeti's name for `mirror`. */
+import { type DrbdSetting, fromGanetiTemplate } from '../../src/config/disk-templates.ts';
+import type { OpInput } from '../../src/config/model.ts';
+import { mayUseAlias, withOwnTemplates } from '../../src/config/template-aliases.ts';
 import { usageError } from '../runtime/exit-status.ts';
+import type { Session } from '../runtime/session.ts';
 
-/** A reviver for `JSON.parse`. */
-export const ownTemplates = (key: string, value: unknown): unknown =>
-  key === 'disk_template' ? fromGanetiTemplate(value) : value;
+type Jobs = readonly (readonly OpInput[])[];
 
-/** The value of -t. The `gnt-*` programs have translated it before; users of `skein` are told the name. */
-export function diskTemplateOption(name: string | undefined): string | undefined {
-  const own = fromGanetiTemplate(name);
-  if (own !== name)
-    throw usageError(`-t: Ganeti’s disk template ${name} is called ${own} in Skein`, `-t ${own}`);
-  return name;
+/** The `gnt-*` programs and files of instances may use Ganeti's name. Users of `skein -t` are told ours. */
+export async function jobsWithOwnTemplates(session: Session, jobs: Jobs): Promise<Jobs> {
+  if (!jobs.flat().some(mayUseAlias)) return jobs;
+  const [row] = await session.query('cluster', [], false);
+  const cluster: DrbdSetting = { drbd_enabled: row?.['drbd_enabled'] === true };
+  return jobs.map((ops) =>
+    ops.map((op) => {
+      if (session.globals.ganeti || op.OP_ID === 'OP_INSTANCE_MULTI_ALLOC')
+        return withOwnTemplates(op, cluster);
+      const name = op['disk_template'];
+      const own = fromGanetiTemplate(name, cluster);
+      if (own === name) return op;
+      throw usageError(`-t: Ganeti’s disk template ${name} is called ${own} in Skein`, `-t ${own}`);
+    }),
+  );
 }

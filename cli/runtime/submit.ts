@@ -2,9 +2,11 @@
  * Hands jobs in and follows them. Every submission carries one request id, kept over all its retries, so that a broken
  * connection never makes a job twice.
  */
+
 import type { Command } from 'commander';
 import type { Job, OpInput } from '../../src/config/model.ts';
 import type { JobLines } from '../ganeti/job-lines.ts';
+import { jobsWithOwnTemplates } from '../options/own-templates.ts';
 import { reportEnd, watchJob } from '../output/job-view.ts';
 import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
 import type { Session } from './session.ts';
@@ -71,13 +73,14 @@ export async function submitJobs(
   const time_ns = terminal.now_ms() * 1_000_000;
   const reason: [string, string, number][] = [[`gnt:client:${program}`, command.join(' '), time_ns]];
   if (options.reason !== undefined) reason.unshift(['gnt:user', options.reason, time_ns]);
+  const own_jobs = await jobsWithOwnTemplates(session, jobs);
   const answer = await session.callAgain('submit', {
     // Not by node:crypto, which takes 8 ms to load: a tenth of a command.
     request_id: process
       .getBuiltinModule('node:fs')
       .readFileSync('/proc/sys/kernel/random/uuid', 'latin1')
       .trim(),
-    jobs: jobs.map((ops) => ({
+    jobs: own_jobs.map((ops) => ({
       ops: ops.map((op) => ({ ...op, ...options.params, ...(options.dryRun ? { dry_run: true } : {}) })),
       ...(priority === null ? {} : { priority }),
       reason,

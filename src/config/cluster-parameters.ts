@@ -205,6 +205,16 @@ export const cluster_parameters = {
     flag: '--vg-name <name>',
     init: 'also',
   },
+  drbd_enabled: {
+    type: boolean,
+    default: false,
+    optional: true,
+    level: 3,
+    title: 'DrbdEnabled',
+    help: 'Make drbd the disk template for real DRBD, instead of another name for mirror',
+    flag: '--drbd-enabled <yes|no>',
+    init: 'also',
+  },
   enabled_user_shutdown: {
     type: boolean,
     default: false,

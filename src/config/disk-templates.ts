@@ -71,6 +71,8 @@ export interface DiskTemplate {
   readonly fixed_params?: readonly string[];
   /** The hypervisor writes both replicas, the secondary one through the disk gate. */
   readonly disk_gate?: true;
+  /** DRBD writes both replicas. The template exists only where the cluster parameter `drbd_enabled` is set. */
+  readonly uses_drbd?: true;
   /** A detached disk is kept as a copy with this template. Absent: it is kept as it is. */
   readonly detaches_as?: string;
   /** The name that Ganeti's clients use for it, if Ganeti does not have it. */
@@ -108,6 +110,27 @@ const rows = {
     level: 3,
     devicePath: ([group, name]: LogicalId) => `/dev/${group}/${name}`,
     logicalId: ({ location, uuid, index = 0 }: NewVolume): LogicalId => [location, `${uuid}.disk${index}`],
+  },
+  drbd: {
+    locality: 'replicated',
+    pool: 'volume-group',
+    grow: true,
+    level: 3,
+    // Ganeti's names and defaults, except that an empty metavg means the volume group of the data.
+    params: {
+      ...{ protocol: 'C', 'resync-rate': 61_440, 'dynamic-resync': false, 'c-plan-ahead': 20 },
+      ...{ 'c-fill-target': 0, 'c-delay-target': 1, 'c-min-rate': 4096, 'c-max-rate': 61_440 },
+      ...{ 'disk-barriers': 'n', 'meta-barriers': false, 'disk-custom': '', 'net-custom': '' },
+      ...{ metavg: '', 'data-stripes': 1, 'meta-stripes': 1 },
+    },
+    own_params: { vg: '' },
+    // The protocol decides whether an instance may fail over automatically, so it must not change under a guest.
+    fixed_params: ['metavg', 'protocol'],
+    uses_drbd: true,
+    detaches_as: 'plain',
+    devicePath: ([, , , minor]: LogicalId) => `/dev/drbd${minor}`,
+    // It depends on the other disks of the cluster; see planDrbdDisk.
+    logicalId: () => [],
   },
 } as const satisfies Record<string, DiskTemplate>;
 
@@ -182,6 +205,11 @@ export function usesDiskGate(template: string): boolean {
   return templateOf(template).disk_gate === true;
 }
 
+/** See {@link DiskTemplate.uses_drbd}. */
+export function usesDrbd(template: string): boolean {
+  return templateOf(template).uses_drbd === true;
+}
+
 export function usesBlockDevices(template: string): boolean {
   return templateOf(template).devicePath !== undefined;
 }
@@ -216,14 +244,21 @@ export function isPoolEnabled(
   return cluster.enabled_disk_templates.some((template) => templateOf(template).pool === pool);
 }
 
-/** Ganeti's clients refuse a template name that Ganeti does not have. Other values pass unchanged. */
-export function toGanetiTemplate<T>(name: T): T | string {
-  return isTemplateName(name) ? (templateOf(name).ganeti_name ?? name) : name;
+export interface DrbdSetting {
+  readonly drbd_enabled?: boolean;
+}
+
+/**
+ * Ganeti's clients refuse a template name that Ganeti does not have. Other values pass unchanged. In a cluster with real
+ * DRBD, each template has its own name.
+ */
+export function toGanetiTemplate<T>(name: T, cluster: DrbdSetting): T | string {
+  return isTemplateName(name) && !cluster.drbd_enabled ? (templateOf(name).ganeti_name ?? name) : name;
 }
 
 /** The reverse of {@link toGanetiTemplate}. */
-export function fromGanetiTemplate<T>(name: T): T | TemplateName {
-  return template_names.find((own) => toGanetiTemplate(own) === name) ?? name;
+export function fromGanetiTemplate<T>(name: T, cluster: DrbdSetting): T | TemplateName {
+  return template_names.find((own) => own !== name && toGanetiTemplate(own, cluster) === name) ?? name;
 }
 
 /** For messages: "a, b or c". */

@@ -1,5 +1,7 @@
 /** What objects of the large tables are looked up by, beside their keys: nobody has to go through thousands for one. */
-import { isShared } from './disk-templates.ts';
+
+import { isShared, usesDrbd } from './disk-templates.ts';
+import { drbdClaims } from './drbd.ts';
 import { isFinal } from './job-status.ts';
 import type { Disk, Instance, Tables } from './model.ts';
 import { addressesOf, heldNics } from './pool.ts';
@@ -13,10 +15,11 @@ export type Indexed = 'instances' | 'disks' | 'jobs';
  * `network`: the uuid of one that an instance has a NIC in. `path`: the second part of any disk's `logical_id`.
  * `copy`: the uuid of a node that has a copy of a mirrored disk. `detached`: that of one that has a detached disk.
  * `home`: that of the one an instance is to return to. `unmanaged`: an instance with an address on a NIC that is in no network.
+ * `claim`: a port or minor number that a DRBD disk uses.
  * `behind`: a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
  */
 export type Term =
-  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home'} ${string}`
+  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim'} ${string}`
   | 'unmanaged'
   | 'behind'
   | 'open';
@@ -39,7 +42,7 @@ function instanceTerms(instance: Instance): readonly Term[] {
 }
 
 function diskTerms({ name, dev_type, logical_id, mirror, detached }: Disk): readonly Term[] {
-  const terms: Term[] = [`path ${logical_id[1]}`];
+  const terms: Term[] = usesDrbd(dev_type) ? [...drbdClaims(logical_id)] : [`path ${logical_id[1]}`];
   if (name !== null) terms.push(`name ${name}`);
   if (detached?.node != null) terms.push(`detached ${detached.node}`);
   if (mirror !== undefined && mirror.in_sync.length < mirror.nodes.length) terms.push('behind');

@@ -1,4 +1,5 @@
 /** Wires together what every member runs, leader or not: its lease, job steps, mirrored disks and the guard. */
+
 import type { Command } from '../config/commands.ts';
 import type { ReplicaApi } from '../consensus/api.ts';
 import type { StepServer } from './actions/index.ts';
@@ -7,6 +8,7 @@ import type { Journal } from './actions/journal.ts';
 import type { ActionWorld } from './actions/types.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { EventLog } from './api/events.ts';
+import { createDrbdLoop } from './drbd/loop.ts';
 import { createEndedGuests } from './guests/ended-guests.ts';
 import { startNodeReport } from './guests/node-report.ts';
 import { createHookRecord } from './hooks/hook-record.ts';
@@ -66,8 +68,17 @@ export interface NodeServices extends Pick<NodeLease, 'lease' | 'releases' | 'up
 }
 
 export function startNodeServices(deps: NodeServicesDeps): NodeServices {
-  const { env, options, host, keeper, drivers, state, replica, mesh, leader, journal, events } = deps;
+  const { env, options, host, keeper, state, replica, mesh, leader, journal, events } = deps;
   const { node_uuid, member } = deps.file;
+  const drbd = createDrbdLoop({
+    env,
+    state,
+    drivers: deps.drivers,
+    node_uuid,
+    mayStart: () => leaseRefusal(),
+    propose,
+  });
+  const drivers = { ...deps.drivers, storage: drbd.storage };
   const node = { env, state, drivers, node_uuid, boot: keeper.boot };
   // The lease starts before these, and uses them as soon as it runs.
   let mirrors: MirrorLoop | null = null;
@@ -94,7 +105,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ended_guests,
     measures: host.measures,
     mayStart: leaseRefusal,
-    mirrorProgress: () => mirrors?.progress() ?? [],
+    mirrorProgress: () => [...(mirrors?.progress() ?? []), ...drbd.progress()],
   });
   const { lease, watchdog, disarm, releases, updateKeeperPeers, startGuard } = startNodeLease({
     ...{ ...node, keeper, replica, mesh, propose },
@@ -128,6 +139,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     hash: () => ({ index: state.index, hash: state.hash() }),
   };
   mirrors = createMirrorLoop({ ...node, mayStart: leaseRefusal, ask, propose });
+  drbd.wake();
   drivers.follow(state, node_uuid, (tag) =>
     isAssignedHere(node, tag) ? mayStart() : `${tag} is not assigned to this node in its current boot`,
   );
@@ -170,14 +182,14 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp },
     storageProblems: report.storageProblems,
     wake() {
-      for (const part of [guard, watchdog, releases, disarm, mirrors, steps]) part.wake();
+      for (const part of [guard, watchdog, releases, disarm, mirrors, drbd, steps]) part.wake();
     },
     retire(reason) {
       guard.stop();
       return steps.close(reason);
     },
     stopProposing() {
-      for (const part of [watchdog, secrets, releases, disarm, mirrors]) part.stop();
+      for (const part of [watchdog, secrets, releases, disarm, mirrors, drbd]) part.stop();
     },
     stop() {
       for (const part of [lease, report, guard]) part.stop();

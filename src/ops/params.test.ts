@@ -53,8 +53,8 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
   ['OP_INSTANCE_CREATE', { ...create, os_type: null }, /no OS was given/],
   [
     'OP_INSTANCE_CREATE',
-    { ...create, disk_template: 'drbd' },
-    /invalid disk_template "drbd": expected one of/,
+    { ...create, disk_template: 'tape' },
+    /invalid disk_template "tape": expected one of/,
   ],
   ['OP_INSTANCE_CREATE', { ...create, disk_template: 'diskless' }, /diskless allows no disks/],
   [

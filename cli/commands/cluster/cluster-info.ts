@@ -15,6 +15,7 @@ const subjects: Readonly<Record<string, readonly ClusterParameterName[]>> = {
     'file_storage_dir',
     'shared_file_storage_dir',
     'volume_group_name',
+    'drbd_enabled',
     'diskparams',
   ],
   Network: [

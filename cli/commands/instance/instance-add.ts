@@ -10,7 +10,6 @@ import {
   type OsParameterOptions,
   osParametersOf,
 } from '../../options/os-parameters.ts';
-import { diskTemplateOption } from '../../options/own-templates.ts';
 import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
 import { parseSize } from '../../options/sizes.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -97,7 +96,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   const set = (key: string, value: unknown): void => {
     if (value !== undefined) op[key] = value;
   };
-  set('disk_template', diskTemplateOption(options.diskTemplate));
+  set('disk_template', options.diskTemplate);
   if (options.node !== undefined) {
     const [pnode, snode] = options.node.split(':');
     set('pnode', pnode);

@@ -4,7 +4,6 @@ import type { Job, OpInput } from '../../../src/config/model.ts';
 import { parseJson } from '../../../src/text/decode.ts';
 import { input_limits } from '../../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../../src/text/read-file.ts';
-import { ownTemplates } from '../../options/own-templates.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { exit_status, usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
@@ -18,7 +17,7 @@ const names: Readonly<Record<string, string>> = { name: 'instance_name', os: 'os
 export function batchCreateOp(text: string, file: string): OpInput {
   let given: unknown;
   try {
-    given = parseJson(text, ownTemplates);
+    given = parseJson(text);
   } catch (error) {
     throw usageError(`${file} is not valid JSON: ${(error as Error).message}`, example);
   }

@@ -16,7 +16,6 @@ import {
   type OsParameterOptions,
   osParametersOf,
 } from '../../options/os-parameters.ts';
-import { diskTemplateOption } from '../../options/own-templates.ts';
 import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
 import { parseDuration, parseSize } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
@@ -69,7 +68,7 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
     throw usageError('--online and --offline cannot be used together', 'only one of them');
   if (options.offline) op.offline = true;
   if (options.online) op.offline = false;
-  if (options.diskTemplate !== undefined) op.disk_template = diskTemplateOption(options.diskTemplate);
+  if (options.diskTemplate !== undefined) op.disk_template = options.diskTemplate;
   if (options.diskParameters !== undefined)
     op.ext_params = parseKeyValues(options.diskParameters, '--disk-parameters');
   if (options.node !== undefined) op.remote_node = options.node;

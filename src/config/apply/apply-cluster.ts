@@ -14,6 +14,7 @@ import type { Cluster, NodeGroup } from '../model.ts';
 import { cluster as clusterShape } from '../object-schemas.ts';
 import { withoutMemoryAlias } from '../params.ts';
 import { detachedInTheWay } from './apply-detached.ts';
+import { checkDrbdEnabled } from './apply-drbd.ts';
 import { type Draft, table_names, touched } from './draft.ts';
 import { refuse } from './refused.ts';
 
@@ -34,6 +35,7 @@ export function applyClusterInit(draft: Draft, command: Of<'cluster-init'>): str
     );
   }
   checkTemplateLevels(cluster);
+  checkDrbdEnabled(cluster);
   checkVolumeGroup(cluster);
   refuseBadPolicies(cluster, [group]);
   const born = { serial_no: 1, ctime: time, mtime: time };
@@ -96,6 +98,7 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
     }
   }
   checkTemplateLevels(after);
+  checkDrbdEnabled(after);
   checkVolumeGroup(after);
   refuseBadPolicies(after, draft.values('groups'));
   draft.put('cluster', cluster_key, { ...after, beparams: withoutMemoryAlias(after.beparams) });

@@ -4,6 +4,7 @@
  */
 
 import type { Command } from '../commands.ts';
+import { usesDrbd } from '../disk-templates.ts';
 import { limits } from '../limits.ts';
 import type { DiskMirror } from '../model.ts';
 import { keepSoundCopy } from './apply-mirror.ts';
@@ -25,7 +26,7 @@ export function applyDiskGrow(draft: Draft, command: Extract<Command, { type: 'd
       `${disk.iv_name} of ${name} cannot grow to ${size} MiB: expected more than its current ${disk.size} MiB, and at most ${limits.disk_mib} MiB`,
     );
   keepSoundCopy(draft, instance);
-  const mirror = disk.mirror && grown(disk.mirror, owner.node);
+  const mirror = disk.mirror && grown(disk.mirror, owner.node, disk.dev_type);
   draft.put(
     'disks',
     disk.uuid,
@@ -38,8 +39,10 @@ export function applyDiskGrow(draft: Draft, command: Extract<Command, { type: 'd
  * Two copies that are the same grow alike: both get zeros. Otherwise the guest may run, and its hypervisor cannot go on
  * with a mirror of another size: it begins anew.
  */
-function grown(mirror: DiskMirror, owner: string): DiskMirror {
+function grown(mirror: DiskMirror, owner: string, template: string): DiskMirror {
   const epoch = mirror.epoch + 1;
+  // DRBD keeps its connection, and resyncs only the new part.
+  if (usesDrbd(template)) return { ...mirror, epoch, in_sync: [owner] };
   return mirror.even === undefined
     ? { ...mirror, epoch, in_sync: [owner], since: epoch }
     : { ...mirror, epoch };

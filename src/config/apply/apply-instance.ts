@@ -12,6 +12,7 @@ import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../model.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
+import { checkDrbdDisks } from './apply-drbd.ts';
 import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from './apply-mirror.ts';
 import { refuseUnreached, withGivenAddresses } from './apply-network.ts';
 import { refuseUnseen } from './apply-recover.ts';
@@ -338,6 +339,7 @@ export function checkNewDisks(
     if (disk.logical_id.length === 0) refuse('invalid', `disk ${disk.uuid} has an empty logical_id`);
     places.add(JSON.stringify(disk.logical_id));
   }
+  checkDrbdDisks(draft, disks);
   if (places.size !== disks.length)
     refuse('exists', `two disks of ${instance.name} have the same logical_id`);
   // A file on two nodes' own file systems may well have one path; shared ones may not.

@@ -6,10 +6,12 @@
  */
 
 import type { Command } from '../commands.ts';
-import { isReplicated } from '../disk-templates.ts';
+import { isReplicated, usesDrbd } from '../disk-templates.ts';
+import { withReplicaOn } from '../drbd.ts';
 import { contestedCopy, openChoice, soundNodeIn } from '../ha/good-replica.ts';
 import { limits } from '../limits.ts';
 import type { Disk, DiskMirror, Instance, Node } from '../model.ts';
+import { checkDrbdDisks } from './apply-drbd.ts';
 import { type Draft, touched } from './draft.ts';
 import { refuse, shown } from './refused.ts';
 
@@ -109,7 +111,11 @@ export function applyMirrorSecondary(draft: Draft, command: Of<'mirror-secondary
       );
     const mirror: DiskMirror = { nodes, epoch, in_sync: [owner.node], since: epoch };
     const kept = left.length === 0 ? mirror : { ...mirror, stale: left };
-    draft.put('disks', disk.uuid, touched({ ...disk, mirror: kept }, command.time));
+    const moves = node !== null && usesDrbd(disk.dev_type);
+    const logical_id = moves ? withReplicaOn(disk.logical_id, node.uuid, owner.node) : disk.logical_id;
+    const after = { ...disk, logical_id, mirror: kept };
+    checkDrbdDisks(draft, [after]);
+    draft.put('disks', disk.uuid, touched(after, command.time));
   }
   return null;
 }

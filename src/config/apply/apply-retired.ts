@@ -4,7 +4,7 @@
  */
 
 import type { Command } from '../commands.ts';
-import { isShared, usesDiskGate } from '../disk-templates.ts';
+import { isReplicated, isShared } from '../disk-templates.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
 import { type Draft, touched } from './draft.ts';
@@ -19,7 +19,7 @@ export function applyDevicesRetire(
   const instance = draft.instance(command.uuid);
   const { name, retired } = instance;
   checkEpoch(instance, command.if_epoch);
-  if (command.disks.length > 0 && usesDiskGate(instance.disk_template))
+  if (command.disks.length > 0 && isReplicated(instance.disk_template))
     refuse('invalid', `instance ${name} has mirrored disks and must be stopped before one is removed`);
   const foreign =
     command.disks.find(({ uuid }) => !instance.disks.includes(uuid))?.uuid ??

@@ -2,7 +2,7 @@
  * Which instances may be started elsewhere without a person, and so are paused, killed and fenced when their host is
  * cut off (docs/internals/fencing.md). Every replica, agent and keeper must come to the same answer: pure, and time comes in.
  */
-import { isReplicated, runsOnAnyNode } from '../disk-templates.ts';
+import { isReplicated, runsOnAnyNode, usesDrbd } from '../disk-templates.ts';
 import type { Cluster, Disk, HaParams, Instance, Node, NodeGroup } from '../model.ts';
 
 export type AutorepairPolicy = HaParams['autorepair'];
@@ -162,7 +162,7 @@ export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_p
 export function isToBeGuarded(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
   instance: Pick<Instance, 'tags' | 'disk_template'>,
-  disks: readonly Pick<Disk, 'dev_type'>[],
+  disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
   group: Pick<NodeGroup, 'tags'> | null,
   nodes: Iterable<Pick<Node, 'master_capable'>>,
   time: number,
@@ -179,13 +179,19 @@ export function isToBeGuarded(
 export function isProtected(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
   instance: Pick<Instance, 'tags' | 'disk_template'>,
-  disks: readonly Pick<Disk, 'dev_type'>[],
+  disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
   group: Pick<NodeGroup, 'tags'> | null,
   time: number,
   node: Pick<Node, 'tags'> | null,
 ): boolean {
   return (
     outlivesItsHost(instance, disks) &&
+    !disks.some(isAsynchronous) &&
     permitsFailover(autorepairPolicy(cluster, group, instance, time, node))
   );
+}
+
+/** With DRBD's protocols A and B, a write is acknowledged before the secondary has stored it, so a failover could lose it. */
+export function isAsynchronous({ dev_type, params }: Pick<Disk, 'dev_type' | 'params'>): boolean {
+  return usesDrbd(dev_type) && (params?.['protocol'] ?? 'C') !== 'C';
 }

@@ -12,6 +12,10 @@ const storage_drivers: Record<TemplateName, (host: StorageHost) => StorageDriver
   sharedfile: (host) => imageFiles('sharedfile', host),
   mirror: (host) => imageFiles('mirror', host),
   plain: (host) => createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? ''),
+  drbd: () => ({
+    ...createDisklessDriver(),
+    capabilities: async () => ({ available: false, reason: 'this version has no DRBD driver', details: {} }),
+  }),
 };
 
 function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {

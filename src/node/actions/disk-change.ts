@@ -3,7 +3,7 @@
  * of the two go (docs/reference/instance-operations.md).
  */
 
-import { isShared } from '../../config/disk-templates.ts';
+import { isShared, usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import type { PlacedDisk } from '../../ops/node-verbs.ts';
 import { deactivateDisks } from '../guests/disk-activation.ts';
@@ -44,7 +44,8 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
 async function endWriters(world: ActionWorld, instance: Instance, from: PlacedDisk): Promise<void> {
   await needNoGuest(world, instance);
   const epoch = world.state.get('disks', from.spec.uuid)?.mirror?.epoch;
-  if (epoch !== undefined) await world.drivers.mirror.close(from.spec.uuid, epoch);
+  if (epoch !== undefined && usesDiskGate(from.template))
+    await world.drivers.mirror.close(from.spec.uuid, epoch);
 }
 
 export const discardDisks: Actions['disk.discard'] = async (world, { disks }, ctx) => {

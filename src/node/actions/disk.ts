@@ -9,7 +9,7 @@ import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import type { HashAsk } from '../mesh/methods.ts';
 import { compareCopies, type Hasher, hash_method, hasherOf } from '../mirror/compare.ts';
-import { mirroredDisks, otherNode, resyncRate } from '../mirror/disks.ts';
+import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
 import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
 import { withFencedStorage } from './fence-program.ts';
 import type { ActionContext, Actions, ActionWorld } from './types.ts';
@@ -87,7 +87,7 @@ export const growDisk: Actions['disk.grow'] = async (world, args) => {
   if (!spec) throw new Error(`disk ${args.disk} does not exist in the configuration`);
   await storageOf(world.drivers, disk.dev_type).grow(spec);
   // The mirror loop tells the guest about a mirrored disk when it restarts the mirror job.
-  if (disk.mirror !== undefined) return null;
+  if (usesDiskGate(disk.dev_type)) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);
   if (guest !== undefined) await driver.growDisk?.(guest.name, spec.uuid, spec.size * bytes_per_mib);
@@ -98,7 +98,7 @@ export const compareDisk: Actions['disk.compare'] = async (world, args, ctx) => 
   const { env, state } = world;
   const disk = state.get('disks', args.disk);
   const instance = disk && state.get('instances', disk.instance);
-  const mirrored = instance && mirroredDisks(state, instance).find((one) => one.disk.uuid === args.disk);
+  const mirrored = instance && replicatedDisks(state, instance).find((one) => one.disk.uuid === args.disk);
   if (!mirrored) throw new Error(`disk ${args.disk} does not exist in the configuration, or is not mirrored`);
   const other = otherNode(mirrored, world.node_uuid);
   const size_bytes = mirrored.spec.size * bytes_per_mib;

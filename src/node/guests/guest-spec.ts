@@ -4,7 +4,7 @@
 
 import type { StateView } from '../../config/api.ts';
 import { type DiskLimits, limitsIn } from '../../config/disk-limits.ts';
-import { isShared } from '../../config/disk-templates.ts';
+import { isShared, usesDrbd } from '../../config/disk-templates.ts';
 import type { Instance, Network } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, paramsOfDisk } from '../../config/params.ts';
 import { volumeSpec } from '../../config/volume.ts';
@@ -90,7 +90,8 @@ export function guestSpec(
       const mirror = mirrors.get(disk.uuid);
       const limits = limitsOfDisk(state, disk.uuid, instance.owner.node);
       const own = { path: disk_paths[index]!, mode: disk.mode, uuid: disk.uuid, ...(limits && { limits }) };
-      if (isShared(instance.disk_template)) return { ...own, shared: true };
+      if (isShared(instance.disk_template) || usesDrbd(instance.disk_template))
+        return { ...own, shared: true };
       return mirror === undefined ? own : { ...own, mirror };
     }),
     nics: nicSpecs(state, instance, instance.owner.node),

@@ -1,6 +1,7 @@
 /** Pauses, resumes and kills the guests of this host, each call with a time limit. The guard (guard.ts) decides when. */
 
 import type { StateView } from '../../config/api.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import { mirrorJobs } from '../../drivers/hypervisor/features.ts';
 import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
@@ -146,7 +147,7 @@ export function createGuestFencer(deps: FencerDeps, sweep: GuestSweep): GuestFen
     // Of one that is on its way to another host, the log says who lets it go on.
     if (isMigrating(guest)) return;
     const instance = state.get('instances', guest.uuid);
-    const jobs = isMirrored(guest)
+    const jobs = usesDiskGate(instance?.disk_template ?? '')
       ? await limited(mirrorJobs(driver, guest.name), list_timeout_ms, 'querying the disk mirrors')
       : null;
     // Withdrawn before the resume: a guest that runs must not count as proven paused.

@@ -1,6 +1,6 @@
 /** What the configuration says about a guest process on this host. Each answer is read from the state at the time of the call. */
 import type { StateView } from '../../config/api.ts';
-import { usesDiskGate } from '../../config/disk-templates.ts';
+import { isReplicated } from '../../config/disk-templates.ts';
 import { isFinal } from '../../config/job-status.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
@@ -33,7 +33,7 @@ export function guestRoles(state: StateView, node_uuid: string, boot: number): G
    * it is; its disks are safe, since whoever takes it over first blocks its writes to the other replica.
    */
   const isMirrored = (guest: GuestInfo): boolean =>
-    usesDiskGate(state.get('instances', guest.uuid)?.disk_template ?? '');
+    isReplicated(state.get('instances', guest.uuid)?.disk_template ?? '');
   const isMigrating = (guest: GuestInfo): boolean =>
     state.get('instances', guest.uuid)?.migration !== undefined;
   /** It has gone on elsewhere, and part of its memory is still in this process, which cannot run it any more. */

@@ -8,7 +8,7 @@ import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import type { HashAsk } from '../mesh/methods.ts';
-import { mirroredDisks } from './disks.ts';
+import { replicatedDisks } from './disks.ts';
 
 export const hash_method = 'mirror.hash';
 
@@ -127,7 +127,7 @@ export function serveHashes(deps: {
   const { state, drivers, mesh, node_uuid } = deps;
   mesh.handle(hash_method, async (_from, { disk: uuid, offset, length, block_bytes: each }) => {
     const instance = state.get('instances', state.get('disks', uuid)?.instance ?? '');
-    const found = instance && mirroredDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
+    const found = instance && replicatedDisks(state, instance).find(({ disk }) => disk.uuid === uuid);
     if (!found?.mirror.nodes.includes(node_uuid)) throw new Error(`disk ${uuid} has no replica on this node`);
     if (!(length > 0 && length <= chunk_bytes && each > 0 && length / each <= chunk_bytes / block_bytes))
       throw new Error(

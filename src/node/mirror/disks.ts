@@ -3,6 +3,7 @@
  */
 
 import type { StateView } from '../../config/api.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Disk, DiskMirror, Instance } from '../../config/model.ts';
 import { paramsOfDisk } from '../../config/params.ts';
@@ -20,8 +21,13 @@ export interface MirroredDisk {
   readonly spec: DiskSpec;
 }
 
-/** Of an instance, in order; none if it has no mirrored disks. */
+/** Of an instance, in order; none unless its disks go through the disk gate. */
 export function mirroredDisks(state: Pick<StateView, 'get'>, instance: Instance): readonly MirroredDisk[] {
+  return usesDiskGate(instance.disk_template) ? replicatedDisks(state, instance) : [];
+}
+
+/** The same for every template with replicas. */
+export function replicatedDisks(state: Pick<StateView, 'get'>, instance: Instance): readonly MirroredDisk[] {
   return diskSpecs(state as StateView, instance).flatMap((spec) => {
     const disk = state.get('disks', spec.uuid);
     return disk?.mirror === undefined ? [] : [{ instance, disk, mirror: disk.mirror, spec }];

@@ -4,6 +4,7 @@
  */
 
 import { default_ha } from '../../config/defaults.ts';
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
 import { mirrorJobs } from '../../drivers/hypervisor/features.ts';
@@ -166,7 +167,7 @@ function ownMirrored({ state, node_uuid, boot }: MirrorLoopDeps): readonly Insta
   return state
     .find('instances', `owner ${node_uuid}`)
     .filter(({ owner, disks }) => disks.length > 0 && owner.boot === boot)
-    .filter(({ disks }) => state.get('disks', disks[0]!)?.mirror !== undefined);
+    .filter(({ disk_template }) => usesDiskGate(disk_template));
 }
 
 /** The guests of these instances that run here under the current epoch. */

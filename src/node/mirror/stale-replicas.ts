@@ -1,5 +1,6 @@
 /** Removes this host's replicas that were replaced by replicas on another host. */
 
+import { usesDiskGate } from '../../config/disk-templates.ts';
 import type { Disk } from '../../config/model.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { storageOf } from '../host/drivers.ts';
@@ -20,12 +21,13 @@ export async function removeStaleReplicas(deps: Omit<MirrorLoopDeps, 'ask' | 'bo
     const spec = instance && diskSpecs(state, instance).find(({ uuid }) => uuid === disk.uuid);
     // Only a current state proves that the replica is stale.
     if (!spec || deps.mayStart() !== null) return;
-    await within(
-      env.after,
-      drivers.mirror.forget(disk.uuid),
-      act_timeout_ms,
-      `stopping replication of disk ${disk.uuid}`,
-    );
+    if (usesDiskGate(disk.dev_type))
+      await within(
+        env.after,
+        drivers.mirror.forget(disk.uuid),
+        act_timeout_ms,
+        `stopping replication of disk ${disk.uuid}`,
+      );
     // An earlier proposal with an unknown outcome may have been applied, and a new replica may be in its place.
     if (state.get('disks', disk.uuid)?.mirror?.stale?.includes(deps.node_uuid) !== true) return;
     await within(

@@ -175,7 +175,7 @@ const storage: readonly Field<InstanceRow>[] = [
     'text',
     'Instance disk template',
     ({ context, instance: { disk_template } }) =>
-      context.ganeti === true ? toGanetiTemplate(disk_template) : disk_template,
+      context.ganeti === true ? toGanetiTemplate(disk_template, context.cluster) : disk_template,
   ),
   field(
     'disk_usage',

@@ -1,5 +1,7 @@
 /** Fields of disks, tags and exports, and of what no cluster has: ExtStorage providers. */
+
 import type { StateView } from '../../config/api.ts';
+import { shownLogicalId } from '../../config/drbd.ts';
 import type { Disk } from '../../config/model.ts';
 import type { QueryContext } from './context.ts';
 import { type Field, field } from './field.ts';
@@ -47,12 +49,8 @@ export const disk_fields: readonly Field<DiskRow>[] = [
   field('dev_type', 'Type', 'text', 'Disk template', ({ disk }) => disk.dev_type),
   field('size', 'Size', 'unit', 'Disk size', ({ disk }) => disk.size),
   field('mode', 'Mode', 'text', 'Access mode: rw or ro', ({ disk }) => disk.mode),
-  field(
-    'logical_id',
-    'LogicalID',
-    'other',
-    'Identifier of the disk in its storage backend',
-    ({ disk }) => disk.logical_id,
+  field('logical_id', 'LogicalID', 'other', 'Identifier of the disk in its storage backend', ({ disk }) =>
+    shownLogicalId(disk.dev_type, disk.logical_id),
   ),
   field(
     'mirror',

@@ -2,7 +2,9 @@
  * What resources ask of the cluster: the methods of the agent's local API (api-methods.ts), so that a request means the
  * same on whichever way it comes.
  */
+import type { DrbdSetting } from '../../config/disk-templates.ts';
 import type { OpInput, OpStatus } from '../../config/model.ts';
+import { mayUseAlias, withOwnTemplates } from '../../config/template-aliases.ts';
 import { ApiFailure, type ApiHandler, toApiError } from '../api/api-server.ts';
 import type { ApiError, ApiMethods } from '../api/api-types.ts';
 import type { Env } from '../host/env.ts';
@@ -39,6 +41,8 @@ export interface ClusterApi {
     /** Of all, or of those. Rejects with `not-found` when one is not there. */
     names?: readonly string[],
   ): Promise<readonly Dict[]>;
+  /** What the name `drbd` means. Every client may know that, so the guard is not asked. */
+  drbdSetting(request: RapiRequest): Promise<DrbdSetting>;
   /** One job of these opcodes; resolves with its id. */
   submit(request: RapiRequest, source: string, ops: readonly OpInput[]): Promise<number>;
 }
@@ -84,7 +88,13 @@ export function createClusterApi(
       handler(given as Record<string, unknown>, { signal, event: onEvent, upgrade });
     return (await guard(method, params, pass)) as never;
   };
+  const drbdSetting: ClusterApi['drbdSetting'] = async ({ signal }) => {
+    const unguarded = createClusterApi(methods, version, env);
+    const { rows } = await unguarded.call('query', { resource: 'cluster', names: [] }, signal);
+    return { drbd_enabled: rows[0]?.['drbd_enabled'] === true };
+  };
   return {
+    drbdSetting,
     version,
     after: env.after,
     behind: (other) => createClusterApi(methods, version, env, other),
@@ -98,7 +108,9 @@ export function createClusterApi(
       );
       return data.map((row) => Object.fromEntries(fields.map((name, at) => [name, row[at]?.[1] ?? null])));
     },
-    async submit(request, source, ops) {
+    async submit(request, source, given) {
+      const setting = given.some(mayUseAlias) ? await drbdSetting(request) : {};
+      const ops = given.map((op) => withOwnTemplates(op, setting));
       const time_ns = Math.round(env.wall_s() * 1e9);
       const text = request.query.text('reason');
       const reason: (readonly [string, string, number])[] = [[`gnt:library:rlib2:${source}`, '', time_ns]];

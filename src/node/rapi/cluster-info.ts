@@ -44,11 +44,14 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     default_hypervisor: cluster.enabled_hypervisors[0] ?? null,
     hvparams: named(hypervisors, (name) => ({ ...default_hvparams[name], ...cluster.hvparams[name] })),
     beparams: { default: { ...default_beparams, ...withoutMemoryAlias(cluster.beparams) } },
-    ipolicy: policyForClients(fillIPolicy(cluster, null)),
+    ipolicy: policyForClients(fillIPolicy(cluster, null), cluster),
     nicparams: { default: { ...default_nicparams, ...cluster.nicparams } },
     ndparams: { ...default_ndparams, ...cluster.ndparams },
     diskparams: Object.fromEntries(
-      [...templates].map((name) => [toGanetiTemplate(name), fillDiskParams(cluster, undefined, name)]),
+      [...templates].map((name) => [
+        toGanetiTemplate(name, cluster),
+        fillDiskParams(cluster, undefined, name),
+      ]),
     ),
     max_tracked_jobs: cluster.max_running_jobs,
     ctime: cluster.ctime,
@@ -56,6 +59,6 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
     uuid: cluster.uuid,
     tags: cluster.tags,
     primary_ip_version: cluster.primary_ip_family === 2 ? 4 : 6,
-    enabled_disk_templates: cluster.enabled_disk_templates.map(toGanetiTemplate),
+    enabled_disk_templates: cluster.enabled_disk_templates.map((name) => toGanetiTemplate(name, cluster)),
   };
 }

@@ -1,5 +1,5 @@
 /** What `bulk=1` and single objects answer, by Ganeti's names (its field sets), and what it adds to them. */
-import { fromGanetiTemplate, toGanetiTemplate } from '../../config/disk-templates.ts';
+import { type DrbdSetting, toGanetiTemplate } from '../../config/disk-templates.ts';
 import type { QueryKind } from '../query/types.ts';
 import { type Dict, isDict } from './request.ts';
 
@@ -37,26 +37,19 @@ export const job_fields = [
   ...['id', 'ops', 'status', 'summary', 'opstatus', 'received_ts', 'start_ts', 'end_ts'],
 ] as const;
 
-/** Translates Ganeti's template names in whichever parameter a client sends them. */
-export function templatesFromClients(parameter: string, value: unknown): unknown {
-  if (parameter === 'disk_template') return fromGanetiTemplate(value);
-  if (parameter === 'enabled_disk_templates')
-    return Array.isArray(value) ? value.map(fromGanetiTemplate) : value;
-  if (parameter !== 'ipolicy' || !isDict(value)) return value;
-  const templates = value['disk-templates'];
-  return Array.isArray(templates) ? { ...value, 'disk-templates': templates.map(fromGanetiTemplate) } : value;
-}
-
 /** Ganeti's tools refuse a policy with a key that they do not know. */
-export function policyForClients(policy: unknown): unknown {
+export function policyForClients(policy: unknown, cluster: DrbdSetting): unknown {
   if (!isDict(policy)) return policy;
   const { 'memory-ratio': _ours, 'disk-templates': templates, ...rest } = policy;
   if (!Array.isArray(templates)) return rest;
-  return { ...rest, 'disk-templates': [...new Set(templates.map(toGanetiTemplate))] };
+  return {
+    ...rest,
+    'disk-templates': [...new Set(templates.map((name) => toGanetiTemplate(name, cluster)))],
+  };
 }
 
 /** What Ganeti's remote API adds to a row for clients of long ago. */
-export function adapted(kind: keyof typeof field_sets, row: Dict): Dict {
+export function adapted(kind: keyof typeof field_sets, row: Dict, cluster: DrbdSetting): Dict {
   switch (kind) {
     case 'instance': {
       const { beparams } = row;
@@ -68,8 +61,8 @@ export function adapted(kind: keyof typeof field_sets, row: Dict): Dict {
     case 'group':
       return {
         ...row,
-        ipolicy: policyForClients(row['ipolicy']),
-        custom_ipolicy: policyForClients(row['custom_ipolicy']),
+        ipolicy: policyForClients(row['ipolicy'], cluster),
+        custom_ipolicy: policyForClients(row['custom_ipolicy'], cluster),
       };
     default:
       return row;

@@ -30,13 +30,18 @@ export async function findRow(
 export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly Resource[] {
   const fields: readonly string[] = field_sets[kind];
   const result = () => rowOf(kind, fields, kind === 'node' ? { secondary_ip: 'sip' } : {});
+  // Only groups have a policy with template names.
+  const settingOf = async (request: RapiRequest, cluster: ClusterApi) =>
+    kind === 'group' ? await cluster.drbdSetting(request) : {};
   return [
     get(
       path,
       `Lists ${kind}s: names and URIs, or all fields with bulk=1`,
       async (request, cluster) => {
-        if (request.query.flag('bulk'))
-          return (await cluster.rows(request, kind, fields)).map((row) => adapted(kind, row));
+        if (request.query.flag('bulk')) {
+          const setting = await settingOf(request, cluster);
+          return (await cluster.rows(request, kind, fields)).map((row) => adapted(kind, row, setting));
+        }
         const rows = await cluster.rows(request, kind, ['name']);
         return rows
           .map((row) => String(row['name']))
@@ -48,7 +53,8 @@ export function listing(path: string, kind: Kind, key: 'id' | 'name'): readonly 
     get(
       `${path}/{name}`,
       `One ${kind}`,
-      async (request, cluster) => adapted(kind, await findRow(request, cluster, kind, fields)),
+      async (request, cluster) =>
+        adapted(kind, await findRow(request, cluster, kind, fields), await settingOf(request, cluster)),
       { query: ['lock'], result },
     ),
   ];

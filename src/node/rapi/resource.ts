@@ -5,7 +5,6 @@
 import type { OpInput } from '../../config/model.ts';
 import { bodyOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
-import { templatesFromClients } from './field-sets.ts';
 import { HttpError } from './http-error.ts';
 import { type Dict, dictBody, QueryArgs, type RapiRequest } from './request.ts';
 import type { Access } from './users.ts';
@@ -112,7 +111,7 @@ export function fillOpcode(
       throw new HttpError(400, `Parameter '${key}' was renamed to '${name}', but both are specified`);
     if (Object.hasOwn(fixed, name) || name === 'reason' || name === 'OP_ID')
       throw new HttpError(400, `Can't overwrite static parameters '${name}'`);
-    if (value !== null) params.set(name, templatesFromClients(name, value));
+    if (value !== null) params.set(name, value);
   }
   for (const [key, value] of Object.entries(fixed)) if (value !== null) params.set(key, value);
   return { ...Object.fromEntries(params), OP_ID: opcode };

@@ -39,6 +39,7 @@ async function start(t: TestContext, more: Readonly<Record<string, ApiHandler>> 
       },
     ],
     ['query2', async () => ({ fields: [], data: [] })],
+    ['query', async () => ({ rows: [{ drbd_enabled: false }] })],
     ...Object.entries(more),
   ]);
   const env = createTestEnv();

@@ -24,8 +24,9 @@ export function tryAllocator(cluster: PlacementCluster, trial: AllocatorTrial): 
   return JSON.stringify(JSON.parse(formatAllocatorInput(cluster, request, trial.names)), forGaneti);
 }
 
-/** Other allocators know mirrored disks as `drbd`. */
+/** Other allocators know mirrored disks as `drbd`, and place both kinds alike. */
 function forGaneti(key: string, value: unknown): unknown {
-  if (key === 'disk-templates' && Array.isArray(value)) return value.map(toGanetiTemplate);
-  return key === 'disk_template' ? toGanetiTemplate(value) : value;
+  if (key === 'disk-templates' && Array.isArray(value))
+    return [...new Set(value.map((name) => toGanetiTemplate(name, {})))];
+  return key === 'disk_template' ? toGanetiTemplate(value, {}) : value;
 }

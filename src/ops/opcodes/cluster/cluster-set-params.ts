@@ -46,6 +46,7 @@ import {
   mapValues,
   mergeByName,
   mergeParams,
+  ownDiskParamSets,
 } from '../common/param-check.ts';
 import { changedState, state_params } from '../common/static-state.ts';
 import { needLevelForLimits } from '../disk/own-params.ts';
@@ -258,7 +259,11 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
       cluster.osparams_private_cluster ?? {},
       osparams_private_cluster,
     );
-  if (diskparams) changes.diskparams = mergeByName(cluster.diskparams, diskparams);
+  if (diskparams)
+    changes.diskparams = mergeByName(
+      cluster.diskparams,
+      ownDiskParamSets(diskparams, { ...cluster, ...changes }),
+    );
   if (os_hvp) changes.os_hvp = changedOsHvp(cluster.os_hvp, os_hvp);
   if (hidden_os) changes.hidden_os = changedList(cluster.hidden_os ?? [], hidden_os);
   if (blacklisted_os) changes.blacklisted_os = changedList(cluster.blacklisted_os ?? [], blacklisted_os);

@@ -11,7 +11,12 @@ import {
   default_nicparams,
 } from '../../../config/defaults.ts';
 import { isLimitName, isLimitValue, largest_limit, no_limits } from '../../../config/disk-limits.ts';
-import { fromGanetiTemplate, toGanetiTemplate } from '../../../config/disk-templates.ts';
+import {
+  type DrbdSetting,
+  fromGanetiTemplate,
+  toGanetiTemplate,
+  usesDrbd,
+} from '../../../config/disk-templates.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
@@ -19,6 +24,7 @@ import type { Cluster, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { parseVlans, vlan_grammar } from '../../../drivers/vlan.ts';
 import { shorten, wrongInput } from '../../params.ts';
+import { checkDrbdParams } from '../disk/drbd-disks.ts';
 
 type Scalar = Params[string];
 /** By hypervisor, disk template or whatever else has sets of its own. */
@@ -207,6 +213,7 @@ export function checkDiskParams(template: string, given: Params): Params {
   const known = Object.entries(given).filter(([key]) => model !== undefined || isLimitName(key));
   const checked = checkLike(`${template} disk`, { ...model, ...no_limits }, Object.fromEntries(known));
   checkDiskRanges(`${template} disk`, checked);
+  if (usesDrbd(template)) checkDrbdParams(checked);
   return { ...given, ...checked };
 }
 
@@ -224,14 +231,19 @@ export function checkDiskRanges(what: string, checked: Params): void {
       );
 }
 
-/** By disk template. Values under Ganeti's name for a template are merged with those under its own name. */
+/** By disk template. */
 export function checkDiskParamSets(given: ParamSets): ParamSets {
+  return mapValues(given, (set, template) => checkDiskParams(template, set));
+}
+
+/** Values under Ganeti's name for a template are merged with those under its own name. */
+export function ownDiskParamSets(given: ParamSets, cluster: DrbdSetting): ParamSets {
   const sets: Record<string, Params> = {};
   for (const name of Object.keys(given)) {
-    const own = fromGanetiTemplate(name);
-    sets[own] = { ...given[toGanetiTemplate(own)], ...given[own] };
+    const own = fromGanetiTemplate(name, cluster);
+    sets[own] = { ...given[toGanetiTemplate(own, cluster)], ...given[own] };
   }
-  return mapValues(sets, (set, template) => checkDiskParams(template, set));
+  return checkDiskParamSets(sets);
 }
 
 /** The set after a change; `default` (and null) removes a key, so that it is inherited again. */

@@ -6,7 +6,6 @@ import {
   hasDisks,
   isReplicated,
   template_names,
-  toGanetiTemplate,
 } from '../../../config/disk-templates.ts';
 import { limits } from '../../../config/limits.ts';
 import { fillBeParams } from '../../../config/params.ts';
@@ -37,7 +36,7 @@ const parse = parser({
   name,
   nics: nullable(dicts(max_nics)),
   disks: nullable(dicts(max_disks)),
-  disk_template: nullable(oneOf(...new Set([...template_names, ...template_names.map(toGanetiTemplate)]))),
+  disk_template: nullable(oneOf(...template_names)),
   tags: optional(listOf(name, 100), []),
   memory: nullable(amount),
   vcpus: nullable(amount),
@@ -112,7 +111,7 @@ function newInstance(state: StateView, given: Given, name: string): object {
     throw new OpError('OpPrereqError', `instance ${name} already exists`, 'already_exists');
   const cluster = clusterOf(state);
   const { maxmem, vcpus } = fillBeParams(cluster, { beparams: {} });
-  const template = fromGanetiTemplate(given.disk_template ?? cluster.enabled_disk_templates[0]!);
+  const template = fromGanetiTemplate(given.disk_template ?? cluster.enabled_disk_templates[0]!, cluster);
   const mirrored = isReplicated(template);
   const disks = hasDisks(template) ? (given.disks ?? []).map(readDisk) : [];
   return {

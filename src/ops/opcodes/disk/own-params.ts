@@ -1,11 +1,12 @@
 /** The parameters that a disk stores itself. They override those of its node group and of the cluster. */
 
 import { isLimitName, no_limits, setsLimits } from '../../../config/disk-limits.ts';
-import { templateOf } from '../../../config/disk-templates.ts';
+import { templateOf, usesDrbd } from '../../../config/disk-templates.ts';
 import type { Cluster, Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { checkDiskRanges, checkLike, mergeParams } from '../common/param-check.ts';
+import { checkDrbdParams } from './drbd-disks.ts';
 
 /** With an example of each, which gives its type. */
 function allowedFor(template: string): Params {
@@ -38,6 +39,7 @@ export function checkOwnParams(what: string, template: string, given: Params = {
   const known = Object.fromEntries(entries.filter(([key]) => Object.hasOwn(allowed, key)));
   const checked = checkLike(what, allowed, known);
   checkDiskRanges(what, checked);
+  if (usesDrbd(template)) checkDrbdParams(checked);
   return mergeParams({}, { ...Object.fromEntries(others), ...checked });
 }
 

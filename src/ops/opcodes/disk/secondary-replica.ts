@@ -1,5 +1,5 @@
 /** Second copies of mirrored disks that are being made: when they count. */
-import { isReplicated } from '../../../config/disk-templates.ts';
+import { isReplicated, usesDrbd } from '../../../config/disk-templates.ts';
 import { nodesInSync } from '../../../config/ha/protected.ts';
 import type { Disk } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -97,7 +97,7 @@ function hindrance(ctx: RunContext, uuid: string): string | null {
   const disks = disksOf(ctx, uuid);
   if (nodesInSync(disks) === null || disks.some(({ mirror }) => mirror?.nodes.length === 1))
     return 'it has no secondary replica';
-  if (instance.admin_state !== 'up')
+  if (instance.admin_state !== 'up' && !usesDrbd(instance.disk_template))
     return 'it is stopped, and its secondary replica resyncs only while it runs';
   if (cancelWanted(ctx)) return 'the job was canceled before its secondary replica was in sync';
   const never = neverCopied(ctx, uuid);
@@ -118,12 +118,13 @@ export async function waitForSync(
   if (behind !== null) await ctx.log(`not waiting for the resync of the instance: ${behind.text}`, 'warning');
 }
 
-/** Whether its guest runs, both hosts are there, and none has said that it cannot. */
+/** Whether its guest runs (DRBD does not need that), both hosts are there, and none has said that it cannot. */
 export function canCopy(ctx: RunContext, uuid: string): boolean {
-  const live = ctx.ports.live(ctx.state.get('instances', uuid)?.owner.node ?? '');
+  const instance = ctx.state.get('instances', uuid);
+  const live = ctx.ports.live(instance?.owner.node ?? '');
   const nodes = disksOf(ctx, uuid).flatMap(({ mirror }) => mirror?.nodes ?? []);
   return (
-    live?.guests.some((guest) => guest.uuid === uuid) === true &&
+    (usesDrbd(instance?.disk_template ?? '') || live?.guests.some((guest) => guest.uuid === uuid) === true) &&
     reported(ctx, uuid).every(({ problem }) => problem === undefined) &&
     nodes.every((node) => ctx.ports.evidence(node) === null)
   );

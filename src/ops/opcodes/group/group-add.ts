@@ -9,7 +9,13 @@ import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from '../common/ipolicy-change.ts';
 import { cluster_shared, clusterOf, findNetwork, groupLock } from '../common/lookup.ts';
-import { checkDiskParamSets, checkNdParams, mergeByName, mergeParams } from '../common/param-check.ts';
+import {
+  checkDiskParamSets,
+  checkNdParams,
+  mergeByName,
+  mergeParams,
+  ownDiskParamSets,
+} from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
 import { needLevelForLimits } from '../disk/own-params.ts';
 import { connection } from '../instance/communication.ts';
@@ -59,7 +65,7 @@ export const groupAdd: Opcode<NewGroup> = {
         name: given.group_name,
         alloc_policy: given.alloc_policy ?? 'preferred',
         ndparams: mergeParams({}, given.ndparams ?? {}),
-        diskparams: mergeByName({}, given.diskparams ?? {}),
+        diskparams: mergeByName({}, ownDiskParamSets(given.diskparams ?? {}, clusterOf(ctx.state))),
         ...changedState({}, given),
         ...(given.ipolicy === null ? {} : { ipolicy: changedGroupIPolicy({}, given.ipolicy) }),
       };

@@ -16,6 +16,7 @@ import {
   checkNdParams,
   mergeByName,
   mergeParams,
+  ownDiskParamSets,
   type ParamSets,
 } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
@@ -66,7 +67,9 @@ export const groupSetParams: Opcode<GroupParams> = {
     cluster_shared,
     groupLock(findGroup(state, given.group)?.uuid ?? given.group, true),
   ],
-  async run(ctx: RunContext, given) {
+  async run(ctx: RunContext, asked) {
+    const diskparams = asked.diskparams && ownDiskParamSets(asked.diskparams, clusterOf(ctx.state));
+    const given = { ...asked, diskparams };
     const plan = await ctx.learn('plan', () => {
       const group = needGroup(ctx.state, given.group);
       const changes = changesOf(group, given);

@@ -4,7 +4,7 @@
  * (src/config/apply/apply-retired.ts).
  */
 
-import { usesDiskGate } from '../../../config/disk-templates.ts';
+import { isReplicated } from '../../../config/disk-templates.ts';
 import { levelHas } from '../../../config/levels.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
@@ -74,7 +74,7 @@ export async function whenToPlug(
   if (facts.admin_state !== 'up') return down;
   const change = changeOf(given);
   if (!change.disks && !change.nics) return later;
-  const mirrored = change.disks && usesDiskGate(facts.disk_template);
+  const mirrored = change.disks && isReplicated(facts.disk_template);
   // Its mirror would have to end under the guest, which may keep the disk all the same, and write on.
   if (mirrored && given.disks.some(takes)) throw refusal(facts, 'a mirrored disk cannot be hot-unplugged');
   const { hotplug, hotplug_if_possible } = given;

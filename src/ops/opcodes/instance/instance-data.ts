@@ -5,6 +5,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { volumePath } from '../../../config/disk-templates.ts';
+import { shownLogicalId } from '../../../config/drbd.ts';
 import type { Cluster, Disk, Instance, Nic, NodeGroup } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../config/params.ts';
 import type { LiveNode } from '../../types.ts';
@@ -91,7 +92,7 @@ function diskData(
   return {
     iv_name: disk.iv_name,
     dev_type: disk.dev_type,
-    logical_id: disk.logical_id,
+    logical_id: shownLogicalId(disk.dev_type, disk.logical_id),
     drbd_info: null,
     pstatus: status(owner.node),
     sstatus: status(second),

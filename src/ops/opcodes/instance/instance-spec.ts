@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../../config/api.ts';
-import { poolLocation, poolOf, templateOf } from '../../../config/disk-templates.ts';
+import { poolLocation, poolOf, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Disk, Nic, Params } from '../../../config/model.ts';
 import { fillDiskParams } from '../../../config/params.ts';
@@ -13,6 +13,7 @@ import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 import { checkNicParams, sizeMib } from '../common/param-check.ts';
+import { planDrbdDisk } from '../disk/drbd-disks.ts';
 import { checkOwnParams, needLevelForParams, paramsToStore, readOwnParams } from '../disk/own-params.ts';
 import type { DiskHome } from '../disk/sub-directory.ts';
 
@@ -207,6 +208,9 @@ export function planDisks(
       mode: request.mode,
       logical_id: templateOf(template).logicalId({ ...home, uuid: id, index, ...(params && { params }) }),
       ...(params && { params }),
+      ...(usesDrbd(template) &&
+        nodes &&
+        planDrbdDisk(state, { uuid: id, index, nodes, volume_group: location, params: params ?? {} }, uuid)),
       iv_name: `disk/${index}`,
       instance: instance.uuid,
     };

@@ -3,7 +3,7 @@
  * one copy after the other, while the guest runs.
  */
 
-import { isLocal, usesDiskGate } from '../../../config/disk-templates.ts';
+import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
@@ -76,7 +76,7 @@ export async function planChangeOfGroup(ctx: RunContext, given: ChangeGroupParam
   const instance = needInstance(state, given.instance);
   const from = needNode(state, instance.owner.node);
   const own = needGroup(state, from.group);
-  const mirrored = usesDiskGate(instance.disk_template);
+  const mirrored = isReplicated(instance.disk_template);
   if (mirrored && instance.admin_state !== 'up' && !instance.forthcoming)
     throw new OpError(
       'OpPrereqError',
