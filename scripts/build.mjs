@@ -93,7 +93,11 @@ const bundles = [
 ];
 
 /** Files that sources look for beside themselves: copied beside the bundles. */
-const assets = ['src/drivers/master-ip/master-ip-setup', 'src/drivers/os/definitions'];
+const assets = [
+  'src/drivers/master-ip/master-ip-setup',
+  'src/drivers/storage/drbd/skein-drbd-helper',
+  'src/drivers/os/definitions',
+];
 
 function putWhole(path, bytes, mode = 0o644) {
   if (existsSync(path) && readFileSync(path).equals(bytes) && (statSync(path).mode & 0o777) === mode) return;

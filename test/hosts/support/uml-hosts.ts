@@ -34,6 +34,8 @@ export interface UmlHost {
   powerOff(): Promise<void>;
   /** Plugs or unplugs its cable to the other hosts. `sh` and `skein` use another one. */
   setLink(up: boolean): void;
+  /** Stops or continues its kernel, as if the machine hung. */
+  setFrozen(frozen: boolean): void;
 }
 
 /** Why no such host can be started on this machine; false if one can. */
@@ -52,7 +54,7 @@ export async function ok(running: Promise<CliResult>): Promise<string> {
   return stdout;
 }
 
-function initScript(dir: string, n: number): string {
+function initScript(dir: string, n: number, program: string): string {
   return `#!/bin/sh -e
 export PATH=${root}/node_modules/.bin:/usr/sbin:/usr/bin HOME=/root SKEIN_WATCHDOG=none SKEIN_ALLOW_EMULATION=yes
 cd ${shellWord(dir)}
@@ -88,7 +90,7 @@ END
 listen=bind=10.98.0.${n},reuseaddr,fork,backlog=64
 LVM_SUPPRESS_FD_WARNINGS=1 socat -t 600 TCP-LISTEN:7000,$listen EXEC:/bin/sh,stderr &
 socat TCP-LISTEN:7001,$listen UNIX-CONNECT:/run/skein/api.sock 2>/dev/null &
-${shellWord(join(root, 'bin/skeind'))} --listen 10.99.0.${n}:1820 --rapi-listen none &
+${shellWord(program)} --listen 10.99.0.${n}:1820 --rapi-listen none &
 # As process 1, this shell must never exit, and it reaps orphans while it waits.
 while :; do sleep 3600; done
 `;
@@ -119,8 +121,21 @@ async function killGroup(child: ChildProcess | null): Promise<void> {
   await once(child, 'exit');
 }
 
-/** Boots hosts named h1, h2 and so on, which are in no cluster yet. They are removed when the test ends. */
-export async function withUmlHosts(t: CleanUp, count: number): Promise<readonly UmlHost[]> {
+/** The kernel is the only child of `unshare`. Its processes stand still without it. */
+function signalKernel(parent: ChildProcess | null, signal: NodeJS.Signals): void {
+  const pid = fs.readFileSync(`/proc/${parent?.pid}/task/${parent?.pid}/children`, 'utf8');
+  process.kill(Number.parseInt(pid, 10), signal);
+}
+
+/**
+ * Boots hosts named h1, h2 and so on, which are in no cluster yet. They are removed when the test ends.
+ * @param program runs in place of the agent, and listens on its socket
+ */
+export async function withUmlHosts(
+  t: CleanUp,
+  count: number,
+  program = join(root, 'bin/skeind'),
+): Promise<readonly UmlHost[]> {
   const scratch = fs.mkdtempSync(join(tmpdir(), 'skein-uml-'));
   const namespace = basename(scratch);
   const children: ChildProcess[] = [];
@@ -165,7 +180,7 @@ export async function withUmlHosts(t: CleanUp, count: number): Promise<readonly 
     const dir = join(scratch, `h${n}`);
     const at = (name: string) => join(dir, name);
     for (const name of ['disk', 'new']) fs.mkdirSync(at(name), { recursive: true });
-    fs.writeFileSync(at('init'), initScript(dir, n), { mode: 0o755 });
+    fs.writeFileSync(at('init'), initScript(dir, n, program), { mode: 0o755 });
     execFileSync('truncate', ['-s', '1G', at('0.img'), at('1.img'), at('2.img')]);
     execFileSync('mkfs.ext4', ['-q', at('0.img'), '4G']);
     for (const net of [98, 99]) {
@@ -213,6 +228,7 @@ export async function withUmlHosts(t: CleanUp, count: number): Promise<readonly 
         await waitUntil(answers, `the agent of h${n}`, command_timeout_ms, 500);
       },
       powerOff: () => killGroup(kernel),
+      setFrozen: (frozen) => signalKernel(kernel, frozen ? 'SIGSTOP' : 'SIGCONT'),
       setLink: (up) => void ip(`link set h${n}-99 ${up ? 'master sw99' : 'nomaster'}`),
     };
     return host;

@@ -1,0 +1,136 @@
+/** The driver for DRBD 8.4 devices. As in Ganeti, each replica has one logical volume for its data and one for its metadata. */
+
+import { randomBytes } from 'node:crypto';
+import { requireProgram } from '../../process/program-path.ts';
+import { createTurns } from '../../process/turns.ts';
+import { DriverError } from '../../types.ts';
+import { withBlockDevice } from '../block-device.ts';
+import { createLogicalVolumeDriver } from '../lvm/logical-volumes.ts';
+import type { ReplicatedDisk } from '../replication.ts';
+import type { DiskSpec, StorageDriver, StorageHost } from '../types.ts';
+import { createVolumeIo, withFencedWrites } from '../volume-io.ts';
+import { isTooSmall } from './device.ts';
+import { drbdmeta, loadModule } from './drbd-command.ts';
+import { checkCustomOptions } from './options.ts';
+import { paramsOf, replicaOf, type VolumePart, volumeOf, volumePathOf } from './replica.ts';
+import { createReplication } from './replication.ts';
+
+/** Ganeti's 128 MiB are enough for almost 4 TiB: the bitmap has a bit for every 4 KiB, and 1 MiB is left for the rest. */
+function metadataSize(size_mib: number): number {
+  return 128 * Math.ceil((size_mib / 32_768 + 1) / 128);
+}
+
+export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDriver {
+  const lvm = createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? '');
+  const turns = createTurns();
+  const replication = createReplication(host, run_dir, async (disk) => {
+    for (const part of ['data', 'meta'] as const) await lvm.activate(volume(disk, part), 'exclusive');
+  });
+
+  function volume(disk: ReplicatedDisk | DiskSpec, part: VolumePart): DiskSpec {
+    return {
+      instance_name: '',
+      index: 0,
+      ...disk,
+      mode: 'rw',
+      size: part === 'data' ? disk.size : metadataSize(disk.size),
+      logical_id: volumeOf(disk, part),
+      params: { stripes: paramsOf(host, disk)[`${part}-stripes`] ?? 1 },
+    };
+  }
+
+  /**
+   * The data volume is created last and removed first. So if it exists, the metadata is complete and is never written again.
+   * @param has_data the replica will be the source of the first sync
+   */
+  function create(
+    disk: DiskSpec,
+    has_data: boolean,
+    createData: (data: DiskSpec) => Promise<void>,
+  ): Promise<void> {
+    return turns.take(disk.uuid, async () => {
+      const { minor, params } = replicaOf(host, disk);
+      const [data, meta, meta_path] = [
+        volume(disk, 'data'),
+        volume(disk, 'meta'),
+        volumePathOf(disk, 'meta'),
+      ];
+      if ((await lvm.info(data)).exists) return createData(data);
+      checkCustomOptions(params);
+      await loadModule();
+      try {
+        await lvm.create(meta);
+        await drbdmeta(minor, meta_path, 'create-md');
+        // A generation identifier, no history, and the flags "consistent" and "was up to date".
+        if (has_data)
+          await drbdmeta(minor, meta_path, 'set-gi', `${randomBytes(7).toString('hex')}10:0:0:0:1:1`);
+        await createData(data);
+      } catch (error) {
+        // If this fails too, the rollback's `remove` tries again.
+        await lvm.remove(meta).catch(() => undefined);
+        throw error;
+      }
+    });
+  }
+
+  async function grow(disk: DiskSpec): Promise<void> {
+    for (const part of ['meta', 'data'] as const) await lvm.grow(volume(disk, part));
+    const status = await replication.status(disk);
+    if (status === null) return;
+    await replication.up(disk);
+    const replica = replicaOf(host, disk);
+    if (status.role === 'primary' && status.connection !== 'connected' && (await isTooSmall(replica)))
+      throw new DriverError(
+        'failed',
+        `${replica.device} cannot grow while its replicas are not in sync`,
+        'try again when the resync is complete',
+      );
+  }
+
+  const withDevice = withBlockDevice(async (disk) => {
+    if ((await replication.status(disk))?.role !== 'primary')
+      throw new DriverError('not-found', `disk ${disk.uuid} is not active on this node`);
+    return replicaOf(host, disk).device;
+  });
+
+  const driver: StorageDriver = {
+    ...createVolumeIo(withDevice),
+    replication,
+    pools: () => lvm.pools(),
+    list: () => lvm.list(),
+    info: async (disk) => lvm.info(volume(disk, 'data')),
+    create: (disk) => create(disk, false, (data) => lvm.create(data)),
+    copy: (disk, source, options) => create(disk, true, (data) => lvm.copy(data, source, options)),
+    grow: (disk) => turns.take(disk.uuid, () => grow(disk)),
+
+    async capabilities() {
+      const volumes = await lvm.capabilities();
+      if (!volumes.available) return volumes;
+      try {
+        await requireProgram('drbdsetup');
+        return { ...volumes, details: { ...volumes.details, version: await loadModule() } };
+      } catch (error) {
+        const hint = error instanceof DriverError && error.hint !== '' ? `; ${error.hint}` : '';
+        return { available: false, reason: `${(error as Error).message}${hint}`, details: {} };
+      }
+    },
+
+    remove: (disk) =>
+      turns.take(disk.uuid, async () => {
+        await replication.down(disk);
+        for (const part of ['data', 'meta'] as const) await lvm.remove(volume(disk, part));
+      }),
+
+    async activate(disk) {
+      if ((await replication.status(disk)) === null) await replication.up(disk);
+      await replication.promote(disk);
+      return { kind: 'block', path: replicaOf(host, disk).device };
+    },
+
+    deactivate: (disk) =>
+      replication.demote(disk).catch((error: Error) => {
+        if (!error.message.includes('Device is held open')) throw error;
+      }),
+  };
+  return withFencedWrites(driver, withDevice);
+}
