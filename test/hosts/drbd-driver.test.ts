@@ -15,7 +15,7 @@ const first_disk = {
   uuid: 'd1',
   instance_name: 'web',
   size: 16,
-  logical_id: ['h1', 'h2', 11000, 1, 2, 'very-secret'],
+  logical_id: ['h1', 'h2', 11000, 11001, 11002, 'very-secret'],
   params: {
     vg: 'xenvg',
     metavg: 'xenvg',
@@ -26,7 +26,7 @@ const first_disk = {
 let disk = first_disk;
 
 function sideOf(host: UmlHost, peer: UmlHost) {
-  const device = `/dev/drbd${host.name.slice(1)}`;
+  const device = `/dev/drbd1100${host.name.slice(1)}`;
   const sh = async (script: string) => (await ok(host.sh(script))).trim();
   async function ask(...call: readonly unknown[]) {
     const server = connect(host.socket);
@@ -113,7 +113,12 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     await both((side) => side.reaches(in_sync));
     await both(async (side) => [await side.call('up'), await side.link(), await side.call('initialize')]);
     assert.deepEqual(await a.call('activate'), { kind: 'block', path: a.device });
+    const hashes = () => both((side) => side.call('hash', 0, mib, mib));
+    const [, before] = await hashes();
     await a.write(0);
+    const after = await hashes();
+    assert.deepEqual(after[1], after[0]);
+    assert.notDeepEqual(after[1], before);
     await bothHave(await a.sum());
     assert.doesNotMatch(await a.sh('dmesg'), /Began resync/);
   });
@@ -122,7 +127,7 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     await a.sh(`printf '#!/bin/sh\\nexit 5\\n' >/var/tmp/earlier-helper; chmod +x /var/tmp/earlier-helper`);
     await a.sh('drbdsetup new-resource resource7; drbdsetup new-minor resource7 7 0');
     const helper = '$(cat /sys/module/drbd/parameters/usermode_helper)';
-    const codes = ['fence-peer resource7', 'split-brain minor-7', 'before-resync-source minor-1'].map(
+    const codes = ['fence-peer resource7', 'split-brain minor-7', 'before-resync-source minor-11001'].map(
       async (event) => (await h1.sh(`${helper} ${event}`)).code,
     );
     assert.deepEqual(await Promise.all(codes), [5, 5, 0]);

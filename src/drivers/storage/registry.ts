@@ -2,20 +2,18 @@
 
 import { poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
 import { createDisklessDriver } from './diskless.ts';
+import { createDrbdDriver } from './drbd/drbd.ts';
 import { createImageFileDriver } from './file/image-file.ts';
 import { createLogicalVolumeDriver } from './lvm/logical-volumes.ts';
 import type { StorageDriver, StorageHost } from './types.ts';
 
-const storage_drivers: Record<TemplateName, (host: StorageHost) => StorageDriver> = {
+const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string) => StorageDriver> = {
   diskless: createDisklessDriver,
   file: (host) => imageFiles('file', host),
   sharedfile: (host) => imageFiles('sharedfile', host),
   mirror: (host) => imageFiles('mirror', host),
   plain: (host) => createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? ''),
-  drbd: () => ({
-    ...createDisklessDriver(),
-    capabilities: async () => ({ available: false, reason: 'this version has no DRBD driver', details: {} }),
-  }),
+  drbd: createDrbdDriver,
 };
 
 function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {
@@ -29,6 +27,9 @@ function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {
 }
 
 /** One driver for each template, by the template's name. */
-export function createStorageDrivers(host: StorageHost): ReadonlyMap<string, StorageDriver> {
-  return new Map(template_names.map((name) => [name, storage_drivers[name](host)]));
+export function createStorageDrivers(
+  host: StorageHost,
+  run_dir = '/run/skein',
+): ReadonlyMap<string, StorageDriver> {
+  return new Map(template_names.map((name) => [name, storage_drivers[name](host, run_dir)]));
 }

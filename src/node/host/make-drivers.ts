@@ -73,7 +73,10 @@ export function createDrivers(
     emulation_allowed: options.emulation_allowed === true,
     onWarning: (text) => env.log('warn', 'guests', { text }),
   });
-  const storage = createStorageDrivers(storageHost(() => state && { state, node_uuid }));
+  const storage = createStorageDrivers(
+    storageHost(() => state && { state, node_uuid }),
+    options.run_dir,
+  );
   return {
     hypervisors,
     storage,

@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { requireProgram } from '../../process/program-path.ts';
+import { runCommand } from '../../process/run-command.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { withBlockDevice } from '../block-device.ts';
@@ -93,8 +94,20 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
     return replicaOf(host, disk).device;
   });
 
+  /** Only a primary's device can be opened, so a secondary is read from its data volume. */
+  const withReadable = withBlockDevice(async (disk) => {
+    if ((await replication.status(disk))?.role === 'primary') return replicaOf(host, disk).device;
+    const path = volumePathOf(disk, 'data');
+    // DRBD writes past the volume's page cache.
+    await runCommand(['blockdev', '--flushbufs', path], { timeout_ms: 60_000 });
+    return path;
+  });
+  const { read, hash } = createVolumeIo(withReadable);
+
   const driver: StorageDriver = {
     ...createVolumeIo(withDevice),
+    read,
+    hash,
     replication,
     pools: () => lvm.pools(),
     list: () => lvm.list(),
