@@ -148,6 +148,18 @@ export function isGroupFrozen(group: FreezerGroup): boolean {
   }
 }
 
+/**
+ * For a cgroup that was told to freeze: whether none of its threads can run its own code before it is thawed. A thread that
+ * waits for a device keeps the group from reporting that it is frozen. But every sleeping thread is in the kernel, which
+ * freezes it on its way out. This proves nothing about the requests that such a thread waits for.
+ */
+export function isGroupInKernel(group: FreezerGroup): boolean {
+  if (group.kind === 'signals') return false;
+  const list = join(group.dir, group.kind === 'cgroup-v2' ? 'cgroup.threads' : 'tasks');
+  const threads = readFileSync(list, 'latin1').split('\n').filter((line) => line !== '');
+  return threads.every((id) => procStat(Number(id))?.state !== 'R');
+}
+
 /** SIGKILL to everything in it; works on a frozen group too. */
 export function killGroup(group: FreezerGroup): void {
   switch (group.kind) {

@@ -37,7 +37,7 @@ export interface KeeperClient extends ProcessKeeper {
   /** This child of ours, and all that it starts from now on, ends with the lease, the agent or the keeper. Rejects without a live lease. */
   adopt(pid: number): Promise<void>;
   /** Freezes a guest as it is, for one that cannot be stopped. Resolves when nothing of it executes. */
-  hold(name: string): Promise<void>;
+  hold(name: string, fenced_io?: boolean): Promise<void>;
   /** What is held goes on as it was; rejects without a live lease. false: it was not held. */
   letGo(name: string): Promise<boolean>;
   /** Resolves when it has taken effect. Arm only under a live lease. */
@@ -200,9 +200,9 @@ function createClient(
       return request((id) => ({ type: 'list', id })).then(() => undefined);
     },
     adopt: (pid) => request((id) => ({ type: 'adopt', id, pid })).then(() => undefined),
-    async hold(name) {
+    async hold(name, fenced_io) {
       beforeFreeze(name);
-      await request((id) => ({ type: 'hold', id, name }));
+      await request((id) => ({ type: 'hold', id, name, ...(fenced_io && { fenced_io }) }));
     },
     letGo: async (name) => (await request((id) => ({ type: 'let-go', id, name }))) === true,
     setArmed: (armed) => request((id) => ({ type: 'arm', id, armed })).then(() => undefined),

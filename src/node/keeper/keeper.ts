@@ -409,7 +409,7 @@ export class Keeper {
       case 'hold':
         this.#reply(
           input.id,
-          this.#table.hold(input.name).then(() => null),
+          this.#table.hold(input.name, input.fenced_io).then(() => null),
         );
         return;
       case 'let-go':

@@ -32,6 +32,8 @@ interface Entry {
   frozen: boolean;
   /** Thawed by `letGo` alone. */
   held: boolean;
+  /** It is held, and was seen to run no code, although some of its threads still wait for storage that fences itself. */
+  in_kernel: boolean;
   dying: boolean;
   ended: { readonly code: number | null; readonly signal: string | null } | null;
 }
@@ -55,7 +57,7 @@ const hold_timeout_ms = 5_000;
 const hold_look_ms = 5;
 const log_tail_bytes = 2048;
 const step_prefix = 'step/';
-const untouched = { paused_proven: false, frozen: false, held: false, dying: false, ended: null } as const;
+const untouched = { paused_proven: false, frozen: false, held: false, in_kernel: false, dying: false, ended: null } as const;
 const inherited = ['PATH', 'HOME', 'LANG', 'TMPDIR', 'XDG_RUNTIME_DIR'];
 
 export class ProcessTable {
@@ -265,7 +267,7 @@ export class ProcessTable {
   guarded(): Guarded {
     const present = [...this.#entries.values()].filter(({ spec }) => spec.protected);
     const unproven = present.filter(
-      (entry) => entry.dying || !entry.paused_proven || !entry.frozen || !group.isGroupFrozen(entry.group),
+      (entry) => entry.dying || !entry.paused_proven || !entry.frozen || !standsStill(entry),
     );
     return { present: present.length, unproven: unproven.length };
   }
@@ -276,12 +278,14 @@ export class ProcessTable {
   }
 
   /** Freezes it until `letGo`. Resolves when the kernel shows that nothing of it executes: that is its proof. */
-  async hold(name: string): Promise<void> {
+  async hold(name: string, fenced_io = false): Promise<void> {
     const entry = this.#entries.get(name);
     if (entry === undefined) throw new Error(`${name} is not running`);
     entry.held = true;
     if (!this.freezeNow(name)) throw new Error(`${name} could not be frozen`);
     for (let waited_ms = 0; !group.isGroupFrozen(entry.group); waited_ms += hold_look_ms) {
+      entry.in_kernel = fenced_io && group.isGroupInKernel(entry.group);
+      if (entry.in_kernel) break;
       if (waited_ms >= hold_timeout_ms)
         throw new Error(`${name} is not frozen after ${hold_timeout_ms / 1000} s`);
       await new Promise((resolve) => setTimeout(resolve, hold_look_ms));
@@ -324,7 +328,7 @@ export class ProcessTable {
   /** Whether the kernel confirms it; of one that is gone or dying there is nothing left to prove. */
   isProvenFrozen(name: string): boolean {
     const entry = this.#entries.get(name);
-    return entry === undefined || entry.dying || !entry.frozen || group.isGroupFrozen(entry.group);
+    return entry === undefined || entry.dying || !entry.frozen || standsStill(entry);
   }
 
   thawNow(name: string): boolean {
@@ -333,6 +337,7 @@ export class ProcessTable {
     try {
       group.thawGroup(entry.group);
       entry.frozen = false;
+      entry.in_kernel = false;
       return true;
     } catch (error) {
       this.#options.log('cannot unfreeze a process', { name, error: (error as Error).message });
@@ -369,6 +374,10 @@ export class ProcessTable {
     const how = entry.ended ?? { code: null, signal: null };
     this.#options.onExit({ name, tag, code: how.code, signal: how.signal, log_tail: readTail(log_file) });
   }
+}
+
+function standsStill(entry: Entry): boolean {
+  return entry.in_kernel || group.isGroupFrozen(entry.group);
 }
 
 /** The last lines of a log; the reason it cannot be read when that is so. */
