@@ -6,7 +6,10 @@ type Reasons = Readonly<Record<string, readonly [why: string, next: string]>>;
 export const missing: Readonly<Record<GanetiNoun, Reasons>> = {
   cluster: {},
   node: {
-    'list-drbd': ['Skein does not use DRBD, so mirror disks have no minor numbers', 'gnt-instance info NAME'],
+    'list-drbd': [
+      'Skein shows the minor numbers of DRBD disks with their instance',
+      'gnt-instance info NAME',
+    ],
   },
   group: {},
   instance: {},

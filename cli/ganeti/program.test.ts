@@ -173,7 +173,7 @@ test('what is not there says so by name, with a reason, and does nothing', async
       'gnt-cluster renew-crypto --new-cluster-certificate',
       /renew-crypto --new-cluster-certificate: there are no shared certificates/,
     ],
-    ['gnt-node list-drbd', /gnt-node list-drbd: Skein does not use DRBD/],
+    ['gnt-node list-drbd', /gnt-node list-drbd: Skein shows the minor numbers/],
   ] as const) {
     const { status, err } = await run(line);
     assert.equal(status, 1, line);

@@ -34,7 +34,8 @@ export interface Export {
 
 const templates: readonly string[] = ['diskless', 'file', 'sharedfile', 'plain'];
 /** Mirrored disks are image files, too: Ganeti knows the owner's copy. */
-const templateThere = (ours: string): string => (templates.includes(ours) ? ours : 'file');
+const templateThere = (ours: string): string =>
+  ours === 'drbd' ? 'plain' : templates.includes(ours) ? ours : 'file';
 
 type Table = { readonly [uuid: string]: object };
 
@@ -216,6 +217,11 @@ function instanceThere(
   notePrivate([instance.osparams_private ?? {}], about, notes);
   if (instance.disk_template === 'mirror')
     notes.add(about, 'its mirrored disks are exported as file disks, without the secondary replica');
+  if (instance.disk_template === 'drbd')
+    notes.add(
+      about,
+      'its DRBD disks are exported as plain disks, without the secondary replica; take their devices down before Ganeti uses them',
+    );
   const node = nodes.find(({ uuid }) => uuid === instance.primary_node);
   const group = groups.find(({ uuid }) => uuid === node?.group) ?? null;
   return {
@@ -262,7 +268,9 @@ function diskThere({ instances }: Present, disk: Disk): object {
     dev_type: templateThere(disk.dev_type),
     size: disk.size,
     mode: disk.mode,
-    logical_id: disk.logical_id,
+    // DRBD's metadata is in a volume of its own, so the data volume is a plain disk.
+    logical_id:
+      disk.dev_type === 'drbd' ? [disk.params?.['vg'], `${disk.params?.['volume']}_data`] : disk.logical_id,
     iv_name: disk.iv_name,
     nodes: node === undefined ? [] : [node],
     children: [],

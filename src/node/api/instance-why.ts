@@ -3,6 +3,7 @@
  * each other one names a reason. Pure. It must name every rule that keeps repair from starting what is declared up on a
  * node that is gone (docs/reference/repair.md); an unexplained standstill is a bug.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { doubtedCopy } from '../../config/apply/apply-mirror.ts';
 import { unseenNodes } from '../../config/apply/apply-recover.ts';
@@ -11,6 +12,7 @@ import { openChoice } from '../../config/ha/good-replica.ts';
 import {
   type AutorepairPolicy,
   autorepairPolicy,
+  isAsynchronous,
   isReachableEverywhere,
   nodesInSync,
   outlivesItsHost,
@@ -104,6 +106,10 @@ function staying(
   if (!outlivesItsHost(instance, disks))
     lines.push(
       `its disks (${instance.disk_template}) exist only on its primary node, so it cannot start on another node`,
+    );
+  else if (disks.some(isAsynchronous))
+    lines.push(
+      'its DRBD protocol is not C, so it does not fail over automatically: the secondary may lack its latest writes',
     );
   else if (instance.admin_state === 'down' && node !== undefined && node.health !== 'member')
     lines.push(

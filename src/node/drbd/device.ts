@@ -1,8 +1,12 @@
 /** Keeps one DRBD device in line with the Raft log. Everything that changes the device takes turns. */
 
+import { default_ha } from '../../config/defaults.ts';
+import { failed_volume } from '../../config/drbd.ts';
 import type { ReplicationStatus } from '../../drivers/storage/replication.ts';
 import type { DiskSpec, DiskUse } from '../../drivers/storage/types.ts';
+import { copyPatienceMs } from '../ha/secondary-replicas.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
+import { type Failing, failedAgain, keepsFailing } from '../mirror/failing.ts';
 import { decide, isConnected, type Step } from './decide.ts';
 import { pause, type ReplicaDeps } from './deps.ts';
 import { type LocalReplica, recordedReplica, unrecordedReplica } from './records.ts';
@@ -29,6 +33,8 @@ export class DrbdDevice {
   #questions = 0;
   #status: ReplicationStatus | null = null;
   #problem = '';
+  /** null if the peer's volume has not failed since it was last in sync. */
+  #failing: Failing | null = null;
   /** Steps that were taken since the device was last settled, and when each may be repeated. */
   readonly #retries = new Map<string, { readonly at_ms: number; readonly wait_ms: number }>();
 
@@ -107,7 +113,12 @@ export class DrbdDevice {
       return null;
     const left = { disk: this.#uuid, left_bytes: status.out_of_sync_bytes };
     if (!isConnected(status)) return { ...left, problem: 'DRBD is not connected' };
-    return status.peer_data === 'detached' ? { ...left, problem: 'its volume has failed' } : left;
+    if (status.peer_data !== 'detached') return left;
+    const { env, state } = this.#deps;
+    const patience_ms = copyPatienceMs(state.get('cluster', 'cluster')?.ha ?? default_ha);
+    const { since } = replica.mirror;
+    const lasts = keepsFailing(this.#failing, since, env.now_ms(), patience_ms);
+    return { ...left, problem: failed_volume, ...(lasts && { keeps_failing: since }) };
   }
 
   #replica(): LocalReplica | null {
@@ -142,7 +153,7 @@ export class DrbdDevice {
     const is_current = deps.mayStart() === null;
     const was_asked = this.#questions > 0;
     const status = await deps.replication.status(replica.spec);
-    this.#status = status;
+    this.#note(replica, status);
     const pair = pairOf(deps, replica);
     // Replicas that are both in sync were connected to each other by an earlier agent.
     if (is_current && replica.mirror.in_sync.length > 1) memory.pair ??= pair;
@@ -167,6 +178,13 @@ export class DrbdDevice {
       configured: true,
       knows_peer: true,
     });
+  }
+
+  #note({ mirror }: LocalReplica, status: ReplicationStatus | null): void {
+    this.#status = status;
+    if (status?.peer_data === 'detached')
+      this.#failing = failedAgain(this.#failing, mirror.since, this.#deps.env.now_ms());
+    else if (mirror.in_sync.length > 1) this.#failing = null;
   }
 
   /** A step that has to be repeated, because it failed or did not last, is repeated less and less often. */

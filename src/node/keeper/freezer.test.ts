@@ -13,6 +13,8 @@ import {
   groupDirName,
   isGroupFrozen,
   isGroupGone,
+  isGroupInKernel,
+  joinGroup,
   killGroup,
   removeFreezer,
   removeGroup,
@@ -78,6 +80,22 @@ for (const freezer of kinds()) {
     assert.ok(freezer.base === '' || !existsSync(freezer.base));
   });
 }
+
+test('a group is in the kernel only if none of its threads runs', async (t) => {
+  const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1);
+  if (freezer.kind === 'signals') return t.skip('needs root and cgroups');
+  const group = createGroup(freezer, 'guest/busy');
+  const busy = spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' });
+  try {
+    joinGroup(group, busy.pid!);
+    await until('it runs', () => !isGroupInKernel(group));
+    freezeGroup(group);
+    await until('it is in the kernel', () => isGroupInKernel(group));
+  } finally {
+    killGroup(group);
+  }
+  await until('removed', () => removeFreezer(freezer));
+});
 
 test('a keeper sweeps what its predecessor left', async () => {
   const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1);

@@ -156,7 +156,9 @@ export function isGroupFrozen(group: FreezerGroup): boolean {
 export function isGroupInKernel(group: FreezerGroup): boolean {
   if (group.kind === 'signals') return false;
   const list = join(group.dir, group.kind === 'cgroup-v2' ? 'cgroup.threads' : 'tasks');
-  const threads = readFileSync(list, 'latin1').split('\n').filter((line) => line !== '');
+  const threads = readFileSync(list, 'latin1')
+    .split('\n')
+    .filter((line) => line !== '');
   return threads.every((id) => procStat(Number(id))?.state !== 'R');
 }
 

@@ -59,7 +59,12 @@ function parse(line: Fields): KeeperInput {
     case 'paused':
       return { type: 'paused', name: string(line, 'name'), proven: boolean(line, 'proven') };
     case 'hold':
-      return { type: 'hold', id: number(line, 'id'), name: string(line, 'name'), ...(line.fenced_io === true && { fenced_io: true }) };
+      return {
+        type: 'hold',
+        id: number(line, 'id'),
+        name: string(line, 'name'),
+        ...(line.fenced_io === true && { fenced_io: true }),
+      };
     case 'let-go':
       return { type: line.type, id: number(line, 'id'), name: string(line, 'name') };
     case 'arm':

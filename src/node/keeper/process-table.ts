@@ -57,7 +57,14 @@ const hold_timeout_ms = 5_000;
 const hold_look_ms = 5;
 const log_tail_bytes = 2048;
 const step_prefix = 'step/';
-const untouched = { paused_proven: false, frozen: false, held: false, in_kernel: false, dying: false, ended: null } as const;
+const untouched = {
+  paused_proven: false,
+  frozen: false,
+  held: false,
+  in_kernel: false,
+  dying: false,
+  ended: null,
+} as const;
 const inherited = ['PATH', 'HOME', 'LANG', 'TMPDIR', 'XDG_RUNTIME_DIR'];
 
 export class ProcessTable {

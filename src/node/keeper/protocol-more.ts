@@ -27,9 +27,13 @@ export type PeersLine = { readonly type: 'peers'; readonly node: string; readonl
 export type ArmRequest = { readonly type: 'arm'; readonly id: number; readonly armed: boolean };
 
 /** Freezes a guest that cannot be stopped, since a write of it may wait for its replica. Answered when nothing of it executes. */
-export type HoldRequest = { readonly type: 'hold'; readonly id: number; readonly name: string;
+export type HoldRequest = {
+  readonly type: 'hold';
+  readonly id: number;
+  readonly name: string;
   /** Its storage keeps its pending writes from the next owner's disks, so threads that wait for them need not be frozen. */
-  readonly fenced_io?: boolean };
+  readonly fenced_io?: boolean;
+};
 
 /** Only under a live lease. Answers whether it was held; it runs then as it did. */
 export type LetGoRequest = { readonly type: 'let-go'; readonly id: number; readonly name: string };

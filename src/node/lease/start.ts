@@ -1,9 +1,9 @@
 /** Starts this node's lease, and the records that keep the Raft log and the keeper in agreement about fencing. */
 
-import { usesDrbd } from '../../config/disk-templates.ts';
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
+import { usesDrbd } from '../../config/disk-templates.ts';
 import type { HaParams } from '../../config/model.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
@@ -80,7 +80,11 @@ export function startNodeLease(deps: NodeLeaseDeps): NodeLease {
       isProtected: (instance) => instance.guarded,
       isArmed: () => disarm.isArmed(),
       setPaused: (name, proven) => keeper.setPaused(`guest/${name}`, proven),
-      hold: (name) => keeper.hold(`guest/${name}`, usesDrbd(state.find('instances', `name ${name}`)[0]?.disk_template ?? '')),
+      hold: (name) =>
+        keeper.hold(
+          `guest/${name}`,
+          usesDrbd(state.find('instances', `name ${name}`)[0]?.disk_template ?? ''),
+        ),
       letGo: (name) => keeper.letGo(`guest/${name}`),
       changed: () => lease.renewSoon(),
     });

@@ -1,7 +1,7 @@
 /** Fields of node groups. */
 
 import { default_diskparams } from '../../config/defaults.ts';
-import { policy_template_names } from '../../config/disk-templates.ts';
+import { policy_template_names, usesDrbd } from '../../config/disk-templates.ts';
 import { fillIPolicy } from '../../config/ipolicy.ts';
 import type { NodeGroup } from '../../config/model.ts';
 import { fillNdParams } from '../../config/params.ts';
@@ -30,7 +30,7 @@ function diskparams({ context, group }: GroupRow): unknown {
     [...templates].map((template) => [
       template,
       {
-        ...default_diskparams[template],
+        ...(usesDrbd(template) && !context.cluster.drbd_enabled ? {} : default_diskparams[template]),
         ...context.cluster.diskparams[template],
         ...group.diskparams[template],
       },

@@ -5,6 +5,7 @@ import { instanceAdd } from '../../config/testing/fixtures.ts';
 import { networkCommands } from '../opcodes/instance/communication.ts';
 import { opcodes } from '../opcodes/registry.ts';
 import { config_scenarios, type Scenario } from '../testing/config-scenarios.ts';
+import { drbd_scenarios } from '../testing/drbd-scenarios.ts';
 import {
   createFakeWorld,
   type FakeWorld,
@@ -97,6 +98,7 @@ const sendAway: OpInput = {
 
 /** One representative job of every opcode that does anything. */
 const scenarios: readonly Scenario[] = [
+  ...drbd_scenarios,
   {
     name: 'create',
     op: create,

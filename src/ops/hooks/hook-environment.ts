@@ -4,7 +4,8 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { poolOf } from '../../config/disk-templates.ts';
+import { poolOf, usesDrbd } from '../../config/disk-templates.ts';
+import { readDrbdId } from '../../config/drbd.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Network, Nic, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
@@ -115,7 +116,9 @@ function diskEnvironment(
   const place_name = poolOf(dev_type)?.storage_type === 'lvm-vg' ? 'VG' : 'DRIVER';
   return named(`INSTANCE_DISK${at}_`, {
     ...(name === null ? {} : { NAME: name }),
-    ...(id === undefined ? {} : { [place_name]: place, ID: id }),
+    ...(usesDrbd(dev_type)
+      ? { PORT: readDrbdId(logical_id).port }
+      : id !== undefined && { [place_name]: place, ID: id }),
     SIZE: size,
     MODE: mode,
     UUID: uuid,

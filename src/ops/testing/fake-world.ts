@@ -8,6 +8,7 @@ import type { State } from '../../config/api.ts';
 import { sameData } from '../../config/canonical.ts';
 import type { Command } from '../../config/commands.ts';
 import { default_ha } from '../../config/defaults.ts';
+import { isReplicated, usesDrbd } from '../../config/disk-templates.ts';
 import { postcopy_capability } from '../../config/hypervisors/common-parameters.ts';
 import { loose_ipolicy } from '../../config/ipolicy.ts';
 import { jobKey, stepKey } from '../../config/keys.ts';
@@ -753,7 +754,9 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       const uuid = `inst-${name}`;
       const disk = `disk-${name}`;
       const disks = template === 'diskless' ? [] : [disk];
-      const second = template === 'mirror' ? node_uuid(2) : null;
+      const second = isReplicated(template) ? node_uuid(2) : null;
+      if (usesDrbd(template)) enableDrbd(world);
+      const port = 11_000 + state.count('disks');
       apply({
         type: 'instance-add',
         time: 1,
@@ -783,7 +786,9 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           dev_type: template,
           size: 128,
           mode: 'rw',
-          logical_id: ['loop', `/srv/${name}/${id}`],
+          logical_id: usesDrbd(template)
+            ? [node, second!, port, port, port, 'secret']
+            : ['loop', `/srv/${name}/${id}`],
           iv_name: 'disk/0',
           instance: uuid,
         })),
@@ -833,4 +838,11 @@ export function leftovers(world: FakeWorld): readonly string[] {
   for (const disk of disks)
     if (!present.has(disk)) found.push(`disk ${disk} is in the configuration and nowhere else`);
   return found;
+}
+
+export function enableDrbd(world: FakeWorld): void {
+  const before = world.state.get('cluster', 'cluster')!.enabled_disk_templates;
+  const enabled_disk_templates = [...new Set([...before, 'plain', 'drbd'])];
+  const changes = { drbd_enabled: true, volume_group_name: 'xenvg', enabled_disk_templates };
+  world.apply({ type: 'cluster-set', time: 1, changes });
 }

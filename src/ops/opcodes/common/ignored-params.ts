@@ -16,7 +16,7 @@ function allOf(value: unknown, why: string): Param<null> {
   };
 }
 
-const no_drbd = 'disks are mirrored without DRBD (docs/internals/mirror.md)';
+const no_drbd = 'mirror disks work without DRBD, and for drbd disks Skein sets its own helper';
 const no_collectors = 'Skein has no data collectors; nodes report their own status';
 
 /** Of a new instance, and of a conversion. */

@@ -4,6 +4,8 @@
  */
 
 import { isReplicated, listTemplates } from '../../../config/disk-templates.ts';
+import { failed_volume } from '../../../config/drbd.ts';
+import type { Instance } from '../../../config/model.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, targetName } from '../../hooks/declare-hooks.ts';
 import { flag, integer, listOf, name, nullable, oneOf, optional, parser, wrongInput } from '../../params.ts';
@@ -72,6 +74,10 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
   }),
   rights: { kind: 'instance', verb: 'move', params: ['mode', 'remote_node', 'disks', 'early_release'] },
   parse(input) {
+    if (input['mode'] === 'replace_on_primary')
+      throw wrongInput(
+        'invalid mode "replace_on_primary": the primary replica cannot be replaced in place; migrate the instance or fail it over, and then replace the secondary replica',
+      );
     const {
       instance_name,
       instance_uuid,
@@ -103,7 +109,12 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     state.count('instances') === 0 ? [cluster_shared] : moveLocks(state, given.instance, given.node),
   async run(ctx: RunContext, given) {
     if (given.mode === 'replace_auto') {
-      await ctx.learn('instance', () => needInstance(ctx.state, given.instance).uuid);
+      const found = await ctx.learn('instance', () => {
+        const instance = needInstance(ctx.state, given.instance);
+        return hasFailedVolume(ctx, instance) ? { failed: true } : instance.uuid;
+      });
+      if (typeof found !== 'string')
+        return instanceReplaceDisks.run(ctx, { ...given, mode: 'replace_on_secondary' });
       await ctx.log('nothing to replace: out-of-sync replicas resync automatically');
       return null;
     }
@@ -152,6 +163,12 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     return null;
   },
 };
+
+/** Whether DRBD has detached a volume of the secondary. */
+function hasFailedVolume({ ports }: RunContext, { owner, disks }: Instance): boolean {
+  const reported = ports.live(owner.node)?.mirrors ?? [];
+  return reported.some(({ disk, problem }) => disks.includes(disk) && problem === failed_volume);
+}
 
 /**
  * As long as the former files are there, and until the new ones are, the log knows of no second copy: what the guest's host
