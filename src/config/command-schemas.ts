@@ -282,6 +282,8 @@ const fields = {
     disk_template: is.name,
     disks: z.array(is.newDisk).min(1).max(limits.disks_per_instance),
     owner: maybe(z.strictObject({ node: is.id, boot: is.count, evidence: is.evidence })),
+    /** The instance may be up, because its guest writes to the old and the new disks (feature level 3). */
+    live: maybe(z.literal(true)),
   },
   /** Refused if the name is in use. The disks stay where they are. */
   'instance-rename': {

@@ -35,6 +35,7 @@ type Feature =
   | 'a custom API certificate'
   | 'an underscore in an instance name'
   | 'a link-local IPv6 gateway'
+  | 'converting a running instance'
   | 'a disk with its own parameters';
 
 /** What the first level did not have. */
@@ -57,6 +58,7 @@ const since: { readonly [type in Feature]?: number } = {
   'devices-release': 3,
   'an underscore in an instance name': 3,
   'a link-local IPv6 gateway': 3,
+  'converting a running instance': 3,
   'a disk with its own parameters': 3,
 };
 

@@ -23,6 +23,12 @@ export interface NodeVerbs {
   'disk.make': { args: { instance: string; disk: PlacedDisk; from: PlacedDisk | null }; result: null };
   /** Removes those of these disks that no instance has, as far as they are here; the others are left alone. Never null: a lost node is. */
   'disk.discard': { args: { disks: readonly PlacedDisk[] }; result: true };
+  /** Why the instance's disks cannot be converted while its guest runs; null if they can. */
+  'disk.may-mirror': { args: { instance: string }; result: { problem: string | null } };
+  /** Copies a running guest's disks to these new ones. Afterwards the guest writes to both, until `disk.settle`. */
+  'disk.mirror': { args: { instance: string; epoch: number; disks: readonly PlacedDisk[] }; result: null };
+  /** Leaves the guest on the new disks (`volumes`, by uuid) if the configuration has them, and otherwise on its old ones. */
+  'disk.settle': { args: { instance: string; volumes: readonly string[] }; result: true };
   /** What this host has of a disk. */
   'disk.info': { args: { disk: string }; result: { exists: boolean; path: string; size_mib: number } };
   /** Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not run. */

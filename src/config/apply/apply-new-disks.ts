@@ -4,7 +4,9 @@
  */
 
 import type { Command } from '../commands.ts';
+import { isReplicated } from '../disk-templates.ts';
 import { isDataLost } from '../ha/protected.ts';
+import { checkLevel } from '../levels.ts';
 import type { Evidence, Instance, Owner } from '../model.ts';
 import { checkNewDisks, giveTo, ownerNode } from './apply-instance.ts';
 import { refuseUnseen } from './apply-recover.ts';
@@ -20,7 +22,9 @@ export function applyInstanceDisks(
   const { disks, disk_template, owner, time } = command;
   const before = draft.instance(command.uuid);
   checkEpoch(before, command.if_epoch);
-  if (owner === undefined && before.admin_state === 'up')
+  if (command.live) checkLevel('converting a running instance', draft.cluster().feature_level);
+  const live = command.live && !before.migration && ![before.disk_template, disk_template].some(isReplicated);
+  if (owner === undefined && before.admin_state === 'up' && !live)
     refuse('invalid', `instance ${before.name} must be stopped before its disks are replaced`);
   const primary_node = owner?.node ?? before.owner.node;
   const after: Instance = { ...before, disk_template, disks: disks.map(({ uuid }) => uuid) };

@@ -11,6 +11,7 @@ const titles: Readonly<Record<Feature, string>> = {
   hotplug: 'hotplug of disks and NICs',
   balloon: 'changing the memory of a running instance',
   mirror: 'mirrored disks',
+  diskMoves: 'converting the disks of a running instance',
 };
 
 export function unsupportedText(driver: Pick<HypervisorDriver, 'name'>, feature: Feature): string {

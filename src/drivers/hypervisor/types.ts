@@ -21,6 +21,8 @@ export interface GuestDisk {
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
   readonly limits?: DiskLimits;
+  /** Set by the hypervisor if the disk has moved to another volume since the guest booted. */
+  readonly moved?: { readonly times: number; readonly first_uuid: string };
 }
 
 export interface GuestMirror {
@@ -268,6 +270,34 @@ export interface GuestMirroring {
   renew(name: string, disk: string, epoch: number, size_bytes: number): Promise<void>;
 }
 
+export interface DiskMoveProgress {
+  readonly done_bytes: number;
+  readonly total_bytes: number;
+  /** Everything is copied, so {@link DiskMoves.join} can be called. */
+  readonly ready: boolean;
+}
+
+/** Moves all disks of a running guest to other volumes on the same host. */
+export interface DiskMoves {
+  /** Why these disks, by uuid, cannot move while the guest runs; null if they can. */
+  problem(name: string, disks: readonly string[]): Promise<string | null>;
+  /** Starts copying. @param volumes the new disks, by the uuid of the old ones */
+  begin(name: string, volumes: ReadonlyMap<string, GuestDisk>): Promise<void>;
+  /** Rejects if a copy has failed. */
+  progress(name: string): Promise<DiskMoveProgress>;
+  /**
+   * Pauses the guest briefly. When it resolves, the new volumes durably have all data, and until {@link settle} a write or
+   * flush succeeds only if it succeeds on both volumes.
+   */
+  join(name: string): Promise<void>;
+  /**
+   * Leaves the guest on its old or its new volumes, and closes the others.
+   * @param volumes the uuids of the new disks
+   * @returns false, with nothing changed, unless the guest is running and is moving to these volumes
+   */
+  settle(name: string, volumes: readonly string[], keep: 'old' | 'new'): Promise<boolean>;
+}
+
 /** Callers reach these through features.ts, which gives the error for one that is missing. */
 export interface HypervisorFeatures {
   readonly migration: Migration;
@@ -275,6 +305,7 @@ export interface HypervisorFeatures {
   readonly hotplug: Hotplug;
   readonly balloon: Balloon;
   readonly mirror: GuestMirroring;
+  readonly diskMoves: DiskMoves;
 }
 
 /** Every call is idempotent. Guests are identified by the name of their instance. */

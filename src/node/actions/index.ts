@@ -10,6 +10,7 @@
  * lost the lead) ends nothing, because the next leader joins the same act. It is ended when the log says that its step
  * is over, when the operation is being rolled back here, and, if it writes disks, when the lease has run out.
  */
+
 import { cluster_key, stepKey } from '../../config/keys.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { VerbName } from '../../ops/node-verbs.ts';
@@ -33,6 +34,7 @@ import {
   testSecrets,
 } from './instance.ts';
 import type { Journal, Outcome, Undo } from './journal.ts';
+import { mayMirror, mirrorDisks, settleDisks } from './live-conversion.ts';
 import {
   arriveInstance,
   describeInstance,
@@ -64,6 +66,9 @@ const actions: Actions = {
   'disk.grow': growDisk,
   'disk.make': makeDisk,
   'disk.discard': discardDisks,
+  'disk.may-mirror': mayMirror,
+  'disk.mirror': mirrorDisks,
+  'disk.settle': settleDisks,
   'disk.remove': removeDisk,
   'disk.info': infoOfDisk,
   'disk.copy': copyDisk,
@@ -123,6 +128,7 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
   'disk.create',
   'disk.grow',
   'disk.make',
+  'disk.mirror',
   'disk.copy',
   'backup.restore',
   'transfer.send',

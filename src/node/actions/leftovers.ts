@@ -23,6 +23,7 @@ import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Journal, Undo } from './journal.ts';
+import { settleDisks } from './live-conversion.ts';
 
 export interface LeftoversDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'fatal'>;
@@ -69,6 +70,7 @@ const removal = z.object({ template: z.string(), disk: disk_spec });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
 const migrated = z.object({ instance: z.string().optional() });
 const helper = z.object({ name: z.string(), hypervisor: z.string(), id: z.string() });
+const moved = z.object({ instance: z.string(), volumes: z.array(z.string()) });
 const migration_verbs: ReadonlySet<string> = new Set(['instance.stay', 'instance.unreceive']);
 
 class NotYet extends Error {}
@@ -98,6 +100,8 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
       if (instance !== undefined && deps.isCurrent()) await deactivateIfElsewhere(deps, instance);
       for (const { template, spec } of several.parse(args).disks)
         if (belongsElsewhere(spec.uuid) || !isKnownDisk(state, spec)) await remove(template, spec);
+    } else if (verb === 'disk.settle') {
+      await settleDisks(deps, moved.parse(args));
     } else if (verb === 'disk.remove') {
       const { template, disk } = removal.parse(args);
       if (!isKnownDisk(state, disk)) await remove(template, disk);
@@ -131,7 +135,9 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
 
   async function tidyAfter(job: number): Promise<void> {
     try {
-      for (const undo of journal.undos(job)) await takeBack(undo);
+      // A guest must close a volume before it is removed.
+      const rank = ({ verb }: Undo): number => (verb === 'disk.settle' ? 0 : 1);
+      for (const undo of journal.undos(job).toSorted((a, b) => rank(a) - rank(b))) await takeBack(undo);
     } catch (error) {
       if (error instanceof NotYet) return again(job, wait_ms);
       env.log('warn', 'cannot remove the leftovers of a job', { job, error: (error as Error).message });

@@ -29,6 +29,7 @@ const looks: ReadonlySet<string> = new Set([
   'instance.describe',
   'instance.state',
   'instance.may-plug',
+  'disk.may-mirror',
   'disk.info',
   'backup.describe',
   'transfer.check',

@@ -14,6 +14,7 @@ const refused_retries = 6;
 /** Verbs that a cancellation interrupts. The others are short, and end by themselves before the op is undone. */
 const abortable: ReadonlySet<string> = new Set<VerbName>([
   'disk.make',
+  'disk.mirror',
   'disk.copy',
   'backup.write',
   'backup.restore',

@@ -184,6 +184,20 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         node.disks.add(disk.spec.uuid);
         return null;
       }
+      case 'disk.may-mirror':
+        return { problem: node.guests.has(instance!.name) ? null : 'its guest is not running on its node' };
+      case 'disk.mirror':
+        for (const { spec } of (args as unknown as NodeVerbs['disk.mirror']['args']).disks) {
+          if (!node.disks.has(spec.uuid))
+            throw new NodeCallError('failed', `no disk ${spec.uuid} on ${uuid}`);
+          node.copied.add(spec.uuid);
+          for (const open of [spec.uuid, ...instance!.disks]) node.plugged.add(open);
+        }
+        return null;
+      case 'disk.settle':
+        for (const open of node.plugged)
+          if (state.get('disks', open) === undefined) node.plugged.delete(open);
+        return true;
       case 'disk.discard':
         for (const { template, spec } of (args as unknown as NodeVerbs['disk.discard']['args']).disks) {
           if (state.get('disks', spec.uuid) !== undefined) continue;

@@ -5,7 +5,7 @@
 
 import type { NicSpec } from '../../network/types.ts';
 import { isDiskUri, uriBlockOptions } from '../../storage/uri/disk-uri.ts';
-import type { GuestSpec } from '../types.ts';
+import type { GuestDisk, GuestSpec } from '../types.ts';
 import { numberOf } from './pci-slots.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -53,6 +53,10 @@ function cacheOptions(hvparams: GuestSpec['hvparams'], shared = false): Readonly
 export const diskName = (disks: GuestSpec['disks'], index: number): string =>
   `disk${numberOf(disks[index] ?? {}, index)}`;
 
+/** The name of the block node of a disk's volume. QEMU cannot rename a node, so each move needs a new name. */
+export const fileName = (disk: Pick<GuestDisk, 'slot' | 'moved'>, index: number): string =>
+  `file${numberOf(disk, index)}${disk.moved ? `-${disk.moved.times}` : ''}`;
+
 export const diskNames = (disks: GuestSpec['disks']): readonly string[] =>
   disks.map((_disk, index) => diskName(disks, index));
 
@@ -68,7 +72,7 @@ export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disk
   return {
     driver: 'raw',
     'node-name': diskName(disks, index),
-    file: `file${numberOf(disks[index] ?? {}, index)}`,
+    file: fileName(disks[index] ?? {}, index),
     ...cacheOptions(hvparams, disks[index]?.shared),
     'read-only': disks[index]?.mode === 'ro',
   };
@@ -89,7 +93,7 @@ export function diskParts(
   const name = diskName(guest.disks, index);
   const local = {
     driver: /^\/dev\/(?!shm\/)/.test(disk.path) ? 'host_device' : 'file',
-    'node-name': `file${numberOf(disk, index)}`,
+    'node-name': fileName(disk, index),
     filename: disk.path,
     aio: str(hvparams, 'disk_aio', 'threads'),
     // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the lock
@@ -106,7 +110,7 @@ export function diskParts(
     driver: { paravirtual: 'virtio-blk-pci', ide: 'ide-hd', scsi: 'scsi-hd' }[type] ?? type,
     id: deviceId(name),
     drive: name,
-    serial: disk.uuid.replaceAll('-', '').slice(0, 20),
+    serial: (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20),
     'write-cache': str(hvparams, 'disk_cache', 'default') === 'writethrough' ? 'off' : 'on',
     ...addressOf(disk),
     ...(type.startsWith('scsi') ? { bus: `${scsiController(hvparams)}.0` } : {}),

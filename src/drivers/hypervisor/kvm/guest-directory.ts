@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { copyFile, mkdir, open, readFile, rename, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
-import type { GuestSpec } from '../types.ts';
+import type { GuestDisk, GuestSpec } from '../types.ts';
 
 export interface GuestFiles {
   readonly directory: string;
@@ -40,6 +40,8 @@ export interface GuestRecord {
   readonly uid?: number;
   /** uuids of disks and NICs that the guest was told to let go of, and has not. */
   readonly asked?: readonly string[];
+  /** The volumes that its disks are moving to, by the uuid of each old disk. */
+  readonly moves?: Readonly<Record<string, GuestDisk>>;
 }
 
 const max_socket_path_bytes = 107;

@@ -12,6 +12,7 @@ import { linuxResources } from '../linux-resources.ts';
 import type { ConsoleInfo, HypervisorDriver } from '../types.ts';
 import { balloon } from './balloon.ts';
 import { checkNamedCpus, createCpuBinding } from './cpu-binding.ts';
+import { createDiskMoves } from './disk-moves.ts';
 import { dryStart } from './dry-start.ts';
 import { growDisk } from './grow-disk.ts';
 import { isStartedPaused, readConsoleLog } from './guest-console.ts';
@@ -223,6 +224,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       resize: async (name, memory_mib) =>
         await balloon(guests.talkTo(name), (await guests.runningRecord(name)).guest, memory_mib),
     },
+    diskMoves: createDiskMoves(guests, status),
     mirror: createMirroring(guests, timeout_ms),
   };
 }

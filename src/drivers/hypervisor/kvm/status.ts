@@ -20,6 +20,8 @@ interface Observed {
   failed_disks?: readonly string[] | undefined;
   /** The guest was told to run, or seen running, since it was last told to pause. */
   may_run?: boolean;
+  /** {@link GuestStatus.whilePaused} has paused the guest and has not resumed it. */
+  own_pause?: boolean;
   console_checked_ms?: number;
 }
 
@@ -39,7 +41,7 @@ export class GuestStatus {
 
   /** A new process is about to be started under this name. */
   noteNewProcess(name: string): void {
-    this.#note(name, { failed_disks: undefined, details: undefined });
+    this.#note(name, { failed_disks: undefined, details: undefined, own_pause: false });
   }
 
   noteRunning(name: string): void {
@@ -116,7 +118,7 @@ export class GuestStatus {
 
   pause(name: string, timeout_ms: number): Promise<boolean> {
     const stop = async (client: QmpClient): Promise<boolean> => {
-      this.#note(name, { may_run: false });
+      this.#note(name, { may_run: false, own_pause: false });
       await client.execute('stop', undefined, timeout_ms);
       const status = await queryStatus(client, timeout_ms);
       if (status === 'running')
@@ -128,6 +130,35 @@ export class GuestStatus {
       return !goesOnByItself(status);
     };
     return this.#guests.monitor(name, stop, timeout_ms);
+  }
+
+  /** Call it in the guest's turn. It resumes only a guest that it has paused itself, so it never undoes a {@link pause}. */
+  async whilePaused(
+    name: string,
+    client: QmpClient,
+    timeout_ms: number,
+    act: () => Promise<void>,
+  ): Promise<void> {
+    try {
+      if ((await queryStatus(client, timeout_ms)) === 'running') {
+        this.#note(name, { own_pause: true });
+        await client.execute('stop', undefined, timeout_ms);
+      }
+      const status = await queryStatus(client, timeout_ms);
+      if (status === 'running' || goesOnByItself(status))
+        throw new DriverError('failed', `cannot pause ${name}: its state is "${status}"`);
+      await act();
+    } finally {
+      await this.endOwnPause(name, client);
+    }
+  }
+
+  /** Call it in the guest's turn. It also resumes a guest whose monitor did not answer at the end of {@link whilePaused}. */
+  async endOwnPause(name: string, client: QmpClient): Promise<void> {
+    if (this.#observed.get(name)?.own_pause !== true) return;
+    if ((await queryStatus(client, command_timeout_ms)) === 'paused')
+      await client.execute('cont', undefined, command_timeout_ms);
+    this.#note(name, { own_pause: false });
   }
 
   /** @param onRunning runs in the same turn, once the guest is running */

@@ -30,6 +30,7 @@ async function run(world: FakeWorld, op: OpInput, hooks: Hooks = {}) {
 test('refused, and nothing is touched', async () => {
   const cases: readonly (readonly [string, boolean, Readonly<Record<string, unknown>>, RegExp])[] = [
     ['file', true, { disk_template: 'mirror' }, /web is running and must be stopped/],
+    ['mirror', true, { disk_template: 'file' }, /must be stopped.*: disk template mirror is replicated/],
     ['file', false, { disk_template: 'file' }, /already has disk template file.*wrong_input/],
     ['diskless', false, { disk_template: 'file' }, /template diskless, so it has no disks/],
     ['file', false, { disk_template: 'diskless' }, /"diskless.*expected one of file, sharedfile, mirror/],
@@ -115,16 +116,17 @@ test('N+1: told, or refused where the cluster says so; a second node without the
 });
 
 const conversions = [
-  ['file', 'mirror'],
-  ['mirror', 'sharedfile'],
-  ['sharedfile', 'file'],
+  ['file', 'mirror', false],
+  ['mirror', 'sharedfile', false],
+  ['sharedfile', 'file', false],
+  ['file', 'sharedfile', true],
 ] as const;
 
-for (const [from, to] of conversions) {
+for (const [from, to, up] of conversions) {
   test(`${from} to ${to}: whatever fails, it has the former disks or the new ones, and nothing is left`, async () => {
     const prepared = (): FakeWorld => {
       const world = createFakeWorld();
-      world.addInstance('web', { template: from, up: false });
+      world.addInstance('web', { template: from, up });
       return world;
     };
     const whole = prepared();
@@ -148,7 +150,7 @@ for (const [from, to] of conversions) {
   test(`${from} to ${to}: its host may be lost at any moment`, async () => {
     const prepared = (): FakeWorld => {
       const world = createFakeWorld();
-      world.addInstance('web', { template: from, up: false });
+      world.addInstance('web', { template: from, up });
       return world;
     };
     const whole = prepared();

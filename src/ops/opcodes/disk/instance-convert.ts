@@ -1,7 +1,7 @@
 /**
  * Converts the disks of an instance that is down to another template (docs/reference/instance-operations.md): new ones are made and filled,
  * one log entry puts them in the place of the former ones, then those go. Whoever dies at whatever moment, the instance has the
- * former disks or the new ones, complete.
+ * former disks or the new ones, complete. live-convert.ts has the steps for an instance that is up.
  */
 
 import type { StateView } from '../../../config/api.ts';
@@ -33,6 +33,7 @@ import {
 } from '../common/lookup.ts';
 import { checkHvConflicts } from '../common/param-check.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
+import { checkLiveConversion, convertLive } from './live-convert.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
 import { needRecordedSizes } from './whole-volumes.ts';
 
@@ -73,6 +74,7 @@ export async function convertDisks(ctx: RunContext, given: Conversion): Promise<
   const { facts, second, others, disks } = plan;
   for (const warning of plan.warnings) await ctx.log(warning, 'warning');
   await needRecordedSizes(ctx, facts);
+  if (facts.admin_state === 'up') return await convertLive(ctx, facts, given.disk_template, disks);
   const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
   const { node } = facts.owner;
   if (!facts.forthcoming) {
@@ -104,7 +106,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     throw wrongInput(
       `instance ${facts.name} has disk template ${facts.disk_template}, so it has no disks to convert`,
     );
-  if (facts.admin_state === 'up') refuse(`is running and must be stopped before its disks are converted`);
+  if (facts.admin_state === 'up') checkLiveConversion(state, facts, disk_template);
   const enabled = clusterOf(state).enabled_disk_templates;
   if (!enabled.includes(disk_template))
     refuse(

@@ -1,0 +1,68 @@
+/** Converts the disks of a running instance. docs/internals/live-conversion.md explains why no write can be lost. */
+
+import type { StateView } from '../../../config/api.ts';
+import { isLocal, isReplicated, isShared } from '../../../config/disk-templates.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpError } from '../../types.ts';
+import { clusterOf, type InstanceFacts } from '../common/lookup.ts';
+import { announceRemoval, removeFormer } from './former-disks.ts';
+import { makeNewDisks, type NewDisk, placed } from './new-disks.ts';
+
+const mustStop = ({ name }: InstanceFacts, why: string): OpError =>
+  new OpError(
+    'OpPrereqError',
+    `instance ${name} is running and must be stopped before its disks are converted: ${why}`,
+    'wrong_state',
+  );
+
+/** Refuses what the configuration alone rules out. */
+export function checkLiveConversion(state: StateView, facts: InstanceFacts, template: string): void {
+  // Such a guest is fenced in another way, and its replicas are set up before it starts.
+  const replicated = [facts.disk_template, template].find(isReplicated);
+  if (replicated !== undefined) throw mustStop(facts, `disk template ${replicated} is replicated`);
+  if (clusterOf(state).feature_level < 3)
+    throw mustStop(facts, 'converting a running instance needs feature level 3 (skein cluster upgrade)');
+}
+
+export async function convertLive(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  disk_template: string,
+  disks: readonly NewDisk[],
+): Promise<void> {
+  const { uuid, name, owner } = facts;
+  const { node, epoch } = owner;
+  const { problem } = await ctx.step('may-mirror', node, 'disk.may-mirror', { instance: uuid });
+  if (problem !== null) throw mustStop(facts, problem);
+  const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
+  const made = placed(name, disks);
+  await announceRemoval(ctx, former, [node]);
+  await makeNewDisks(ctx, facts, made, node, null, null);
+  const settle = {
+    verb: 'disk.settle',
+    args: { instance: uuid, volumes: disks.map((disk) => disk.uuid) },
+  } as const;
+  await ctx.step('mirror', node, 'disk.mirror', { instance: uuid, epoch, disks: made }, { undo: settle });
+  await ctx.commit('switch', [
+    { type: 'instance-disks', time: ctx.wall(), uuid, if_epoch: epoch, disk_template, disks, live: true },
+  ]);
+  ctx.pointOfNoReturn();
+  await ctx.log(`converted instance ${name} to disk template ${disk_template}`);
+  if (isLocal(facts.disk_template) && isShared(disk_template))
+    await ctx.log(
+      `instance ${name} can fail over automatically only after its next migration or restart`,
+      'warning',
+    );
+  const problem_after = await ctx
+    .step('settle', node, settle.verb, settle.args, { tolerate_lost: true })
+    .then(
+      (done) => (done ? null : 'the node is down'),
+      (error: unknown) => {
+        if (error instanceof OpError) return error.message;
+        throw error;
+      },
+    );
+  // The guest may still be writing to the old disks too, so no other node may remove them.
+  if (problem_after === null) await removeFormer(ctx, former, node, []);
+  else await ctx.log(`node ${facts.node_name} will remove the old disks later: ${problem_after}`, 'warning');
+}

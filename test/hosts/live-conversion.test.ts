@@ -1,0 +1,146 @@
+/** A guest that writes numbered records is converted back and forth while agents die, and loses none of them. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { labPowerOff } from '../../cli/lab/faults.ts';
+import { killHost } from '../../cli/lab/host.ts';
+import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
+import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
+import {
+  cli,
+  cliOk,
+  killAgent,
+  type Lab,
+  leaderOf,
+  othersThan,
+  rowOf,
+  submit,
+  waitForJob,
+  waitUntil,
+  withLab,
+} from '../cluster/support.ts';
+import { consoleLog, runsOnce } from '../cluster/support-guest.ts';
+import { missingRecords, record_disk_mib, recordGuest } from '../long/record-guest.ts';
+
+const name = 'web1';
+const disk_mib = 3 * record_disk_mib;
+
+const filesIn = (dir: string): readonly string[] =>
+  existsSync(dir) ? readdirSync(dir).map((file) => join(dir, file)) : [];
+
+function observe(lab: Lab) {
+  const files = (node: string) => guestFiles(join(lab.node(node).run_dir, 'kvm'), name);
+  /** The numbers that the guest has reported on a node after this letter. */
+  const said = (node: string, letter: string): readonly number[] =>
+    [...consoleLog(lab, node, name).matchAll(new RegExp(`${letter} ([0-9a-f]{8})\n`, 'g'))].map(
+      ([, hex = '']) => Number.parseInt(hex, 16),
+    );
+  const ask = async (node: string, command: string): Promise<string> =>
+    JSON.stringify(
+      await withMonitor(files(node), 20_000, (client) => client.execute(command, undefined, 20_000)),
+    );
+  return {
+    said,
+    ask,
+    isMoving: (node: string): boolean => readFileSync(files(node).record, 'utf8').includes('"moves"'),
+    images: (node: string) => [
+      ...filesIn(join(lab.node(node).disk_dir!, name)),
+      ...filesIn(join(lab.dir, 'shared', name)),
+    ],
+    hasLimit: (node: string, iops: number) =>
+      waitUntil(
+        async () => (await ask(node, 'query-block')).includes(`"iops":${iops},`),
+        `a limit of ${iops} IOPS on ${node}`,
+      ),
+    async writesOn(node: string): Promise<void> {
+      await waitUntil(() => existsSync(files(node).console_log), `the guest on ${node}`);
+      const before = said(node, 'A').length;
+      await waitUntil(() => said(node, 'A').length > before + 3, `records on ${node}`);
+    },
+  };
+}
+
+test('a running guest is converted, migrates and fails over with all its records and limits', async (t) => {
+  const lab = await withLab(t, { hypervisor: 'kvm', lease: 'default' });
+  const [home = '', other = ''] = othersThan(lab, await leaderOf(lab));
+  const { said, ask, isMoving, images, hasLimit, writesOn } = observe(lab);
+  const run = (...argv: string[]) => cliOk(lab, other, ['instance', ...argv, name]);
+  await cliOk(lab, other, [
+    'cluster',
+    'modify',
+    '-D',
+    'sharedfile:total-iops=700',
+    '-D',
+    'file:total-iops=600',
+  ]);
+  const disk = ['-t', 'file', '--disk', `0:size=${disk_mib}m,read-bandwidth=90000`, '--no-install'];
+  await run('add', ...disk, '-B', 'memory=64m', '-H', 'migration_bandwidth=0', '-n', home);
+  // The data makes a copy last long enough to be interrupted.
+  const data = randomBytes((disk_mib - record_disk_mib) << 20);
+  writeFileSync(
+    images(home)[0]!,
+    Buffer.concat([recordGuest(), Buffer.alloc((record_disk_mib << 20) - 512), data]),
+  );
+  await run('startup');
+  await writesOn(home);
+  await hasLimit(home, 600);
+
+  async function begin(via: string, node: string, disk_template: string): Promise<number> {
+    const op = { OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name: name, disk_template };
+    const [job = 0] = await submit(lab, via, [{ ops: [op] }]);
+    await waitUntil(() => isMoving(node), 'the copy', undefined, 2);
+    return job;
+  }
+  async function convert(disk_template: string, strike: () => Promise<unknown>): Promise<void> {
+    const job = await begin(other, home, disk_template);
+    await strike();
+    const ended = await waitForJob(lab, other, job);
+    assert.equal(ended.status, 'success', JSON.stringify(ended.ops[0]));
+    assert.equal((await rowOf(lab, other, 'instance', name)).disk_template, disk_template);
+    await writesOn(home);
+    await hasLimit(home, disk_template === 'file' ? 600 : 700);
+    const acknowledged = said(home, 'A').at(-1)!;
+    assert.equal(images(home).length, 1, 'the old disk is gone');
+    const image = readFileSync(images(home)[0]!);
+    assert.deepEqual(missingRecords(image, acknowledged), []);
+    assert.ok(image.subarray(record_disk_mib << 20).equals(data));
+    assert.deepEqual([said(home, 'F'), said(home, 'E')], [[0], []], 'it booted once, and no write failed');
+  }
+  const killLeader = async () => killAgent(lab, await leaderOf(lab));
+  await convert('sharedfile', killLeader);
+  await convert('file', () => killAgent(lab, home));
+  await convert('sharedfile', async () => {
+    await waitUntil(
+      async () => !isMoving(home) || (await ask(home, 'query-block')).includes('quorum'),
+      'the join',
+      undefined,
+      2,
+    );
+    await killAgent(lab, home);
+  });
+
+  await run('modify', '--disk', '0:total-iops=500');
+  await hasLimit(home, 500);
+  assert.match(await run('info'), /Parameters: +read-bandwidth=90000, total-iops=500/);
+  await run('migrate', '-f', '-n', other);
+  await writesOn(other);
+  await hasLimit(other, 500);
+  assert.deepEqual([said(other, 'F'), said(other, 'E')], [[], []], 'it did not boot, and no write failed');
+  const verified = await cli(lab, other, ['cluster', 'verify']);
+  assert.equal(verified.code, 0, verified.stdout + verified.stderr);
+
+  // The host dies during a copy, so the guest restarts elsewhere on its old disk.
+  await begin(home, other, 'file');
+  await killHost(lab.node(other));
+  const acknowledged = said(other, 'A').at(-1)!;
+  await labPowerOff(lab, other);
+  const last = await waitUntil(async () => {
+    const { node } = await runsOnce(lab, home, name);
+    return node !== other && node;
+  }, 'the failover');
+  await writesOn(last);
+  await hasLimit(last, 500);
+  assert.ok(said(last, 'F').at(-1)! >= acknowledged, `it acknowledged record ${acknowledged}`);
+});
