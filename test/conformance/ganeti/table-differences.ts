@@ -22,7 +22,6 @@ export const table_differences: readonly (readonly [pattern: RegExp, why: string
   ],
 
   // The same in another form.
-  [/ disk_template \| refuses "drbd"/, 'commands and the remote API hand it in as mirror'],
   [/^command gnt-cluster queue \| takes fewer/, 'drain, undrain and info are commands below it'],
   [/ compress \| default "none", ours false| osparams \| default \{\}, ours null/, 'as it is once read'],
 
