@@ -11,14 +11,22 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
   const sh = async (host: UmlHost, script: string) => (await ok(host.sh(script))).trim();
   const skein = async (line: string) => (await ok(h1.skein(...line.split(' ')))).trim();
   await Promise.all(hosts.map((host) => sh(host, 'vgcreate xenvg /dev/ubdb')));
-  await skein(`cluster init c1 --primary-ip ${h1.address} --vg-name xenvg --drbd-enabled yes --enabled-disk-templates drbd,plain`);
+  await skein(
+    `cluster init c1 --primary-ip ${h1.address} --vg-name xenvg --drbd-enabled yes --enabled-disk-templates drbd,plain`,
+  );
   for (const host of [h2, h3]) await ok(host.skein('join', JSON.parse(await skein('--json node add')).token));
 
   const field = (name: string, instance = 'a') => skein(`instance list --no-headers -o ${name} ${instance}`);
   const volumesOn = (host: UmlHost) => sh(host, 'lvs --noheadings -o lv_name xenvg');
-  const sumOn = (host: UmlHost) => sh(host, 'dd if=$(ls /dev/xenvg/*.disk0_data) bs=1M count=16 iflag=direct status=none | sha256sum');
+  const sumOn = (host: UmlHost) =>
+    sh(host, 'dd if=$(ls /dev/xenvg/*.disk0_data) bs=1M count=16 iflag=direct status=none | sha256sum');
   const inSync = (instance = 'a') =>
-    waitUntil(async () => /^in.sync/.test(await field('mirror', instance)), 'the replicas to be in sync', 60_000, 500);
+    waitUntil(
+      async () => /^in.sync/.test(await field('mirror', instance)),
+      'the replicas to be in sync',
+      60_000,
+      500,
+    );
   const add = 'instance add -t drbd -o skein-busybox+default --ignore-ipolicy -B memory=64m';
   // A failure of one step makes the later ones meaningless.
   const step = async (name: string, act: () => Promise<void>) => {
@@ -28,7 +36,9 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
       passed = true;
     });
     if (passed) return;
-    const states = await Promise.all(hosts.map((host) => host.sh('cat /proc/drbd; dmesg | tail -15; tail -n 15 /var/log/skein/*.log')));
+    const states = await Promise.all(
+      hosts.map((host) => host.sh('cat /proc/drbd; dmesg | tail -15; tail -n 15 /var/log/skein/*.log')),
+    );
     assert.fail(states.map(({ stdout }) => stdout).join('\n\n'));
   };
   let sum = '';
@@ -55,7 +65,8 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
   });
 
   await step('grow, running and stopped', async () => {
-    const size = async () => Number(await sh(h1, `blockdev --getsize64 ${await field('disk.paths')}`)) / 2 ** 20;
+    const size = async () =>
+      Number(await sh(h1, `blockdev --getsize64 ${await field('disk.paths')}`)) / 2 ** 20;
     await skein('instance grow-disk --ignore-ipolicy a 0 8m');
     assert.equal(await size(), 24);
     await skein('instance stop --timeout 0 a');

@@ -149,8 +149,10 @@ export function promoteMirrors(
   if (stays) keepSoundCopy(draft, instance);
   for (const disk of mirroredDisks(draft, instance)) {
     const { own_failed, ...sound } = disk.mirror;
+    // DRBD's owner reports by itself when it goes on alone. Until then the secondary can take over if the start fails.
+    const keeps_peer = together || (stays && usesDrbd(disk.dev_type) && disk.mirror.in_sync.length > 1);
     if (own_failed && !stays) putAlone(draft, { ...disk, mirror: sound }, node.uuid, time);
-    else if (!together && disk.mirror.even === undefined) putAlone(draft, disk, node.uuid, time);
+    else if (!keeps_peer && disk.mirror.even === undefined) putAlone(draft, disk, node.uuid, time);
     else {
       const mirror = { ...disk.mirror, epoch: disk.mirror.epoch + 1 };
       draft.put('disks', disk.uuid, touched({ ...disk, mirror }, time));

@@ -23,6 +23,7 @@ function stepFor(changes: Changes): string {
       ...{ role: 'primary', data: 'up-to-date', connection: 'connected', peer_role: 'secondary' },
       ...{ peer_data: 'up-to-date', frozen: false, out_of_sync_bytes: 0, ...changes },
     },
+    ...{ is_missing: false, may_record_sync: true },
     ...{ is_current: true, configured: true, knows_peer: true, link: plain_link, wanted: null, ...changes },
   });
   const options = step.kind === 'connect' ? Object.entries(step.link).filter(([, on]) => on) : [];
@@ -59,6 +60,7 @@ const cases: readonly (readonly [string, Changes, string])[] = [
   ['the end of a resync', alone, 'record-in-sync'],
   ['a peer that is still primary is not in sync', { ...alone, ...idle, peer_role: 'primary' }, 'done'],
   ['a connection to a replaced replica', { ...alone, knows_peer: false }, 'disconnect'],
+  ['a permission to write alone is still on its way', { ...alone, may_record_sync: false }, 'done'],
   ['no secondary', { ...apart, peer: 'none' }, 'done'],
 
   ['the owner’s volume fails', { data: 'detached' }, 'record-failed'],
@@ -67,6 +69,8 @@ const cases: readonly (readonly [string, Changes, string])[] = [
     { ...cut, data: 'detached', owner_failed: true, frozen: true },
     'done',
   ],
+  ['the owner’s volume is missing', { status: null, is_missing: true }, 'record-failed'],
+  ['a volume that is not created yet', { ...alone, status: null, is_missing: true }, 'up'],
   ['a failed secondary that the log counts', { ...secondary, data: 'detached' }, 'wait'],
   ['a failed secondary that is out of sync', { ...secondary, in_sync: false, data: 'detached' }, 'reattach'],
 

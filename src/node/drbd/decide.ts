@@ -21,12 +21,16 @@ export interface ReplicaView {
   /** It must have been read before `status`. */
   readonly record: ReplicaRecord;
   readonly status: ReplicationStatus | null;
+  /** The last attempt to bring the device up found no volume, and no job has removed it. */
+  readonly is_missing: boolean;
   /** The node has a lease, so the record is recent. */
   readonly is_current: boolean;
   /** The device has the disk's current size and parameters. */
   readonly configured: boolean;
   /** A connection can only be to the replica that the log names, and not to one that it replaced. */
   readonly knows_peer: boolean;
+  /** The log has the disk, and no permission to write alone is on its way to DRBD. */
+  readonly may_record_sync: boolean;
   /** The options that DRBD was last given; null if they are unknown. */
   readonly link: LinkOptions | null;
   /** What a job step is waiting to use the disk for. */
@@ -68,7 +72,10 @@ export function decide(view: ReplicaView): Step {
   const urgent = owns && status !== null ? reportLoss(record, status) : null;
   if (urgent !== null) return urgent;
   if (!view.is_current) return wait('this node has no lease');
-  if (status === null) return { kind: 'up' };
+  if (status === null) {
+    const is_news = owns && view.is_missing && record.peer === 'in-sync' && !record.owner_failed;
+    return { kind: is_news ? 'record-failed' : 'up' };
+  }
   return (
     (owns ? null : stepDown(record, status)) ??
     repairDevice(view, status) ??
@@ -109,17 +116,18 @@ function repairDevice({ record, configured }: ReplicaView, status: ReplicationSt
 }
 
 function ownerStep(
-  { record, knows_peer, link, wanted }: ReplicaView,
+  { record, knows_peer, may_record_sync, link, wanted }: ReplicaView,
   status: ReplicationStatus,
 ): Step | null {
   if (status.connection !== 'standalone' && !knows_peer) return { kind: 'disconnect' };
   if (isConnected(status)) {
     if (status.data === 'inconsistent' && status.peer_data === 'inconsistent') return { kind: 'initialize' };
     const is_equal = status.connection === 'connected' && status.peer_data === 'up-to-date';
-    if (is_equal && record.peer === 'out-of-sync' && (status.peer_role !== 'primary' || record.migrating))
+    const is_rival = status.peer_role === 'primary' && !record.migrating;
+    if (is_equal && record.peer === 'out-of-sync' && may_record_sync && !is_rival)
       return { kind: 'record-in-sync' };
     // A former owner that is cut off from the cluster cannot know that it has to step down.
-    const is_blocked = wanted === 'exclusive' && status.peer_role === 'primary' && !record.migrating;
+    const is_blocked = wanted === 'exclusive' && is_rival;
     return is_blocked && (status.role === 'secondary' || record.peer !== 'in-sync')
       ? { kind: 'disconnect' }
       : null;

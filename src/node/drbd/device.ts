@@ -7,7 +7,7 @@ import type { DiskSpec, DiskUse } from '../../drivers/storage/types.ts';
 import { copyPatienceMs } from '../ha/secondary-replicas.ts';
 import type { MirrorLeft } from '../mirror/disk-memory.ts';
 import { type Failing, failedAgain, keepsFailing } from '../mirror/failing.ts';
-import { decide, isConnected, type Step } from './decide.ts';
+import { decide, isConnected, type ReplicaView, type Step } from './decide.ts';
 import { pause, type ReplicaDeps } from './deps.ts';
 import { type LocalReplica, recordedReplica, unrecordedReplica } from './records.ts';
 import { carryOut, type DeviceMemory, pairOf, recordAlone, settingsOf } from './steps.ts';
@@ -24,7 +24,13 @@ const alone_attempts = 3;
 export class DrbdDevice {
   readonly #deps: ReplicaDeps;
   readonly #uuid: string;
-  readonly #memory: DeviceMemory = { settings: null, pair: null, link: null, resume_until_ms: 0 };
+  readonly #memory: DeviceMemory = {
+    settings: null,
+    pair: null,
+    link: null,
+    volume: 'present',
+    resume_until_ms: 0,
+  };
   /** The disk, if a job has used it before the Raft log had it. */
   #unrecorded: DiskSpec | null = null;
   #queue: Promise<unknown> = Promise.resolve();
@@ -62,10 +68,15 @@ export class DrbdDevice {
     if (this.#turns === 0) void this.inTurn(() => this.#pass(null));
   }
 
-  /** Call it when the volumes were created or removed. */
+  /** Call it when the volumes were created, or with null before they are removed. */
   reset(spec: DiskSpec | null): void {
     this.#unrecorded = this.#deps.state.get('disks', this.#uuid) === undefined ? spec : null;
-    Object.assign(this.#memory, { settings: null, pair: null, link: null });
+    Object.assign(this.#memory, {
+      settings: null,
+      pair: null,
+      link: null,
+      volume: spec ? 'present' : 'removed',
+    });
     this.#retries.clear();
   }
 
@@ -157,27 +168,21 @@ export class DrbdDevice {
     const pair = pairOf(deps, replica);
     // Replicas that are both in sync were connected to each other by an earlier agent.
     if (is_current && replica.mirror.in_sync.length > 1) memory.pair ??= pair;
-    const step = decide({
+    const view: ReplicaView = {
       ...{ record: replica.record, status, is_current, wanted, link: memory.link },
+      is_missing: memory.volume === 'missing',
       configured: memory.settings === settingsOf(deps, replica),
       knows_peer: memory.pair === pair,
-    });
-    if (step.kind === 'resume-alone' && this.#questions > 0)
-      return { kind: 'wait', reason: 'its writes are frozen' };
-    if (step.kind !== 'record-in-sync') return step;
-    // A permission to write alone that is still on its way could take effect after the next loss of the peer.
-    const is_open = was_asked || this.#questions > 0 || deps.env.now_ms() < memory.resume_until_ms;
-    if (!is_open && replica.instance !== null) return step;
-    const record = { ...replica.record, peer: 'in-sync' } as const;
-    return decide({
-      record,
-      status,
-      is_current,
-      wanted,
-      link: memory.link,
-      configured: true,
-      knows_peer: true,
-    });
+      // A permission to write alone that is still on its way could take effect after the next loss of the peer.
+      may_record_sync:
+        replica.instance !== null &&
+        !was_asked &&
+        this.#questions === 0 &&
+        deps.env.now_ms() >= memory.resume_until_ms,
+    };
+    const step = decide(view);
+    const is_answering = step.kind === 'resume-alone' && this.#questions > 0;
+    return is_answering ? { kind: 'wait', reason: 'its writes are frozen' } : step;
   }
 
   #note({ mirror }: LocalReplica, status: ReplicationStatus | null): void {

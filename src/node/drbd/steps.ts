@@ -13,6 +13,8 @@ export interface DeviceMemory {
   /** See {@link pairOf}. */
   pair: string | null;
   link: LinkOptions | null;
+  /** `missing` is a failure, and `removed` is the work of a job. */
+  volume: 'present' | 'missing' | 'removed';
   /** A `resume` that failed may still take effect until then. */
   resume_until_ms: number;
 }
@@ -50,6 +52,7 @@ async function bringUp(deps: ReplicaDeps, replica: LocalReplica, memory: DeviceM
   const { spec } = replica;
   const settings = settingsOf(deps, replica);
   const { exists, path, size } = await deps.storage.info(spec);
+  if (memory.volume !== 'removed') memory.volume = exists ? 'present' : 'missing';
   if (!exists) throw new Error(`volume ${path} is missing`);
   // A disk grows while its secondary node is away. The owner's device grows in a job step, or when it is promoted.
   if (size < spec.size && replica.record.part !== 'owner') await deps.storage.grow(spec);

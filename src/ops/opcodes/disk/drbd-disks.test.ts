@@ -95,6 +95,20 @@ test('an entry with a port or minor that is in use is refused', () => {
   add(11_001, 1, 1);
 });
 
+test('a restart on the same node leaves the secondary in sync', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'drbd', up: false });
+  const { nodes } = world.state.get('disks', 'disk-web')!.mirror!;
+  world.apply({ type: 'node-boot', time: 1, uuid: nodes[0]!, boot: 2 });
+  assert.deepEqual(await run(world, { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web' }), ['success']);
+  assert.deepEqual(world.state.get('disks', 'disk-web')!.mirror, {
+    nodes,
+    in_sync: nodes,
+    epoch: 2,
+    since: 1,
+  });
+});
+
 test('a new secondary takes the place of the old one, and users never see the secret', () => {
   const id = ['a', 'b', 11_000, 0, 1, 'secret'];
   assert.deepEqual(withReplicaOn(id, 'c', 'a'), ['a', 'c', 11_000, 0, 11_000, 'secret']);
