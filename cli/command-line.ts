@@ -90,6 +90,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/os.ts')).register,
   },
   {
+    name: 'storage',
+    summary: 'show the external storage providers',
+    load: async () => (await import('./commands/storage.ts')).register,
+  },
+  {
     name: 'join',
     summary: 'add this host to a cluster, with a token from `skein node add`',
     load: async () => (await import('./commands/join.ts')).register,

@@ -26,7 +26,15 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
   { folder: 'src/consensus/', may: [] },
   { folder: 'src/config/', may: [] },
   { folder: 'src/placement/', may: [typesOf('src/config/'), disk_templates] },
-  { folder: 'src/drivers/', may: [all('src/config/hypervisors/'), typesOf('src/config/'), disk_templates] },
+  {
+    folder: 'src/drivers/',
+    may: [
+      all('src/config/hypervisors/'),
+      typesOf('src/config/'),
+      disk_templates,
+      all('src/config/disk-limits.ts'),
+    ],
+  },
   {
     folder: 'src/ops/',
     may: [

@@ -97,6 +97,7 @@ const assets = [
   'src/drivers/master-ip/master-ip-setup',
   'src/drivers/storage/drbd/skein-drbd-helper',
   'src/drivers/os/definitions',
+  'src/drivers/storage/ext/providers',
 ];
 
 function putWhole(path, bytes, mode = 0o644) {

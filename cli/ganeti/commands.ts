@@ -12,7 +12,7 @@ import { missing } from './missing.ts';
 import { addNodeCommands } from './node.ts';
 import type { GanetiNoun } from './nouns.ts';
 import { addGanetiOptions } from './options.ts';
-import { addOsCommands, addStorageCommands } from './os.ts';
+import { addOsCommands } from './os.ts';
 
 const additions: Partial<Record<GanetiNoun, (noun: Command, wrap: Wrap) => void>> = {
   cluster: addClusterCommands,
@@ -20,7 +20,6 @@ const additions: Partial<Record<GanetiNoun, (noun: Command, wrap: Wrap) => void>
   group: addGroupCommands,
   node: addNodeCommands,
   os: addOsCommands,
-  storage: addStorageCommands,
 };
 
 const has = (program: Command, name: string): boolean =>

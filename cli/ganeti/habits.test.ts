@@ -173,8 +173,8 @@ test('a group of hosts may be named by its UUID', async () => {
   assert.deepEqual([status, out.match(/on n\d/g)], [0, ['on n2']]);
 });
 
-test('gnt-storage says that it comes later', async () => {
-  const { status, err } = await run('gnt-storage diagnose');
+test('gnt-storage names a provider that no node has', async () => {
+  const { status, err } = await run('gnt-storage info san');
   assert.equal(status, 1);
-  assert.match(err, /does not support the disk template ext/);
+  assert.match(err, /there is no storage provider "san"/);
 });

@@ -1,6 +1,6 @@
-/** `gnt-os diagnose`, `gnt-storage diagnose` and `gnt-storage info`: what the nodes have of definitions and providers. */
+/** `gnt-os diagnose`: which nodes have which OS definitions. */
 import type { Command } from 'commander';
-import { CliError, type ExitStatus, exit_status } from '../runtime/exit-status.ts';
+import { type ExitStatus, exit_status } from '../runtime/exit-status.ts';
 import type { Wrap } from '../runtime/register.ts';
 import type { Session } from '../runtime/session.ts';
 
@@ -44,21 +44,4 @@ export function addOsCommands(os: Command, wrap: Wrap): void {
   os.command('diagnose')
     .description('show which nodes have which OS definitions')
     .action(wrap((session) => diagnose(session)));
-}
-
-export function addStorageCommands(storage: Command, wrap: Wrap): void {
-  storage.description('external storage providers');
-  for (const name of ['diagnose', 'info'])
-    storage
-      .command(name)
-      .description('not supported yet: needs the disk template ext')
-      .argument('[providers...]')
-      .action(
-        wrap(async () => {
-          throw new CliError(
-            `gnt-storage ${name}: there are no providers: this version does not support the disk template ext`,
-            'gnt-node list-storage',
-          );
-        }),
-      );
 }

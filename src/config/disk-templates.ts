@@ -53,6 +53,8 @@ export interface NewVolume {
   readonly sub_directory: string | null;
   /** The parameters that the disk will store. */
   readonly params?: Params;
+  /** The existing volume that the disk adopts. */
+  readonly adopt?: string;
 }
 
 export interface DiskTemplate {
@@ -69,6 +71,12 @@ export interface DiskTemplate {
   readonly any_params?: true;
   /** The parameters that say where a volume is. A new disk stores their values, so that a later change does not affect it. */
   readonly fixed_params?: readonly string[];
+  /** Its disks can adopt existing volumes. With `only`, they must. */
+  readonly adoption?: 'also' | 'only';
+  /** Its volumes are managed by the scripts of external storage providers. */
+  readonly providers?: true;
+  /** Whether a node can create a disk depends on the disk's parameters, so the node is asked first. */
+  readonly check_new?: true;
   /** The hypervisor writes both replicas, the secondary one through the disk gate. */
   readonly disk_gate?: true;
   /** DRBD writes both replicas. The template exists only where the cluster parameter `drbd_enabled` is set. */
@@ -108,6 +116,7 @@ const rows = {
     pool: 'volume-group',
     grow: true,
     level: 3,
+    adoption: 'also',
     devicePath: ([group, name]: LogicalId) => `/dev/${group}/${name}`,
     logicalId: ({ location, uuid, index = 0 }: NewVolume): LogicalId => [location, `${uuid}.disk${index}`],
   },
@@ -131,6 +140,43 @@ const rows = {
     devicePath: ([, , , minor]: LogicalId) => `/dev/drbd${minor}`,
     // It depends on the other disks of the cluster; see planDrbdDisk.
     logicalId: () => [],
+  },
+  ext: {
+    locality: 'shared',
+    pool: null,
+    grow: true,
+    level: 3,
+    // The time limit of each script is in seconds.
+    params: { access: 'kernelspace', provider: '', 'script-timeout': 120 },
+    any_params: true,
+    fixed_params: ['provider'],
+    providers: true,
+    check_new: true,
+    devicePath: ([provider, name]: LogicalId) => `${provider}:${name}`,
+    logicalId: ({ params, uuid, index = 0 }: NewVolume): LogicalId => [
+      String(params?.provider ?? ''),
+      `${uuid}.ext.disk${index}`,
+    ],
+  },
+  blockdev: {
+    locality: 'shared',
+    pool: null,
+    grow: false,
+    level: 3,
+    adoption: 'only',
+    devicePath: ([, path]: LogicalId) => String(path),
+    logicalId: ({ adopt = '' }: NewVolume): LogicalId => ['manual', adopt],
+  },
+  gluster: {
+    locality: 'shared',
+    pool: null,
+    grow: true,
+    level: 3,
+    params: { access: 'kernelspace', host: '127.0.0.1', port: 24_007, volume: 'gv0' },
+    fixed_params: ['volume'],
+    check_new: true,
+    // Ganeti uses the instance's UUID, with which a disk that is added later can get the name of another one.
+    logicalId: ({ uuid, index = 0 }: NewVolume): LogicalId => ['loop', `ganeti/${uuid}.${index}`],
   },
 } as const satisfies Record<string, DiskTemplate>;
 
@@ -208,6 +254,11 @@ export function usesDiskGate(template: string): boolean {
 /** See {@link DiskTemplate.uses_drbd}. */
 export function usesDrbd(template: string): boolean {
   return templateOf(template).uses_drbd === true;
+}
+
+/** See {@link DiskTemplate.providers}. */
+export function usesProviders(template: string): boolean {
+  return templateOf(template).providers === true;
 }
 
 export function usesBlockDevices(template: string): boolean {

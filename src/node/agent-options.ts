@@ -43,6 +43,8 @@ export interface AgentOptions {
   readonly emulation_allowed?: true;
   /** Directories of OS definitions that are looked into before the usual ones. */
   readonly os_paths: readonly string[];
+  /** Searched for storage providers before the standard directories. */
+  readonly provider_paths?: readonly string[];
   /** Of the replica: when its log is compacted, how a snapshot is cut up. Tests only; absent: the usual. */
   readonly raft_limits?: Partial<ReplicaLimits>;
 }
@@ -143,6 +145,9 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
     ...(env['SKEIN_ALLOW_EMULATION'] === 'yes' && { emulation_allowed: true as const }),
     vif_script: env['SKEIN_VIF_SCRIPT'] || '/etc/ganeti/kvm-vif-bridge',
     hooks_dir: env['SKEIN_HOOKS_DIR'] || '/etc/ganeti/hooks',
+    ...(env['SKEIN_EXTSTORAGE_PATH'] && {
+      provider_paths: env['SKEIN_EXTSTORAGE_PATH'].split(delimiter).filter((path) => path !== ''),
+    }),
     os_paths: (env['SKEIN_OS_PATH'] ?? '').split(delimiter).filter((path) => path !== ''),
   };
   return options;

@@ -1,5 +1,6 @@
 import type { KnownLevels } from '../config/levels.ts';
 import type { Params } from '../config/model.ts';
+import type { LogicalId } from '../config/value-types.ts';
 import type { StorageProblem } from '../drivers/health/types.ts';
 import type { HookReport } from '../drivers/hooks/types.ts';
 import type { OobCommand, OobPayload } from '../drivers/power/types.ts';
@@ -29,6 +30,15 @@ export interface NodeVerbs {
   'disk.mirror': { args: { instance: string; epoch: number; disks: readonly PlacedDisk[] }; result: null };
   /** Leaves the guest on the new disks (`volumes`, by uuid) if the configuration has them, and otherwise on its old ones. */
   'disk.settle': { args: { instance: string; volumes: readonly string[] }; result: true };
+  /** Fails unless the volume could be adopted. */
+  'disk.inspect': { args: { template: string; volume: LogicalId }; result: { size_mib: number } };
+  'disk.adopt': { args: { disk: PlacedDisk; volume: LogicalId }; result: null };
+  /** Undoes `disk.adopt`. It never deletes anything. */
+  'disk.give-back': { args: { disk: PlacedDisk; volume: LogicalId }; result: null };
+  /** Grows a volume to the size in `disk` before the configuration has that size. */
+  'disk.extend': { args: { instance: string; disk: PlacedDisk }; result: null };
+  /** Opens the disks of a guest of this node for another use. On any other node it does nothing. */
+  'disk.reopen': { args: { instance: string; use: 'exclusive' | 'migration' }; result: null };
   /** What this host has of a disk. */
   'disk.info': { args: { disk: string }; result: { exists: boolean; path: string; size_mib: number } };
   /** Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not run. */

@@ -16,7 +16,7 @@ const create = { instance_name: 'web', mode: 'create', disks: [{ size: 10 }], ni
 /** Refused while parsing: before the job begins, so that nothing can have changed. */
 const bad: readonly [id: string, params: Record<string, unknown>, message: RegExp][] = [
   ['OP_INSTANCE_CREATE', { ...create, instance_name: 'no spaces' }, /"no spaces" is not a valid host name/],
-  ['OP_INSTANCE_CREATE', { ...create, disk_template: 'gluster' }, /gluster is not supported in this release/],
+  ['OP_INSTANCE_CREATE', { ...create, hypervisor: 'lxc' }, /lxc is not supported in this release/],
   ['OP_CLUSTER_SET_PARAMS', { enabled_hypervisors: ['kvm', 'lxc'] }, /lxc is not supported in this release/],
   [
     'OP_INSTANCE_CREATE',

@@ -86,12 +86,6 @@ const wrong_params: readonly Wrong[] = [
   ['submit', job(Array(101).fill(noop)), 'invalid', /ops/],
   ['submit', job([{}]), 'invalid', /OP_ID/],
   ['submit', job([{ OP_ID: 'rm -rf' }]), 'invalid', /OP_ID/],
-  [
-    'submit',
-    job([{ OP_ID: 'OP_EXT_STORAGE_DIAGNOSE' }]),
-    'invalid',
-    /is not supported: the disk template ext is not supported/,
-  ],
   ['submit', job([{ OP_ID: 'OP_NO_SUCH' }]), 'invalid', /unknown opcode OP_NO_SUCH; expected one of: OP_/],
   ['submit', job([{ OP_ID: 'OP_TEST_DELAY' }]), 'invalid', /duration is required: expected a number/],
   ['submit', job([{ ...noop, duration: 'long' }]), 'invalid', /invalid duration "long": expected a number/],

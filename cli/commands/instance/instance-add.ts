@@ -108,6 +108,7 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   else if (
     options.osType === undefined &&
     !osParametersOf(options).osparams?.['os-image'] &&
+    !disksOf(options).some((disk) => 'adopt' in disk) &&
     !options.forthcoming &&
     !options.commit
   )

@@ -1,7 +1,7 @@
 /** `skein instance modify|migrate|failover|remove`. */
 
 import type { Command } from 'commander';
-import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
+import { hasDisks, listTemplates, templateOf } from '../../../src/config/disk-templates.ts';
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseDeviceChanges } from '../../options/device-changes.ts';
@@ -163,7 +163,9 @@ async function lossOfInstance(session: Session, name: string): Promise<string> {
   const disks =
     sizes.length === 0
       ? 'it has no disks'
-      : `its disks will be deleted (${sizes.join(' and ')} MiB, ${row.disk_template})`;
+      : templateOf(String(row.disk_template)).adoption === 'only'
+        ? 'its block devices keep their data'
+        : `its disks will be deleted (${sizes.join(' and ')} MiB, ${row.disk_template})`;
   return `This will remove instance ${row.name} (${row.status} on ${row.pnode}); ${disks}.`;
 }
 

@@ -1,4 +1,4 @@
-import { hasDisks, templatesWhere } from '../../../src/config/disk-templates.ts';
+import { hasDisks, templateOf, templatesWhere } from '../../../src/config/disk-templates.ts';
 import type { Cluster } from '../../../src/config/model.ts';
 import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
 import type { Knobs } from '../../kit/knobs.ts';
@@ -18,8 +18,10 @@ const cluster = {
   volume_group_name: 'xenvg',
 } as Cluster;
 
-// DRBD needs two hosts: see drbd/drbd.test.ts.
-for (const template of templatesWhere((name) => hasDisks(name) && !isDrbd(name))) {
+// DRBD needs two hosts: see drbd/drbd.test.ts. The contract creates volumes, which a template that only adopts them cannot.
+for (const template of templatesWhere(
+  (name) => hasDisks(name) && !isDrbd(name) && templateOf(name).adoption !== 'only',
+)) {
   storageContract(
     template,
     async () => {

@@ -68,7 +68,10 @@ export function createSimStorage(
         };
         return proc.answer(0.5, () => [usage]);
       },
-      list: async () => [...files.keys()].filter((path) => path.startsWith(`${location()}/`)),
+      list: async () =>
+        [...files.keys()].filter(
+          (path) => templateOf(template).pool === null || path.startsWith(`${location()}/`),
+        ),
       activate: async (disk) => ({ kind: 'file', path: pathOf(disk) }),
       deactivate: async () => undefined,
       create: (disk) => act(() => make(disk)),

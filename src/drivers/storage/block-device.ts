@@ -8,7 +8,7 @@ import { runCommand } from '../process/run-command.ts';
 import { DriverError } from '../types.ts';
 import { withSource } from './copy-source.ts';
 import { filesFor } from './storage-files.ts';
-import type { DiskAccess, DiskCopyOptions, DiskSpec } from './types.ts';
+import type { DiskAccess, DiskCopyOptions, DiskSpec, WriteFence } from './types.ts';
 import type { WithVolume } from './volume-io.ts';
 
 const chunk_bytes = 4 << 20;
@@ -20,7 +20,7 @@ const zeroing_timeout_ms = 300_000;
 const zeros = Buffer.alloc(chunk_bytes);
 
 /** Resolves links such as /dev/VG/LV. Rejects for anything but a block device, so that no file in /dev is ever written. */
-async function deviceNode(path: string): Promise<string> {
+export async function deviceNode(path: string): Promise<string> {
   const files = filesFor(path);
   const node = await files.realpath(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error;
@@ -46,6 +46,7 @@ export async function zeroRange(
   offset: number,
   length: number,
   signal?: AbortSignal,
+  admit?: WriteFence['admit'],
 ): Promise<void> {
   const node = await deviceNode(path);
   await filesFor(path).withFile(node, constants.O_RDWR, async (device) => {
@@ -57,6 +58,7 @@ export async function zeroRange(
       const range = ['--offset', String(at), '--length', String(Math.min(zeroing_bytes, end - at))];
       await runCommand(['blkdiscard', '--zeroout', '--force', ...range, node], {
         timeout_ms: zeroing_timeout_ms,
+        admit,
         ...(signal && { signal }),
       });
     }

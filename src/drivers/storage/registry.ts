@@ -1,9 +1,13 @@
 /** The storage driver of each disk template. The type requires a line here for every row of the template table. */
 
 import { poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
+import { createAdoptedDeviceDriver } from './blockdev/adopted-devices.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createDrbdDriver } from './drbd/drbd.ts';
+import { createExternalStorageDriver } from './ext/external-storage.ts';
 import { createImageFileDriver } from './file/image-file.ts';
+import { createGlusterDriver } from './gluster/gluster-files.ts';
+import { createVolumeAdoption } from './lvm/adoption.ts';
 import { createLogicalVolumeDriver } from './lvm/logical-volumes.ts';
 import type { StorageDriver, StorageHost } from './types.ts';
 
@@ -12,7 +16,13 @@ const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string)
   file: (host) => imageFiles('file', host),
   sharedfile: (host) => imageFiles('sharedfile', host),
   mirror: (host) => imageFiles('mirror', host),
-  plain: (host) => createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? ''),
+  plain: (host) => ({
+    ...createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? ''),
+    adoption: createVolumeAdoption(),
+  }),
+  ext: createExternalStorageDriver,
+  blockdev: () => createAdoptedDeviceDriver(),
+  gluster: createGlusterDriver,
   drbd: createDrbdDriver,
 };
 

@@ -5,6 +5,7 @@
 
 import type { PoolName } from '../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../config/model.ts';
+import type { LogicalId } from '../../config/value-types.ts';
 import type { Capabilities } from '../types.ts';
 import type { Replication } from './replication.ts';
 
@@ -16,6 +17,12 @@ export interface StorageHost {
   nodeUuid(): string | undefined;
   /** The template's parameters on this node: the defaults, the cluster's and its group's. {@link DiskSpec.params} override them. */
   diskParams(template: string): Params;
+  /** The agent's data and run directories, and further ones with storage providers. Absent: the defaults. */
+  readonly directories?: {
+    readonly data: string;
+    readonly run: string;
+    readonly providers: readonly string[];
+  };
 }
 
 export interface DiskSpec {
@@ -29,6 +36,8 @@ export interface DiskSpec {
   readonly logical_id: readonly (string | number)[];
   /** The disk's own parameters. */
   readonly params?: Params;
+  /** The disk's name, if it has one and its template uses providers. */
+  readonly name?: string;
 }
 
 /** How a process on this host opens an active volume. */
@@ -45,6 +54,8 @@ export interface VolumeInfo {
   readonly size: number;
   /** Names the volume in messages and in {@link StorageDriver.list}. To open it, use `activate`. */
   readonly path: string;
+  /** Its growth was interrupted. {@link StorageDriver.grow} must complete it before a guest uses the volume. */
+  readonly unfinished?: true;
 }
 
 export interface PoolUsage {
@@ -93,8 +104,11 @@ export interface StorageDriver extends VolumeIo {
   create(disk: DiskSpec): Promise<void>;
   /** Like {@link create}, with the data of `source`, which must not change meanwhile. If the volume exists, it is complete. */
   copy(disk: DiskSpec, source: DiskAccess, options: DiskCopyOptions): Promise<void>;
-  /** Grows the volume to the size in `disk`, and never shrinks it. The new part reads as zeros. */
-  grow(disk: DiskSpec): Promise<void>;
+  /**
+   * Grows the volume to the size in `disk`, and never shrinks it. The new part reads as zeros.
+   * @param fence for programs that zero a volume which another host can take over
+   */
+  grow(disk: DiskSpec, fence?: WriteFence): Promise<void>;
   /** Deactivates the volume first, if necessary. */
   remove(disk: DiskSpec): Promise<void>;
   /** Makes an existing volume usable on this host. It must be cheap for a volume that is active already. */
@@ -103,9 +117,40 @@ export interface StorageDriver extends VolumeIo {
   deactivate(disk: DiskSpec): Promise<void>;
   /** Gives `use` a driver whose writes are done by a process that the keeper can kill. Absent for local templates. */
   fenced?<T>(fence: WriteFence, use: (storage: StorageDriver) => Promise<T>): Promise<T>;
+  /** Writes the instance's name into the volume's tag. */
+  tag?(disk: DiskSpec): Promise<void>;
   readonly snapshots?: Snapshots;
+  readonly adoption?: Adoption;
+  /** Rejects if this host could not create the volume. It changes no volume. */
+  checkNew?(disk: DiskSpec): Promise<void>;
+  /** The external storage providers on this host. */
+  providers?(): Promise<readonly ProviderReport[]>;
   /** For storage that replicates by itself. Templates that use the disk gate do not have it. */
   readonly replication?: Replication;
+}
+
+/** Turns an existing volume into a disk. None of these calls changes or deletes its data. */
+export interface Adoption {
+  /** Resolves to its size in MiB. Rejects if it is missing, in use, or one of `others`, which are all disks of the template. */
+  inspect(volume: LogicalId, others: readonly DiskSpec[]): Promise<number>;
+  /** Afterwards the volume is found by the disk's `logical_id`. */
+  take(disk: DiskSpec, volume: LogicalId): Promise<void>;
+  /** Undoes {@link take}, as far as that was done. */
+  giveBack(disk: DiskSpec, volume: LogicalId): Promise<void>;
+}
+
+export interface ProviderReport {
+  readonly name: string;
+  readonly path: string;
+  readonly valid: boolean;
+  /** Why it is not valid. */
+  readonly reason: string;
+  readonly parameters: readonly { readonly name: string; readonly description: string }[];
+  /** It promises that new space reads as zeros. */
+  readonly zeroed: boolean;
+  /** From its `space` script, if it has one. */
+  readonly space?: { readonly total_mib: number; readonly free_mib: number };
+  readonly space_problem?: string;
 }
 
 export interface Snapshots {

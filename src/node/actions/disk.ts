@@ -12,6 +12,7 @@ import { compareCopies, type Hasher, hash_method, hasherOf } from '../mirror/com
 import { otherNode, replicatedDisks, resyncRate } from '../mirror/disks.ts';
 import { type CopyOptions, copyDiskHere, read_method } from './disk-copy.ts';
 import { withFencedStorage } from './fence-program.ts';
+import { ownerFence } from './provider-disks.ts';
 import type { ActionContext, Actions, ActionWorld } from './types.ts';
 
 const bytes_per_mib = 1 << 20;
@@ -85,7 +86,7 @@ export const growDisk: Actions['disk.grow'] = async (world, args) => {
   const instance = disk && world.state.get('instances', disk.instance);
   const spec = instance && diskSpecs(world.state, instance).find(({ uuid }) => uuid === args.disk);
   if (!spec) throw new Error(`disk ${args.disk} does not exist in the configuration`);
-  await storageOf(world.drivers, disk.dev_type).grow(spec);
+  await storageOf(world.drivers, disk.dev_type).grow(spec, ownerFence(world, instance));
   // The mirror loop tells the guest about a mirrored disk when it restarts the mirror job.
   if (usesDiskGate(disk.dev_type)) return null;
   const driver = hypervisorOf(world.drivers, instance.hypervisor);

@@ -16,6 +16,7 @@ import { DriverError } from '../../drivers/types.ts';
 import type { VerbName } from '../../ops/node-verbs.ts';
 import type { Progress, StepKey } from '../../ops/types.ts';
 import type { StepCall } from '../mesh/methods.ts';
+import { adoptVolume, giveVolumeBack, inspectVolume } from './adoption.ts';
 import { describeBackup, removeBackup, restoreBackup, writeBackup } from './backup.ts';
 import { awaitCertificate, checkCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';
@@ -48,6 +49,7 @@ import {
 import { checkNode, delay, storageOfNode, verifyNode } from './node.ts';
 import { writeOsImage } from './os-image.ts';
 import { rebootNode, runOutOfBand, testFence } from './power.ts';
+import { extendVolume, reopenDisks } from './provider-disks.ts';
 import { runRestricted } from './restricted.ts';
 import { createRunningActs } from './running-acts.ts';
 import {
@@ -71,6 +73,11 @@ const actions: Actions = {
   'disk.settle': settleDisks,
   'disk.remove': removeDisk,
   'disk.info': infoOfDisk,
+  'disk.inspect': inspectVolume,
+  'disk.adopt': adoptVolume,
+  'disk.give-back': giveVolumeBack,
+  'disk.extend': extendVolume,
+  'disk.reopen': reopenDisks,
   'disk.copy': copyDisk,
   'backup.write': writeBackup,
   'backup.describe': describeBackup,
@@ -127,6 +134,8 @@ const actions: Actions = {
 const needs_lease: ReadonlySet<VerbName> = new Set([
   'disk.create',
   'disk.grow',
+  'disk.extend',
+  'disk.adopt',
   'disk.make',
   'disk.mirror',
   'disk.copy',
@@ -143,6 +152,7 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
 ]);
 /** Verbs that go on for long with disks that may be another node's meanwhile. */
 const writers: ReadonlySet<VerbName> = new Set([
+  'disk.extend',
   'disk.copy',
   'backup.restore',
   'transfer.send',

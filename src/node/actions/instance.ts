@@ -18,6 +18,7 @@ import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { recordEven } from '../mirror/even.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { fenceProgram } from './fence-program.ts';
+import { ownerFence } from './provider-disks.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
 
 /** Longest that a script of an OS definition may take. */
@@ -32,7 +33,7 @@ export async function diskPaths(world: ActionWorld, instance: Instance): Promise
     if (!info.exists) throw new Error(`disk ${spec.index} of ${instance.name} is missing: ${info.path}`);
     paths.push(await activateDisk(world, { template: instance.disk_template, spec }));
     // It was to grow when this host was away.
-    if (info.size < spec.size) await storage.grow(spec);
+    if (info.size < spec.size || info.unfinished) await storage.grow(spec, ownerFence(world, instance));
   }
   return paths;
 }

@@ -22,6 +22,7 @@ import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { deactivateIfElsewhere } from '../guests/disk-activation.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
+import { adoptionOf } from './adoption.ts';
 import type { Journal, Undo } from './journal.ts';
 import { settleDisks } from './live-conversion.ts';
 
@@ -65,6 +66,11 @@ const disk_spec = z.object({
   mode: z.enum(['rw', 'ro']),
   logical_id: z.array(z.union([z.string(), z.number()])),
   params: z.exactOptional(z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]))),
+  name: z.exactOptional(z.string()),
+});
+const adopted = z.object({
+  disk: z.object({ template: z.string(), spec: disk_spec }),
+  volume: disk_spec.shape.logical_id,
 });
 const removal = z.object({ template: z.string(), disk: disk_spec });
 const several = z.object({ disks: z.array(z.object({ template: z.string(), spec: disk_spec })) });
@@ -105,6 +111,10 @@ export function createLeftovers(deps: LeftoversDeps): Leftovers {
     } else if (verb === 'disk.remove') {
       const { template, disk } = removal.parse(args);
       if (!isKnownDisk(state, disk)) await remove(template, disk);
+    } else if (verb === 'disk.give-back') {
+      const { disk, volume } = adopted.parse(args);
+      if (!isKnownDisk(state, disk.spec))
+        await adoptionOf(drivers, disk.template).giveBack(disk.spec, volume);
     } else if (verb === 'disk.discard') {
       for (const { template, spec } of several.parse(args).disks)
         if (!isKnownDisk(state, spec)) await remove(template, spec);

@@ -4,8 +4,9 @@
 
 import { join } from 'node:path';
 import { diskLabel } from '../../config/apply/apply-detached.ts';
-import { volumePath } from '../../config/disk-templates.ts';
+import { poolOf, usesProviders, volumePath } from '../../config/disk-templates.ts';
 import { known_levels } from '../../config/levels.ts';
+import { volumeSpec } from '../../config/volume.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -44,6 +45,7 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   for (const nic of args.nics) await attempt(() => checkLink(world, args.hypervisor, nic));
   for (const { template, spec } of args.new_disks ?? []) {
     await attempt(async () => {
+      await storageOf(world.drivers, template).checkNew?.(spec);
       const { exists, path } = await storageOf(world.drivers, template).info(spec);
       if (!exists) return;
       const text = `disk ${spec.index} of ${spec.instance_name} already exists: ${path}`;
@@ -64,8 +66,12 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
 const absent =
   (template: string, { logical_id }: Pick<DiskSpec, 'logical_id'>) =>
   (error: unknown) => {
+    const path = volumePath(template, logical_id);
+    // No other check reports the failure of storage that has no pool.
+    if (error instanceof DriverError && poolOf(template) === null)
+      return { exists: false, path: `${path} (${error.message})` };
     if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
-    return { exists: false, path: volumePath(template, logical_id) };
+    return { exists: false, path };
   };
 
 export async function verifyReport(world: ActionWorld): ReturnType<Actions['node.verify']> {
@@ -94,13 +100,10 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   for (const disk of world.state.list('disks')) {
     const node = disk.detached?.node;
     if (node === null ? !has_guests : node !== world.node_uuid) continue;
-    if (inBroken(disk)) continue;
+    // Looking for a provider's volume would attach it to every node.
+    if (inBroken(disk) || usesProviders(disk.dev_type)) continue;
     const { exists, path } = await storageOf(world.drivers, disk.dev_type)
-      .info({
-        ...disk,
-        instance_name: '',
-        index: 0,
-      })
+      .info(volumeSpec(disk, '', 0))
       .catch(absent(disk.dev_type, disk));
     if (!exists) missing_detached.push({ disk: diskLabel(disk), path });
   }

@@ -39,6 +39,9 @@ export function serveNodeMethods({
   mesh.handle('node.verify', () => verifyReport(world));
   mesh.handle(marker_method, async (_from, { name }) => hasMarker(world, String(name)));
   mesh.handle('os.list', () => drivers.os.list());
+  mesh.handle('storage.providers', async () =>
+    (await Promise.all([...drivers.storage.values()].map((driver) => driver.providers?.() ?? []))).flat(),
+  );
   mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
   serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
   const node = { env, state, drivers, mesh, node_uuid, boot, catchUp };

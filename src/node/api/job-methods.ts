@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { jobKey } from '../../config/keys.ts';
 import { checkId } from '../../config/validate.ts';
 import { withLookedUpNames } from '../../ops/engine/looked-up-names.ts';
-import { no_jobs } from '../../ops/opcodes/no-jobs.ts';
 import { maintenance_id } from '../../ops/opcodes/node/maintenance-run.ts';
 import { within } from '../host/within.ts';
 import type { Member } from '../member-types.ts';
@@ -139,8 +138,6 @@ function prepareJobs(
   const { env } = member;
   const known = new Set(member.opcodeNames);
   for (const op of jobs.flatMap((job) => job.ops)) {
-    const why_not = no_jobs.get(op.OP_ID);
-    if (why_not) throw new ApiFailure('invalid', `${op.OP_ID} is not supported: ${why_not}`);
     if (!known.has(op.OP_ID))
       throw new ApiFailure(
         'invalid',

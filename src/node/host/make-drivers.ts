@@ -74,7 +74,10 @@ export function createDrivers(
     onWarning: (text) => env.log('warn', 'guests', { text }),
   });
   const storage = createStorageDrivers(
-    storageHost(() => state && { state, node_uuid }),
+    {
+      ...storageHost(() => state && { state, node_uuid }),
+      directories: { data: options.data_dir, run: options.run_dir, providers: options.provider_paths ?? [] },
+    },
     options.run_dir,
   );
   return {

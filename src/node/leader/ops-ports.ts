@@ -14,6 +14,7 @@ import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { answerJob } from '../query/for-jobs.ts';
 import { surveyOs } from '../query/os-survey.ts';
+import { surveyProviders } from '../query/provider-fields.ts';
 import { CommandRefused } from './command-refused.ts';
 
 /** Proposes, waits until applied here, and turns a refusal into an error. */
@@ -33,6 +34,7 @@ const attempt_timeout_ms: Partial<Record<VerbName, number>> = {
   'os.create': 60 * 60 * 1000,
   'os.rename': 60 * 60 * 1000,
   'disk.copy': 60 * 60 * 1000,
+  'disk.extend': 10 * 60 * 1000,
   'disk.create': 10 * 60 * 1000,
   'instance.stop': 60 * 60 * 1000,
   'instance.send': 60 * 60 * 1000,
@@ -144,6 +146,8 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
         if (report) live.set(uuid, report);
       }
       const world = { state, live, leader, voters: configuration.voters, wall_s: env.wall_s(), ganeti: true };
+      if ('filter' in question && question.what === 'extstorage')
+        return answerJob({ ...world, providers: await surveyProviders(deps, world) }, question);
       const of_os = 'filter' in question && question.what === 'os';
       return answerJob(of_os ? { ...world, definitions: await surveyOs(deps, world) } : world, question);
     },

@@ -4,6 +4,7 @@
  * The peer may run an older release, so names and payloads never change, and a field that was added later is optional.
  * These types describe what a member sends. They validate nothing: a handler that needs a check makes it itself.
  */
+
 import type { Command } from '../../config/commands.ts';
 import type { Job } from '../../config/model.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
@@ -11,6 +12,7 @@ import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { MigrationEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
+import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { RaftStatus } from '../api/api-types.ts';
@@ -59,6 +61,7 @@ export interface PeerMethods {
   /** The result is that of the verb in `NodeVerbs`. */
   'node.call': { params: StepCall; note: Progress; result: unknown };
   'node.verify': { params: None; result: NodeVerifyReport };
+  'storage.providers': { params: None; result: readonly ProviderReport[] };
   'storage.has-marker': { params: { name: string }; result: boolean };
   /** Both return null if the range matches the caller's hash. */
   'disk.read': { params: ReadAsk; result: Uint8Array | null };

@@ -1,4 +1,5 @@
 /** API methods that answer queries, for commands and for the remote API. */
+
 import { z } from 'zod';
 import { cluster_key } from '../../config/keys.ts';
 import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
@@ -12,6 +13,7 @@ import { withArchived } from '../store/archived-jobs.ts';
 import { createContext } from './context.ts';
 import { parseFilter } from './filter-text.ts';
 import { surveyOs } from './os-survey.ts';
+import { surveyProviders } from './provider-fields.ts';
 import { fieldsOf, plainRows, prepareQuery } from './query.ts';
 import { resources } from './resources.ts';
 import {
@@ -102,9 +104,12 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         jobs,
       };
       const more = what === 'os' && !stale ? { definitions: await surveyOs(member, world) } : {};
-      const unanswered = what === 'export' || what === 'os' ? unreachableNodes(world) : [];
+      const providers = what === 'extstorage' &&
+        !stale && { providers: await surveyProviders(member, world) };
+      const unanswered =
+        what === 'export' || what === 'os' || what === 'extstorage' ? unreachableNodes(world) : [];
       return {
-        ...query.run({ ...world, ...more }),
+        ...query.run({ ...world, ...more, ...providers }),
         stale_ms,
         index: state.index,
         ...(unanswered.length > 0 && { unanswered }),

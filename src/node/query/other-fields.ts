@@ -1,5 +1,4 @@
-/** Fields of disks, tags and exports, and of what no cluster has: ExtStorage providers. */
-
+/** Fields of disks, tags and exports. */
 import type { StateView } from '../../config/api.ts';
 import { shownLogicalId } from '../../config/drbd.ts';
 import type { Disk } from '../../config/model.ts';
@@ -118,30 +117,4 @@ export function exportRows({ state, heard }: QueryContext): readonly ExportRow[]
 export const export_fields: readonly Field<ExportRow>[] = [
   field('node', 'Node', 'text', 'Node name', ({ node }) => node, { compared: 'hostname', live: true }),
   field('export', 'Export', 'text', 'Export name', (row) => row.export, { live: true }),
-];
-
-export interface ExtStorageRow {
-  readonly name: string;
-  readonly node_status: unknown;
-  readonly nodegroup_status: unknown;
-  readonly parameters: unknown;
-}
-
-export const extstorage_fields: readonly Field<ExtStorageRow>[] = [
-  field('name', 'Name', 'text', 'ExtStorage provider name', ({ name }) => name),
-  field('node_status', 'NodeStatus', 'other', 'Status from node', (row) => row.node_status),
-  field(
-    'nodegroup_status',
-    'NodegroupStatus',
-    'other',
-    'Overall Nodegroup status',
-    (row) => row.nodegroup_status,
-  ),
-  field(
-    'parameters',
-    'Parameters',
-    'other',
-    'ExtStorage provider parameters',
-    ({ parameters }) => parameters,
-  ),
 ];

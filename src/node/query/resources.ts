@@ -1,4 +1,5 @@
 /** Every kind of object that can be queried. */
+
 import type { StateView } from '../../config/api.ts';
 import { jobKey } from '../../config/keys.ts';
 import { normalizeName } from '../../config/validate.ts';
@@ -13,14 +14,8 @@ import { filter_fields, network_fields } from './network-fields.ts';
 import { networkRow } from './network-row.ts';
 import { node_fields } from './node-fields.ts';
 import { os_fields, osRows } from './os-fields.ts';
-import {
-  disk_fields,
-  export_fields,
-  exportRows,
-  extstorage_fields,
-  tag_fields,
-  tagRows,
-} from './other-fields.ts';
+import { disk_fields, export_fields, exportRows, tag_fields, tagRows } from './other-fields.ts';
+import { provider_fields, providerRows } from './provider-fields.ts';
 import { createResource, type Resource } from './resource.ts';
 import type { QueryKind } from './types.ts';
 
@@ -129,11 +124,10 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     rows: exportRows,
     names: ({ node }) => [node],
   }),
-  // There is none.
   extstorage: createResource({
     what: 'extstorage',
-    fields: extstorage_fields,
-    rows: () => [],
+    fields: provider_fields,
+    rows: providerRows,
     names: ({ name }) => [name],
   }),
 };

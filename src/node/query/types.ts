@@ -1,9 +1,11 @@
 /**
  * What queries are made of: Ganeti's resources, field kinds, result statuses and filters (its wire form).
  */
+
 import type { StateView } from '../../config/api.ts';
 import type { Job } from '../../config/model.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
+import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
 
 export const query_kinds = [
@@ -78,6 +80,8 @@ export interface QueryWorld {
   readonly jobs?: readonly Job[] | null;
   /** By node uuid, of those that have just answered; absent: nobody was asked. */
   readonly definitions?: ReadonlyMap<string, readonly OsDefinition[]>;
+  /** The storage providers of each node that answered, by its UUID. Only queries about them ask. */
+  readonly providers?: ReadonlyMap<string, readonly ProviderReport[]>;
   /** For a client of Ganeti's: mirrored disks are `drbd` in what it is told, and in its filters. */
   readonly ganeti?: boolean;
 }

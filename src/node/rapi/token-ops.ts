@@ -89,6 +89,13 @@ function needNics(who: Bearer, nics: unknown): void {
   }
 }
 
+/** The other fields of a disk can name any volume of a host, a storage server, or the parameters of a script that root runs. */
+function needDisks(who: Bearer, disks: unknown): void {
+  for (const [key, value] of [disks].flat(2).filter(isDict).flatMap(Object.entries))
+    if (value !== null && !['size', 'mode', 'name', 'uuid', 'skein_from'].includes(key))
+      needAll(who, 'cluster', 'modify', `${shortened(key)} of a disk`);
+}
+
 /**
  * A detached disk is its last instance's: to give it to another one is to change that one and to carry its data off.
  * Answers the changes with each disk as it was judged. One that is not there is refused as another's is.
@@ -148,6 +155,7 @@ function permitOther(who: Bearer, op: OpInput): OpInput {
     case 'OP_CLUSTER_QUERY':
     case 'OP_CLUSTER_CONFIG_QUERY':
     case 'OP_OS_DIAGNOSE':
+    case 'OP_EXT_STORAGE_DIAGNOSE':
       // A token reads the results of its own jobs.
       for (const verb of ['modify', 'read'] as const) needAll(who, 'cluster', verb, op.OP_ID);
       return op;
@@ -165,6 +173,7 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   const key = `${kind}_name`;
   needParams(who, op, [key, ...params]);
   needNics(who, op['nics']);
+  needDisks(who, op['disks']);
   // Root on a host would read any file or URL for it, into a disk that it can read.
   if (isDict(op['osparams']) && op['osparams'][os_image_param])
     needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);

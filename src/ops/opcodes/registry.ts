@@ -16,7 +16,14 @@ import { clusterRepairDiskSizes } from './cluster/cluster-repair-disk-sizes.ts';
 import { clusterSetParams } from './cluster/cluster-set-params.ts';
 import { clusterUpgrade } from './cluster/cluster-upgrade.ts';
 import { hooksRun } from './cluster/hooks-run.ts';
-import { clusterConfigQuery, clusterQuery, osDiagnose, queryCells, queryFields } from './cluster/queries.ts';
+import {
+  clusterConfigQuery,
+  clusterQuery,
+  extStorageDiagnose,
+  osDiagnose,
+  queryCells,
+  queryFields,
+} from './cluster/queries.ts';
 import { tagsDel, tagsGet, tagsSet } from './cluster/tags.ts';
 import { tagsSearch } from './cluster/tags-search.ts';
 import { testAllocator } from './debug/allocator.ts';
@@ -151,6 +158,7 @@ const all: readonly Opcode<unknown>[] = [
   nodeSetParams,
   nodeUndrain,
   oobCommand,
+  extStorageDiagnose,
   osDiagnose,
   queryCells,
   queryFields,

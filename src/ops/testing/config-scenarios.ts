@@ -73,6 +73,7 @@ export const config_scenarios: readonly Scenario[] = [
       [{ OP_ID: 'OP_CLUSTER_QUERY' }, [['info']]],
       [{ OP_ID: 'OP_CLUSTER_CONFIG_QUERY', output_fields: ['name'] }, ['values']],
       [{ OP_ID: 'OP_OS_DIAGNOSE', output_fields: ['name'] }, [['values']]],
+      [{ OP_ID: 'OP_EXT_STORAGE_DIAGNOSE', output_fields: ['name'] }, [['values']]],
       [{ OP_ID: 'OP_CLUSTER_POST_INIT' }, true],
       [{ OP_ID: 'OP_TEST_DUMMY', messages: ['a', 'b'], result: 7 }, 7],
     ] as const

@@ -175,6 +175,22 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         node.disks.add(disk.uuid);
         return null;
       }
+      case 'disk.inspect': {
+        const { volume } = args as unknown as NodeVerbs['disk.inspect']['args'];
+        if (!node.disks.has(String(volume[1]))) throw new NodeCallError('failed', `no volume ${volume[1]}`);
+        return { size_mib: 1024 };
+      }
+      case 'disk.adopt':
+      case 'disk.give-back': {
+        const { disk, volume } = args as unknown as NodeVerbs['disk.adopt']['args'];
+        const names = [String(volume[1]), disk.spec.uuid];
+        const [from = '', to = ''] = verb === 'disk.adopt' ? names : names.reverse();
+        if (node.disks.delete(from)) node.disks.add(to);
+        return null;
+      }
+      case 'disk.extend':
+      case 'disk.reopen':
+        return null;
       case 'disk.make': {
         const { disk, from } = args as unknown as NodeVerbs['disk.make']['args'];
         if (from !== null && !node.disks.has(from.spec.uuid))

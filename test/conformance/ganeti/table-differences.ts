@@ -2,9 +2,7 @@
 export const table_differences: readonly (readonly [pattern: RegExp, why: string])[] = [
   // What there is not.
   [/^command gnt-(debug (wconfd|metad)|node list-drbd) \| refused/, 'no such daemons, no minors of DRBD'],
-  [/^command gnt-storage \w+ \| refused/, 'there is no disk template ext yet'],
   [/^opcode OP_NODE_ADD \| refused/, 'a host joins by a token'],
-  [/^opcode \w+ \| makes no job/, 'no-jobs.ts says why, to the client too'],
   [/ hypervisor \| refuses "(chroot|lxc|xen-\w+)"/, 'there are no such hypervisors'],
   [/ (disk_template|storage_type) \| refuses "(blockdev|ext|gluster|plain|rbd|rados)"/, 'disks are files'],
   [

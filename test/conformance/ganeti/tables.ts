@@ -11,7 +11,6 @@ import type { Params } from '../../../src/config/model.ts';
 import { resources as queried } from '../../../src/node/query/resources.ts';
 import type { QueryKind } from '../../../src/node/query/types.ts';
 import { resources } from '../../../src/node/rapi/resources.ts';
-import { no_jobs } from '../../../src/ops/opcodes/no-jobs.ts';
 import { opcodes } from '../../../src/ops/opcodes/registry.ts';
 import { type Param, paramsOf } from '../../../src/ops/params.ts';
 import type { RealGaneti } from './real-ganeti.ts';
@@ -103,7 +102,7 @@ function contrastParam(theirs: TheirParam, ours: Param<unknown> | undefined): re
 
 function findOpcode(id: string, params: readonly TheirParam[]): readonly Finding[] {
   const opcode = opcodes.get(id);
-  if (!opcode) return [['opcode', id, [no_jobs.has(id) ? 'makes no job' : 'missing']]];
+  if (!opcode) return [['opcode', id, ['missing']]];
   // Its parser has no table, and refuses everything.
   if (id === 'OP_NODE_ADD') return [['opcode', id, ['refused']]];
   const ours = paramsOf(opcode);

@@ -3,7 +3,7 @@
 import { constants } from 'node:fs';
 import { isLocal, type PoolName, type TemplateName, templateOf } from '../../../config/disk-templates.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
-import { filesIn, isHanging } from '../storage-files.ts';
+import { filesIn, isHanging, type OpenFile } from '../storage-files.ts';
 import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
 import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
@@ -17,6 +17,15 @@ export interface ImageFileOptions {
 
 const mib = 1 << 20;
 
+export async function withImageFile<T>(
+  where: ImagePath,
+  flags: number,
+  use: (file: OpenFile, path: string) => Promise<T>,
+): Promise<T> {
+  if ((await imageSize(where)) === null) throw new DriverError('not-found', `"${where.path}" does not exist`);
+  return where.files.withFile(where.path, flags | constants.O_NOFOLLOW, (file) => use(file, where.path));
+}
+
 export function createImageFileDriver(
   template: TemplateName,
   { allowedDirs }: ImageFileOptions,
@@ -24,12 +33,7 @@ export function createImageFileDriver(
   const label = `${template} storage directory`;
   const pathOf = (disk: DiskSpec): ImagePath => imagePath(disk, allowedDirs(), label);
 
-  const withImage: WithVolume = async (disk, flags, use) => {
-    const where = pathOf(disk);
-    if ((await imageSize(where)) === null)
-      throw new DriverError('not-found', `"${where.path}" does not exist`);
-    return where.files.withFile(where.path, flags | constants.O_NOFOLLOW, (file) => use(file, where.path));
-  };
+  const withImage: WithVolume = async (disk, flags, use) => await withImageFile(pathOf(disk), flags, use);
 
   const driver: StorageDriver = {
     ...createVolumeIo(withImage),

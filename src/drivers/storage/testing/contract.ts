@@ -4,13 +4,15 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { describe, type TestContext, test } from 'node:test';
 import { isLocal, poolLocation, type TemplateName, templateOf } from '../../../config/disk-templates.ts';
-import type { Cluster } from '../../../config/model.ts';
+import type { Cluster, Params } from '../../../config/model.ts';
 import { accessPath, type DiskSpec, type StorageDriver } from '../types.ts';
 
 export interface ContractRig {
   readonly driver: StorageDriver;
   /** The configuration that the driver sees, with empty pools. */
   readonly cluster: Cluster;
+  /** The parameters of each disk. */
+  readonly params?: Params;
 }
 
 const mib = 1 << 20;
@@ -27,10 +29,10 @@ export function storageContract(
     check: (driver: StorageDriver, disk: DiskSpec, other: DiskSpec, location: string) => Promise<void>,
   ): void {
     test(name, async (t) => {
-      const { driver, cluster } = await setUp(t);
+      const { driver, cluster, params } = await setUp(t);
       const location = poolLocation(cluster, template);
       const newDisk = (index: number): DiskSpec => {
-        const named = { uuid: randomUUID(), instance_name: 'web1' };
+        const named = { uuid: randomUUID(), instance_name: 'web1', ...(params && { params }) };
         const logical_id = templateOf(template).logicalId({ ...named, location, sub_directory: null });
         return { ...named, index, size: 8, mode: 'rw', logical_id };
       };

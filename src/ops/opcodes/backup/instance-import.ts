@@ -75,7 +75,9 @@ export function withBackupParams(
   return disks.map((disk, at) => {
     const params = backup.disks[at]?.params;
     if (params === undefined) return disk;
-    const restored = restoredParams({ dev_type: backup.disk_template, params }, template);
+    // Another provider would not know the parameters of the former one.
+    const is_other = (disk.params?.provider ?? params.provider) !== params.provider;
+    const restored = restoredParams({ dev_type: is_other ? '' : backup.disk_template, params }, template);
     return { ...disk, params: { ...restored, ...disk.params } };
   });
 }

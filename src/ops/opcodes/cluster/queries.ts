@@ -15,7 +15,7 @@ const fields = listOf(name, 100);
 
 async function ask(ctx: RunContext, question: Question): Promise<unknown> {
   // Or a new leader would call every definition invalid.
-  if ('filter' in question && question.what === 'os')
+  if ('filter' in question && question.what !== 'cluster')
     await awaitNodeReports(ctx, () =>
       ctx.state
         .list('nodes')
@@ -92,5 +92,15 @@ export const osDiagnose = query(
     const named = names.length === 0 ? [] : [['|', ...names.map((one) => ['==', 'name', one])]];
     const filter = ['&', ...named, ...unasked.map(([, condition]) => condition)];
     return ask(ctx, { form: 'values', what: 'os', fields: output_fields, filter });
+  },
+);
+
+/** Answers a row for each external storage provider. */
+export const extStorageDiagnose = query(
+  'OP_EXT_STORAGE_DIAGNOSE',
+  parser({ output_fields: fields, names: optional(listOf(name, 100), []) }),
+  (ctx, { output_fields, names }) => {
+    const filter = names.length === 0 ? null : ['|', ...names.map((one) => ['==', 'name', one])];
+    return ask(ctx, { form: 'values', what: 'extstorage', fields: output_fields, filter });
   },
 );

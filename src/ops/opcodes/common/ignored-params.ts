@@ -32,7 +32,12 @@ export const idle_cluster_params = {
   default_iallocator: idle('placement is built in', null, '', 'hail'),
   default_iallocator_params: idle('placement is built in', null, {}),
   modify_etc_hosts: idle('Skein neither needs nor changes /etc/hosts', null, true, false),
-  gluster_storage_dir: idle('Gluster disks are not supported', null, '', '/var/run/ganeti/gluster'),
+  gluster_storage_dir: idle(
+    'Skein mounts Gluster volumes in its run directory',
+    null,
+    '',
+    '/var/run/ganeti/gluster',
+  ),
   compression_tools: idle(
     'Skein uses no external compression tools',
     null,

@@ -34,7 +34,7 @@ test('refused, and nothing is touched', async () => {
     ['file', false, { disk_template: 'file' }, /already has disk template file.*wrong_input/],
     ['diskless', false, { disk_template: 'file' }, /template diskless, so it has no disks/],
     ['file', false, { disk_template: 'diskless' }, /"diskless.*expected one of file, sharedfile, mirror/],
-    ['file', false, { disk_template: 'gluster' }, /"gluster.*expected one of file, sharedfile, mirror/],
+    ['file', false, { disk_template: 'zfs' }, /"zfs.*expected one of file, sharedfile, mirror/],
     ['mirror', false, { disk_template: 'file', remote_node: 'n2' }, /n2 is only valid when/],
     ['file', false, { remote_node: 'n2' }, /n2 is only valid when converting to the disk template mirror/],
     [

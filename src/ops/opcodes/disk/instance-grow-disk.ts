@@ -4,7 +4,7 @@
  */
 
 import { dirname } from 'node:path';
-import { templateOf, templatesWhere, usesNodeSpace } from '../../../config/disk-templates.ts';
+import { templateOf, templatesWhere, usesNodeSpace, usesProviders } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
@@ -63,6 +63,14 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
     const { uuid, owner } = facts;
     if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
     if (group) await checkVolumeGroup(ctx, owner.node, group.name, size, group.more_mib);
+    // A provider can refuse, and a disk that is smaller than its recorded size would keep the guest from starting.
+    if (usesProviders(facts.disk_template) && !facts.forthcoming) {
+      const { template, spec } = facts.disks[given.disk]!;
+      await ctx.step('extend', owner.node, 'disk.extend', {
+        instance: uuid,
+        disk: { template, spec: { ...spec, size } },
+      });
+    }
     if (!as_it_is)
       await ctx.commit('grow', [
         { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },

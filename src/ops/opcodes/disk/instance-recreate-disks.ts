@@ -3,7 +3,7 @@
  * touched. Where the node is gone with them, and its data given up, they are made on another, and the instance is that one's.
  */
 
-import { isReplicated } from '../../../config/disk-templates.ts';
+import { isReplicated, usesProviders } from '../../../config/disk-templates.ts';
 import { isDataLost } from '../../../config/ha/protected.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -130,6 +130,10 @@ function checked(ctx: RunContext, { instance, disks }: RecreateParams): Instance
       'OpPrereqError',
       `instance ${facts.name} has disk template ${facts.disk_template}, so a lost replica is rebuilt from the other one: skein instance replace-disks`,
       'wrong_state',
+    );
+  if (usesProviders(facts.disk_template) && disks.length === 0)
+    throw wrongInput(
+      `a storage provider does not tell a lost volume from an unreachable one; name the lost disks: skein instance recreate-disks --disk INDEX ${facts.name}`,
     );
   const unknown = disks.find((index) => facts.disks[index] === undefined);
   if (unknown === undefined && facts.disks.length > 0) return facts;

@@ -92,8 +92,10 @@ export function carriedParams(
 
 /** Like {@link carriedParams}, but the cluster that restores a backup decides where the volumes go. */
 export function restoredParams(disk: Pick<Disk, 'dev_type' | 'params'>, template: string): Params {
-  const { fixed_params = [], params = {} } = templateOf(template);
-  const is_inherited = (key: string): boolean => fixed_params.includes(key) && Object.hasOwn(params, key);
+  const { fixed_params = [], params = {}, providers } = templateOf(template);
+  // A disk's other parameters are meaningless without its provider.
+  const is_inherited = (key: string): boolean =>
+    !providers && fixed_params.includes(key) && Object.hasOwn(params, key);
   return Object.fromEntries(
     Object.entries(carriedParams(disk, template)).filter(([key]) => !is_inherited(key)),
   );

@@ -1,3 +1,4 @@
+import { templateOf } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import { wrongInput } from '../../params.ts';
@@ -6,6 +7,7 @@ import { OpError } from '../../types.ts';
 import type { FoundBackup } from '../backup/instance-import.ts';
 import { needNode } from '../common/lookup.ts';
 import { checkName } from '../common/name-check.ts';
+import { placed } from '../disk/new-disks.ts';
 import { cannotTake, isRefusal, most_targets, noOtherNode, type PassedOver } from '../move/target-check.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
@@ -75,6 +77,7 @@ async function checkNode(ctx: RunContext, plan: Plan, given: CreateParams): Prom
       memory_mib: given.start ? memory_mib : 0,
       hvparams: { ...plan.hvparams },
       nics: plan.nics,
+      ...(templateOf(instance.disk_template).check_new && { new_disks: placed(instance.name, plan.disks) }),
     },
   );
   if (os_problem) throw osRefused(node_name, os_problem);

@@ -158,14 +158,17 @@ export function parseCreate(input: OpInput): CreateParams {
   if (rest.forthcoming && rest.commit) throw wrongInput('forthcoming and commit cannot be combined');
   if (rest.forthcoming && Object.keys(rest.osparams_secret ?? {}).length > 0)
     throw wrongInput('secret OS parameters are not stored; pass them with --commit, not with --forthcoming');
-  const is_new = !imports && sender === null && !(no_install ?? false);
+  const disk_requests = disks.map(readDisk);
+  const adopts = disk_requests.some(({ adopt }) => adopt !== undefined);
+  const is_new = !imports && sender === null && !adopts && !(no_install ?? false);
   const install = is_new && !diskless;
   const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
   if (install && rest.os_type === null && image === '' && !rest.forthcoming && !rest.commit)
     throw wrongInput('no OS was given; use -o OS (os_type), -O os-image=IMAGE or --no-install');
   const where = { pnode: pnode_uuid ?? pnode, snode: snode_uuid ?? snode };
   checkOpportunistic(rest.opportunistic_locking, where.pnode);
-  const disk_requests = disks.map(readDisk);
+  if (adopts)
+    checkAdoption(disk_requests, where.pnode, mode !== 'create' || rest.forthcoming || rest.commit, image);
   const source = imports ? sourceOf(instance_name, src, src_path) : null;
   if (rest.disk_template !== null) checkSecondNode({ ...where, disks: disk_requests }, rest.disk_template);
   return {
@@ -182,6 +185,22 @@ export function parseCreate(input: OpInput): CreateParams {
     nics: (sender === null ? nics : nics.map(nicFrom)).map(readNic),
     beparams: checkBeParams(rest.beparams),
   };
+}
+
+function checkAdoption(
+  disks: readonly DiskRequest[],
+  pnode: string | null,
+  is_special: boolean,
+  image: string,
+): void {
+  const volumes = disks.map(({ adopt, params }) => `${params?.vg}/${adopt}`);
+  if (disks.some(({ adopt }) => adopt === undefined))
+    throw wrongInput('either all disks adopt a volume, or none does');
+  if (new Set(volumes).size < volumes.length) throw wrongInput('two disks adopt the same volume');
+  if (pnode === null) throw wrongInput('adoption needs the node that has the volumes; use -n NODE');
+  if (is_special) throw wrongInput('an imported or forthcoming instance cannot adopt volumes');
+  if (image !== '')
+    throw wrongInput('os-image cannot be combined with adoption, because it would overwrite the volume');
 }
 
 /** @throws OpError unless a secondary node is given exactly where the disk template needs one */

@@ -90,7 +90,8 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   } as const;
   const wanted = {
     instance: { ...own, ...born, uuid, name: given.name, disk_template, tags, nics: networks },
-    disks: given.disks.map(({ size_mib }) => ({ size: size_mib })),
+    // An adopted volume needs no free space.
+    disks: given.disks.map(({ size_mib, adopt }) => ({ size: adopt === undefined ? size_mib : 0 })),
     starts: given.start,
   };
   const subject = policySubject(be, {

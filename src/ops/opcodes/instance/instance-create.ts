@@ -19,6 +19,7 @@ import {
   withBackupParams,
 } from '../backup/instance-import.ts';
 import { cluster_shared, clusterOf, diskLocks, findInstance, findNode, nodeLock } from '../common/lookup.ts';
+import { adoptVolume, withAdoptedSizes } from '../disk/adoption.ts';
 import { waitForSync } from '../disk/secondary-replica.ts';
 import { checkSecond, planAndCheck, runsScripts } from './create-checks.ts';
 import { type CreateParams, parseCreate } from './create-params.ts';
@@ -84,7 +85,9 @@ export const instanceCreate: Opcode<CreateParams> = {
   async run(ctx: RunContext, asked) {
     const found = asked.source === null ? null : await findBackup(ctx, asked.source);
     const given =
-      found === null ? asked : await ctx.learn('as-it-was', () => withBackupDefaults(ctx, asked, found));
+      found === null
+        ? await withAdoptedSizes(ctx, asked)
+        : await ctx.learn('as-it-was', () => withBackupDefaults(ctx, asked, found));
     const { plan, by_helper } = await planAndCheck(ctx, given, found);
     const { instance, disks } = plan;
     const node = instance.primary_node;
@@ -105,6 +108,11 @@ export const instanceCreate: Opcode<CreateParams> = {
     for (const [index, disk] of disks.entries()) {
       const { uuid } = disk;
       const spec = volumeSpec(disk, instance.name, index);
+      const adopt = given.disks[index]?.adopt;
+      if (adopt !== undefined) {
+        await adoptVolume(ctx, node, { template: instance.disk_template, spec }, adopt);
+        continue;
+      }
       const undo = { verb: 'disk.remove', args: { template: instance.disk_template, disk: spec } } as const;
       await ctx.step(`create-disk-${index}`, node, 'disk.create', { disk: uuid }, { undo });
       const second = disk.mirror?.nodes[1];

@@ -25,6 +25,7 @@ import {
   type InstanceFacts,
   instanceFacts,
 } from '../common/lookup.ts';
+import { adoptVolume } from '../disk/adoption.ts';
 import { diskToAttach, refuseEarly } from '../disk/detached-disks.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
@@ -69,6 +70,8 @@ export interface DevicePlan {
   /** Those that are to be made, and those that go. */
   readonly made: readonly NewDisk[];
   readonly removed: readonly PlacedDisk[];
+  /** The volumes that disks among `made` adopt instead, by the disks' UUIDs. Absent: none. */
+  readonly adopted?: Readonly<Record<string, string>>;
   /** Those that come and go with their data. Absent: none. */
   readonly handed?: Required<Pick<Extract<Command, { type: 'disks-set' }>, 'attach' | 'detach'>>;
   /** Of a mirrored instance they are copied (apply-detached.ts): the disks that are made to be the detached ones. Absent: none. */
@@ -134,6 +137,7 @@ export function planDevices(
     disks: disks?.after ?? null,
     nics: nics && withEarlyAddresses(ctx, instance.uuid, nics.after),
     made,
+    ...(disks && Object.keys(disks.adopted).length > 0 && { adopted: disks.adopted }),
     removed: [...removed.map(({ template, spec }) => ({ template, spec })), ...Object.values(sources)],
     second,
     links: new_nics.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)),
@@ -188,6 +192,7 @@ function changeDisks(
   const detach: Detached[] = [];
   const loose: NewDisk[] = [];
   const sources: Record<string, PlacedDisk> = {};
+  const adopted: Record<string, string> = {};
   const plan = (template: string, request: DiskRequest): NewDisk => {
     if (isReplicated(template) && second === null)
       throw new OpError(
@@ -231,7 +236,9 @@ function changeDisks(
       }
       const request = readDisk(fields, index);
       check(request);
-      return { device: plan(disk_template, request), shown: { size: request.size_mib, mode: request.mode } };
+      const device = plan(disk_template, request);
+      if (request.adopt !== undefined) adopted[device.uuid] = request.adopt;
+      return { device, shown: { size: request.size_mib, mode: request.mode } };
     },
     modify(disk, fields, index) {
       const { size, mode } = disk;
@@ -255,7 +262,7 @@ function changeDisks(
     throw wrongInput(
       `cannot remove the last disk of instance ${instance.name}: the disk template ${disk_template} needs at least one`,
     );
-  return { ...changed, attach, detach, loose, sources };
+  return { ...changed, attach, detach, loose, sources, adopted };
 }
 
 /** A stored name that is not being changed stays, even if the rule for new names would refuse it. */
@@ -331,7 +338,12 @@ export async function prepareDevices(ctx: RunContext, plan: DevicePlan): Promise
     const from = disks.map(({ uuid }) => sources[uuid] ?? null);
     return makeNewDisks(ctx, facts, placed(facts.name, disks), facts.owner.node, other, from);
   };
-  if (made.length > 0) await make(made, second);
+  const created = made.filter(({ uuid }) => plan.adopted?.[uuid] === undefined);
+  if (created.length > 0) await make(created, second);
+  for (const disk of placed(facts.name, made)) {
+    const volume = plan.adopted?.[disk.spec.uuid];
+    if (volume !== undefined) await adoptVolume(ctx, facts.owner.node, disk, volume);
+  }
   if (loose.length > 0) await make(loose, null);
   if (removed.length > 0) await announceRemoval(ctx, removed, holders(plan));
   await unplug(ctx, facts, plan.leaving, plan.cables ?? []);

@@ -35,6 +35,7 @@ import {
   checkHvParams,
   mergeParams,
 } from '../common/param-check.ts';
+import { withAddedSizes } from '../disk/adoption.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../disk/instance-convert.ts';
 import { waitForSync } from '../disk/secondary-replica.ts';
 import { sub_directory } from '../disk/sub-directory.ts';
@@ -213,7 +214,7 @@ export const instanceSetParams: Opcode<SetParams> = {
   },
   locksLeft: chosenLocks,
   async run(ctx: RunContext, asked) {
-    const given = await withNicChanges(ctx, asked);
+    const given = await withAddedSizes(ctx, await withNicChanges(ctx, asked));
     if (given.pnode !== null) {
       await changePrimary(ctx, given.instance, given.pnode, given.ignore_ipolicy);
       return [['pnode', given.pnode]];

@@ -21,6 +21,8 @@ export interface DiskRequest {
   readonly size_mib: number;
   readonly mode: 'rw' | 'ro';
   readonly name: string | null;
+  /** The existing volume that it adopts. Its size is 0 until the node has been asked. */
+  readonly adopt?: string;
   /** All other fields; {@link planDisks} checks them against the template. */
   readonly params?: Params;
 }
@@ -46,6 +48,7 @@ export const disk_fields = {
   size: { type: ['integer', 'string'], description: 'A number of MiB, or a size such as 512m or 10g' },
   mode: { enum: ['rw', 'ro', null] },
   name: word('A name that can be used instead of the index'),
+  adopt: word('An existing logical volume or block device to use, with its data and size'),
 };
 
 /** JSON Schemas of what {@link readNic} takes. */
@@ -106,7 +109,10 @@ function newName(what: string, value: unknown): string | null {
 export function readDisk(given: Record<string, unknown>, index: number): DiskRequest {
   const what = `disk ${index}`;
   const params = readOwnParams(what, given, Object.keys(disk_fields));
-  const size_mib = sizeMib(given.size);
+  const { adopt = null } = given;
+  if (adopt !== null && (typeof adopt !== 'string' || adopt === '' || adopt.length > 512))
+    throw wrongInput(`${what}: adopt is ${shorten(adopt)}: expected a logical volume or a block device`);
+  const size_mib = adopt !== null && given.size == null ? 0 : sizeMib(given.size);
   if (size_mib === null)
     throw wrongInput(
       `${what}: invalid size ${shorten(given.size ?? null)}: expected a size such as 512m or 10g (a plain number is in MiB)`,
@@ -118,7 +124,13 @@ export function readDisk(given: Record<string, unknown>, index: number): DiskReq
   const mode = given.mode ?? 'rw';
   if (mode !== 'rw' && mode !== 'ro')
     throw wrongInput(`${what}: mode is ${shorten(mode)}: expected rw or ro`);
-  return { size_mib, mode, name: newName(what, given.name), ...(params && { params }) };
+  return {
+    size_mib,
+    mode,
+    name: newName(what, given.name),
+    ...(adopt !== null && { adopt }),
+    ...(params && { params }),
+  };
 }
 
 export function readNic(given: Record<string, unknown>, index: number): NicRequest {
@@ -192,6 +204,11 @@ export function planDisks(
   const home = { location, sub_directory: instance.sub_directory, instance_name: instance.name };
   return requests.map((request, index) => {
     const id = uuid();
+    const { adopt } = request;
+    if (adopt === undefined && templateOf(template).adoption === 'only')
+      throw wrongInput(
+        `disk template ${template} can only adopt existing devices; use --disk ${index}:adopt=/dev/disk/by-id/NAME`,
+      );
     const params = paramsToStore(
       template,
       checkOwnParams(`disk ${index}`, template, request.params),
@@ -206,7 +223,13 @@ export function planDisks(
       dev_type: template,
       size: request.size_mib,
       mode: request.mode,
-      logical_id: templateOf(template).logicalId({ ...home, uuid: id, index, ...(params && { params }) }),
+      logical_id: templateOf(template).logicalId({
+        ...home,
+        uuid: id,
+        index,
+        ...(adopt && { adopt }),
+        ...(params && { params }),
+      }),
       ...(params && { params }),
       ...(usesDrbd(template) &&
         nodes &&

@@ -47,6 +47,7 @@ import { startGuest } from '../instance/instance-steps.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { cleanUp } from './migration-cleanup.ts';
+import { claimVolumes, shareVolumes } from './provider-access.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { firstAble, type Needs, type PassedOver, problemsOn } from './target-check.ts';
 
@@ -352,6 +353,7 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
   const ended = { instance: uuid, name: facts.name, epoch, disks: own_disks };
   const against = whyNoPostcopy(plan);
   const postcopy = against === null && plan.limits.capabilities.includes(postcopy_capability);
+  await shareVolumes(ctx, facts);
   const received = await ctx.step(
     'receive',
     target.uuid,
@@ -416,6 +418,7 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
     });
   }
   await ctx.step('clear', owner.node, 'instance.cleanup', named, { tolerate_lost: true });
+  await claimVolumes(ctx, facts, target.uuid);
   for (const [at, { template, spec }] of own_disks.entries()) {
     const disk = { template, disk: spec };
     await ctx.step(`clear-disk-${at}`, owner.node, 'disk.remove', disk, { tolerate_lost: true });

@@ -1,0 +1,204 @@
+/** The driver for volumes of external storage providers. `logical_id` is [provider, volume name], as in Ganeti. */
+
+import { join } from 'node:path';
+import { volumePath } from '../../../config/disk-templates.ts';
+import { createTurns } from '../../process/turns.ts';
+import { DriverError } from '../../types.ts';
+import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
+import { isHanging } from '../storage-files.ts';
+import type {
+  DiskAccess,
+  DiskSpec,
+  DiskUse,
+  ProviderReport,
+  StorageDriver,
+  StorageHost,
+  WriteFence,
+} from '../types.ts';
+import { isDiskUri } from '../uri/disk-uri.ts';
+import { createVolumeIo, withFencedWrites } from '../volume-io.ts';
+import { checkNewVolume, createVolume, growVolume } from './lifecycle.ts';
+import { unzeroedFrom } from './new-space.ts';
+import { default_provider_paths, listProviders, needProvider, type Provider } from './provider.ts';
+import { createRecords } from './records.ts';
+import { spaceOf, timeout_param } from './scripts.ts';
+import { type Attachment, Volume } from './volume.ts';
+
+interface Opened {
+  readonly device: Attachment;
+  readonly use: DiskUse;
+  readonly at_ms: number;
+}
+
+const mib = 1 << 20;
+/** A copy activates its source for every block. After this time the scripts run again, because the device may have changed. */
+const opened_max_age_ms = 10_000;
+/** After a look-up has timed out, those of other volumes fail at once for this long, instead of waiting one after the other. */
+const hanging_ms = 10_000;
+/** A query waits for the `space` scripts. */
+const report_timeout_s = 3;
+const no_fence: WriteFence = { admit: () => Promise.resolve(), signal: new AbortController().signal };
+
+function accessOf({ provider, params }: Volume, { node, uri }: Attachment): DiskAccess {
+  if (params.access !== 'userspace') return { kind: 'block', path: node };
+  if (uri !== undefined && isDiskUri(uri)) return { kind: 'uri', uri };
+  throw new DriverError(
+    'unsupported',
+    `storage provider ${provider.name} prints no rbd: or gluster:// URI for kvm, which access=userspace needs`,
+    'use access=kernelspace',
+  );
+}
+
+export function createExternalStorageDriver(host: StorageHost): StorageDriver {
+  const paths = [...(host.directories?.providers ?? []), ...default_provider_paths];
+  const records = createRecords(join(host.directories?.data ?? '/var/lib/skein', 'extstorage'));
+  const turns = createTurns();
+  const opened = new Map<string, Opened>();
+  const hanging = new Map<string, { readonly error: unknown; readonly until_ms: number }>();
+
+  const keyOf = ({ logical_id }: DiskSpec): string => logical_id.join('/');
+
+  /** The scripts of one volume take turns; those of different volumes do not wait for each other. */
+  function withVolume<T>(disk: DiskSpec, act: (volume: Volume) => Promise<T>): Promise<T> {
+    return turns.take(keyOf(disk), async () => {
+      const provider = await needProvider(paths, String(disk.logical_id[0]));
+      return await act(new Volume(provider, disk, { ...host.diskParams('ext'), ...disk.params }, records));
+    });
+  }
+
+  async function open(volume: Volume, disk: DiskSpec, use: DiskUse): Promise<Attachment> {
+    const known = opened.get(keyOf(disk));
+    if (known?.use === use && performance.now() - known.at_ms < opened_max_age_ms) return known.device;
+    // Ganeti closes the volume on the target of a migration first. A guest that uses a URI does not have the device open.
+    const is_target =
+      use === 'migration' &&
+      known === undefined &&
+      volume.params.access !== 'userspace' &&
+      !(await volume.isOpen());
+    const device = await volume.attach();
+    if (is_target) await volume.run('close');
+    await volume.run('open', { VOL_OPEN_EXCLUSIVE: use === 'exclusive' ? 'True' : 'False' });
+    opened.set(keyOf(disk), { device, use, at_ms: performance.now() });
+    return device;
+  }
+
+  function create(
+    disk: DiskSpec,
+    fill: (device: Attachment, zeroed: boolean) => Promise<number>,
+  ): Promise<void> {
+    return withVolume(disk, (volume) =>
+      createVolume(volume, records, disk.size, async () => {
+        const { zeroed } = volume.provider;
+        try {
+          const device = await open(volume, disk, 'exclusive');
+          const filled = await fill(device, zeroed);
+          if (!zeroed) await zeroRange(device.node, filled, device.size_bytes - filled);
+        } finally {
+          opened.delete(keyOf(disk));
+        }
+        await volume.detach();
+      }),
+    );
+  }
+
+  async function lookUp(volume: Volume): Promise<Attachment | string> {
+    const { name } = volume.provider;
+    const last = hanging.get(name);
+    if (last !== undefined && performance.now() < last.until_ms) throw last.error;
+    return await volume.find().catch((error: unknown) => {
+      if (isHanging(error)) hanging.set(name, { error, until_ms: performance.now() + hanging_ms });
+      throw error;
+    });
+  }
+
+  async function report({ scripts, ...provider }: Provider): Promise<ProviderReport> {
+    try {
+      const params = { ...host.diskParams('ext'), [timeout_param]: report_timeout_s };
+      const space = await spaceOf({ ...provider, scripts }, params);
+      return { ...provider, ...(space && { space }) };
+    } catch (error) {
+      return { ...provider, space_problem: (error as Error).message };
+    }
+  }
+
+  const withDevice = withBlockDevice((disk) => {
+    const known = opened.get(keyOf(disk));
+    if (known === undefined)
+      throw new DriverError('failed', `volume ${keyOf(disk)} is not active on this node`);
+    return known.device.node;
+  });
+
+  const driver: StorageDriver = {
+    ...createVolumeIo(withDevice),
+    capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
+    // The interface has no script that lists volumes.
+    pools: () => Promise.resolve([]),
+    list: () => Promise.resolve([]),
+    providers: async () => await Promise.all((await listProviders(paths)).map(report)),
+    checkNew: (disk) => withVolume(disk, (volume) => checkNewVolume(volume, disk.size)),
+    tag: (disk) => withVolume(disk, (volume) => volume.label()),
+
+    info: (disk) =>
+      withVolume(disk, async (volume) => {
+        const path = volumePath('ext', disk.logical_id);
+        const known = opened.get(keyOf(disk));
+        // A start looks its disks up first, and must then run `open` again: another node may have had them meanwhile.
+        if (known !== undefined) opened.set(keyOf(disk), { ...known, at_ms: Number.NEGATIVE_INFINITY });
+        const found = await lookUp(volume);
+        if (typeof found === 'string') return { exists: false, size: 0, path: `${path} (${found})` };
+        const unfinished = (await unzeroedFrom(found, volume.name)) !== null;
+        return {
+          exists: true,
+          size: Math.floor(found.size_bytes / mib),
+          path,
+          ...(unfinished && { unfinished }),
+        };
+      }),
+
+    create: (disk) => create(disk, () => Promise.resolve(0)),
+
+    copy: (disk, source, options) =>
+      create(disk, async ({ node }, zeroed) => {
+        await copyToDevice(node, source, disk.size * mib, { ...options, zeroed });
+        return disk.size * mib;
+      }),
+
+    grow: (disk, fence = no_fence) =>
+      withVolume(disk, async (volume) => {
+        const was_attached = await volume.isAttached();
+        await open(volume, disk, 'exclusive');
+        await growVolume(volume, disk.size, fence);
+        if (was_attached) return;
+        opened.delete(keyOf(disk));
+        await volume.detach();
+      }),
+
+    remove: (disk) =>
+      withVolume(disk, async (volume) => {
+        opened.delete(keyOf(disk));
+        await volume.remove();
+      }),
+
+    activate: (disk, use) =>
+      withVolume(disk, async (volume): Promise<DiskAccess> => {
+        const device = await open(volume, disk, use);
+        if (use === 'migration' && (await unzeroedFrom(device, volume.name)) !== null)
+          throw new DriverError(
+            'failed',
+            `volume ${volume.name} was not grown completely`,
+            `repeat skein instance grow-disk, or restart instance ${disk.instance_name}`,
+          );
+        return accessOf(volume, device);
+      }),
+
+    async deactivate(disk) {
+      if ((await records.get(String(disk.logical_id[1]), 'attached')) === null) return;
+      await withVolume(disk, async (volume) => {
+        if (await volume.isOpen()) return;
+        opened.delete(keyOf(disk));
+        await volume.detach();
+      });
+    },
+  };
+  return withFencedWrites(driver, withDevice);
+}

@@ -1,0 +1,67 @@
+/**
+ * The driver for image files on a Gluster volume. `logical_id` is [driver, path in the volume], as in Ganeti. The agent
+ * always uses the FUSE mount; with `access=userspace`, QEMU connects by itself.
+ */
+
+import { basename, join } from 'node:path';
+import type { Params } from '../../../config/model.ts';
+import { DriverError } from '../../types.ts';
+import { createImageFileDriver, withImageFile } from '../file/image-file.ts';
+import { imagePath } from '../file/image-path.ts';
+import { filesIn } from '../storage-files.ts';
+import type { DiskSpec, StorageDriver, StorageHost } from '../types.ts';
+import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
+import { createMounts, glusterVolume } from './mounts.ts';
+
+export function createGlusterDriver(host: StorageHost): StorageDriver {
+  const mounted = createMounts(join(host.directories?.run ?? '/run/skein', 'gluster'));
+  const paramsOf = (disk?: DiskSpec): Params => ({ ...host.diskParams('gluster'), ...disk?.params });
+  const filesAt = (directory: string): StorageDriver =>
+    createImageFileDriver('gluster', { allowedDirs: () => [directory] });
+
+  /** Gives `act` the file driver, and the disk as that driver names it. */
+  async function asFile<T>(
+    disk: DiskSpec,
+    act: (files: StorageDriver, image: DiskSpec, directory: string) => Promise<T>,
+  ): Promise<T> {
+    const path = String(disk.logical_id[1]);
+    if (!/^ganeti\/\w[\w.-]*$/.test(path))
+      throw new DriverError('invalid', `invalid Gluster disk ${JSON.stringify(path)}: expected ganeti/NAME`);
+    const directory = await mounted(glusterVolume(paramsOf(disk)));
+    // Ganeti names the file after the instance, and the file driver expects the disk's UUID in the name.
+    const image = { ...disk, uuid: basename(path), logical_id: ['loop', join(directory, path)] };
+    return await act(filesAt(directory), image, directory);
+  }
+
+  const withImage: WithVolume = (disk, flags, use) =>
+    asFile(disk, (_files, image, directory) =>
+      withImageFile(imagePath(image, [directory], 'Gluster volume'), flags, use),
+    );
+
+  const driver: StorageDriver = {
+    ...createVolumeIo(withImage),
+    // Each disk can name another volume, so `checkNew` tests the mount.
+    capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
+    checkNew: (disk) => asFile(disk, () => Promise.resolve()),
+    pools: () => Promise.resolve([]),
+    async list() {
+      const directory = await mounted(glusterVolume(paramsOf()));
+      return await filesIn(directory).filesUnder(join(directory, 'ganeti'));
+    },
+    info: (disk) => asFile(disk, (files, image) => files.info(image)),
+    create: (disk) => asFile(disk, (files, image) => files.create(image)),
+    copy: (disk, source, options) => asFile(disk, (files, image) => files.copy(image, source, options)),
+    grow: (disk) => asFile(disk, (files, image) => files.grow(image)),
+    remove: (disk) => asFile(disk, (files, image) => files.remove(image)),
+    activate: (disk, use) =>
+      asFile(disk, async (files, image) => {
+        const params = paramsOf(disk);
+        if (params.access !== 'userspace') return await files.activate(image, use);
+        const { host: server, port, volume } = glusterVolume(params);
+        const address = server.includes(':') ? `[${server}]` : server;
+        return { kind: 'uri', uri: `gluster://${address}:${port}/${volume}/${disk.logical_id[1]}` };
+      }),
+    deactivate: () => Promise.resolve(),
+  };
+  return withFencedWrites(driver, withImage);
+}

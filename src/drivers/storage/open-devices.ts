@@ -1,0 +1,20 @@
+/** Finds out who uses a block device of this host. */
+
+import { runCommand } from '../process/run-command.ts';
+
+const timeout_ms = 30_000;
+
+/**
+ * Whether a process has the device open. QEMU does not claim a device exclusively, so only /proc shows it. The links there
+ * are read and not followed, so a hanging file system does not matter.
+ * @param node the device's path without symbolic links
+ */
+export async function isOpenInProcess(node: string): Promise<boolean> {
+  const processes = ['/proc', '-mindepth', '1', '-maxdepth', '3', '-regextype', 'posix-extended'];
+  const descriptors = ['!', '-regex', '/proc/[0-9]+(/fd(/[0-9]+)?)?', '-prune', '-o'];
+  const pattern = node.replace(/[*?[\\]/g, '\\$&');
+  const argv = ['find', ...processes, ...descriptors, '-lname', pattern, '-print', '-quit'];
+  // It reports a failure whenever a process exits during the search.
+  const { stdout } = await runCommand(argv, { timeout_ms, allow_failure: true });
+  return stdout !== '';
+}

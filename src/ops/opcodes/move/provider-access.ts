@@ -1,0 +1,31 @@
+/** A provider may lock a volume to one node, so it is told when two nodes need it for a migration, and when that ends. */
+
+import { usesProviders } from '../../../config/disk-templates.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpError } from '../../types.ts';
+import type { InstanceFacts } from '../common/lookup.ts';
+
+/** Call it before the target node opens the disks. */
+export async function shareVolumes(
+  ctx: RunContext,
+  { uuid, owner, disk_template }: InstanceFacts,
+): Promise<void> {
+  if (!usesProviders(disk_template)) return;
+  const undo = { verb: 'disk.reopen', args: { instance: uuid, use: 'exclusive' } } as const;
+  await ctx.step('share-volumes', owner.node, 'disk.reopen', { instance: uuid, use: 'migration' }, { undo });
+}
+
+/** Call it after the source node has closed the disks. The migration has succeeded whatever happens here. */
+export async function claimVolumes(ctx: RunContext, facts: InstanceFacts, target: string): Promise<void> {
+  if (!usesProviders(facts.disk_template)) return;
+  const args = { instance: facts.uuid, use: 'exclusive' } as const;
+  try {
+    await ctx.step('claim-volumes', target, 'disk.reopen', args, { tolerate_lost: true });
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    await ctx.log(
+      `the disks of instance ${facts.name} are not open exclusively: ${error.message}`,
+      'warning',
+    );
+  }
+}

@@ -1,0 +1,57 @@
+/** The Gluster driver on a real server. test/hosts/gluster.test.ts runs this in namespaces of its own. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import * as fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { templateOf } from '../../../src/config/disk-templates.ts';
+import type { Cluster, Params } from '../../../src/config/model.ts';
+import { createGlusterDriver } from '../../../src/drivers/storage/gluster/gluster-files.ts';
+import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
+import type { DiskSpec } from '../../../src/drivers/storage/types.ts';
+
+const [host = ''] = process.argv.slice(2);
+const driver = createGlusterDriver({
+  cluster: () => undefined,
+  nodeUuid: () => 'n1',
+  diskParams: () => ({ ...templateOf('gluster').params, host }),
+});
+
+/** Its name is Ganeti's: that of the instance, not of the disk. */
+function newDisk(params: Params = {}): DiskSpec {
+  const logical_id = ['loop', `ganeti/${randomUUID()}.0`];
+  return { uuid: randomUUID(), instance_name: 'web1', index: 0, size: 8, mode: 'rw', logical_id, params };
+}
+
+storageContract('gluster', async (t) => {
+  t.after(async () => {
+    for (const path of await driver.list()) fs.rmSync(path);
+  });
+  return { cluster: {} as Cluster, driver };
+});
+
+test('nothing can be written while the volume is not mounted, and the next use mounts it again', async () => {
+  const disk = newDisk();
+  await driver.create(disk);
+  const mount = dirname(dirname((await driver.info(disk)).path));
+  execFileSync('umount', [mount], { timeout: 30_000 });
+  assert.throws(() => fs.mkdirSync(join(mount, 'ganeti')), { code: 'EROFS' });
+  assert.equal((await driver.info(disk)).size, 8);
+});
+
+test('a volume whose client has died is mounted again', async () => {
+  const disk = newDisk();
+  await driver.create(disk);
+  // This PID namespace contains only the test's own processes.
+  const clients = execFileSync('pidof', ['glusterfs'], { encoding: 'utf8' }).trim().split(' ');
+  for (const pid of clients) process.kill(Number(pid), 'SIGKILL');
+  assert.throws(() => fs.statfsSync(`/run/skein/gluster/${host}_24007_gv0`));
+  assert.equal((await driver.info(disk)).size, 8);
+});
+
+test('a volume that cannot be mounted is refused', async () => {
+  await assert.rejects(driver.checkNew!(newDisk({ volume: 'gv1' })), /cannot mount Gluster volume gv1/);
+  await assert.rejects(driver.create(newDisk({ port: 9 })), /cannot mount Gluster volume gv0/);
+  await assert.rejects(driver.create(newDisk({ volume: '../x' })), /invalid Gluster volume/);
+});
