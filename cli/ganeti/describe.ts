@@ -167,6 +167,7 @@ export function describeCluster(info: Dict): Dict {
       'master netmask': info.master_netmask,
       'use external master IP address setup script': info.use_external_mip_script,
       'lvm volume group': info.volume_group_name,
+      'lvm reserved volumes': list(info.reserved_lvs).join(', ') || '(none)',
       'file storage path': info.file_storage_dir,
       'shared file storage path': info.shared_file_storage_dir,
       'maintenance of node health': info.maintain_node_health,

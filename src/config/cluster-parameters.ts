@@ -215,6 +215,16 @@ export const cluster_parameters = {
     flag: '--drbd-enabled <yes|no>',
     init: 'also',
   },
+  reserved_lvs: {
+    type: structured,
+    default: [],
+    optional: true,
+    level: 3,
+    title: 'ReservedLvs',
+    help: 'Regular expressions for logical volumes (VG/NAME) that cluster verify does not report as orphaned',
+    flag: '--reserved-lvs <list>',
+    ganeti: 'export',
+  },
   enabled_user_shutdown: {
     type: boolean,
     default: false,

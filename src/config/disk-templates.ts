@@ -117,8 +117,13 @@ const rows = {
     grow: true,
     level: 3,
     adoption: 'also',
+    params: { stripes: 1, 'thin-pool': '' },
+    own_params: { vg: '', spindles: 1 },
     devicePath: ([group, name]: LogicalId) => `/dev/${group}/${name}`,
-    logicalId: ({ location, uuid, index = 0 }: NewVolume): LogicalId => [location, `${uuid}.disk${index}`],
+    logicalId: ({ location, uuid, index = 0, params }: NewVolume): LogicalId => [
+      String(params?.['vg'] || location),
+      `${uuid}.disk${index}`,
+    ],
   },
   drbd: {
     locality: 'replicated',

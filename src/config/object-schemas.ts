@@ -10,6 +10,7 @@ import { ha_parameters } from './ha-parameters.ts';
 import { checkIPolicyParts, type GroupIPolicy, type IPolicy } from './ipolicy.ts';
 import { compileJobFilter } from './job-filter.ts';
 import { limits } from './limits.ts';
+import { checkVolumePattern } from './reserved-volumes.ts';
 import { shapeOf } from './table-schema.ts';
 import {
   checkDirectory,
@@ -126,6 +127,7 @@ const structured_parameters = {
   hidden_os: osNames,
   blacklisted_os: osNames,
   uid_pool: z.array(z.tuple([z.int().min(1), z.int().min(1)])).max(limits.uid_ranges),
+  reserved_lvs: z.array(checked(checkVolumePattern)).max(100),
   ha: haParams,
   balancing: z.nullable(balancing),
   ipolicy: clusterIPolicy,

@@ -144,7 +144,6 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
 /** What Ganeti has to have, and Skein has not: Ganeti's defaults. */
 const fixed_settings = {
   drbd_usermode_helper: null,
-  reserved_lvs: [],
   gluster_storage_dir: '',
   max_tracked_jobs: 25,
   default_iallocator: 'hail',

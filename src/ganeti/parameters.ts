@@ -113,7 +113,7 @@ export function takeNicParams(given: Params, about: string, notes: Notes): Param
 
 /** What Ganeti does with them, and nobody does here. */
 const idle_ndparams: { readonly [key: string]: string } = {
-  exclusive_storage: 'disks are files on a shared file system, so storage cannot be exclusive',
+  exclusive_storage: 'set it again once all local disks are plain and have spindles',
   ovs: 'create Open vSwitch bridges when you set up the host',
   ovs_name: 'create Open vSwitch bridges when you set up the host',
   ovs_link: 'create Open vSwitch bridges when you set up the host',
@@ -134,7 +134,7 @@ export function takeNdParams(given: Params, about: string, notes: Notes): Params
 
 /** Settings of Ganeti's that have no like here: the values that ask for nothing, and what becomes of others. */
 const idle_settings: readonly (readonly [key: string, neutral: readonly unknown[], becomes: string])[] = [
-  ['reserved_lvs', [[]], 'Skein leaves logical volumes alone that it did not create'],
+  ['reserved_lvs', [[]], 'set it again with skein cluster modify --reserved-lvs'],
   ['maintain_node_health', [false], 'isolated nodes fence their instances themselves'],
   ['prealloc_wipe_disks', [false], 'new disks are empty files: there is nothing to wipe'],
   ['default_iallocator', ['hail', ''], 'placement is built in'],

@@ -4,6 +4,7 @@ import type { LogicalId } from '../config/value-types.ts';
 import type { StorageProblem } from '../drivers/health/types.ts';
 import type { HookReport } from '../drivers/hooks/types.ts';
 import type { OobCommand, OobPayload } from '../drivers/power/types.ts';
+import type { LvmFinding, LvmReport } from '../drivers/storage/lvm/types.ts';
 
 export interface PlacedDisk {
   readonly template: string;
@@ -282,8 +283,19 @@ export interface NodeVerbs {
   /** In MiB: the file system that a directory is in, and what its files take of it, holes not counted. */
   'node.storage': {
     args: { directory: string };
-    result: { size: number; used: number; free: number; extent?: number };
+    result: { size: number; used: number; free: number };
   };
+  /** The sizes that disks of one template would have once they are created or grown here, or why they do not fit. */
+  'disk.fit': {
+    args: { disks: readonly PlacedDisk[] };
+    result: { sizes_mib: readonly number[] } | { problem: string };
+  };
+  /** Writes the name of a disk's instance into the tag of its volume. */
+  'disk.tag': { args: { disk: string }; result: null };
+  'lvm.report': { args: Record<string, never>; result: LvmReport };
+  'lvm.allocatable': { args: { device: string; allocatable: boolean }; result: null };
+  /** Removes missing physical volumes. It fails if that would delete a volume that is not in `may_delete`. */
+  'lvm.repair': { args: { group: string; may_delete: readonly string[] | null }; result: null };
   /** Everything `cluster verify` wants to know of a node. */
   'node.verify': { args: Record<string, never>; result: NodeVerifyReport };
   /** Done when its remote API shows no certificate of a former authority any more. `given`: the operator's file that it shows; '': none. */
@@ -378,6 +390,10 @@ export type CertificateReport =
 /** What is wrong with a storage directory on one node. */
 export interface StorageReport {
   readonly problem?: StorageProblem;
+  /** Under the cluster's volume group: what is wrong with any group or thin pool of the node. */
+  readonly findings?: readonly LvmFinding[];
+  /** Of a volume group: the sizes of its smallest and its largest physical volume. */
+  readonly physical_mib?: { readonly least: number; readonly most: number };
   /** The uuid of a node that does not see a file that was written here. */
   readonly not_shared_with?: string;
   /** Instances of other nodes whose shared disks are not to be seen here. */

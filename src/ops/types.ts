@@ -75,7 +75,14 @@ export interface OpsPorts {
   log(level: 'debug' | 'info' | 'warn' | 'error', message: string, fields?: Record<string, unknown>): void;
 }
 
-export interface LiveNode {
+export interface DiskSpace {
+  readonly total_disk_mib: number;
+  readonly free_disk_mib: number;
+  /** Why the pool cannot be used; its sizes are 0 then. */
+  readonly disk_problem?: string;
+}
+
+export interface LiveNode extends DiskSpace {
   readonly boot: number;
   readonly total_memory_mib: number;
   readonly free_memory_mib: number;
@@ -86,10 +93,13 @@ export interface LiveNode {
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
   readonly sockets?: number;
-  readonly total_disk_mib: number;
-  readonly free_disk_mib: number;
-  /** The two above are of the file storage directory. Absent: no enabled template uses a volume group, or it is not measured yet. */
-  readonly volume_group?: { readonly total_disk_mib: number; readonly free_disk_mib: number };
+  /** The node's own {@link DiskSpace} is that of the file storage directory. Absent: no enabled template uses a volume group, or it is not measured yet. */
+  readonly volume_group?: DiskSpace & {
+    /** With exclusive storage: its physical volumes, and the empty ones. */
+    readonly spindles?: { readonly total: number; readonly free: number };
+    /** The thin pool that the node's disks inherit. */
+    readonly thin_pool?: DiskSpace;
+  };
   readonly guests: readonly {
     readonly name: string;
     readonly uuid: string;

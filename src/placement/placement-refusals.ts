@@ -129,6 +129,8 @@ function figureRefusal(table: Table, node: number, demand: Demand, failure: numb
       return memoryText(demand.memory, free, state[at + RESERVED_MEMORY]!);
     }
     case NO_DISK: {
+      const { disk_problem } = table.cluster.nodes[node]!;
+      if (disk_problem !== undefined) return { code: 'disk', text: `cannot store disks (${disk_problem})` };
       const free = Math.min(state[at + FREE_DISK]!, state[at + FORTH_FREE_DISK]!);
       if (demand.disk < free) {
         return { code: 'spindles', text: `has more spindles in use than its policy allows` };

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
 import { test } from 'node:test';
+import { commandsOn } from './support/lvm-host.ts';
 import { ok, type UmlHost, whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 
 const skein_program = resolve(import.meta.dirname, '../../bin/skein');
@@ -9,9 +10,10 @@ const skein_program = resolve(import.meta.dirname, '../../bin/skein');
 test('disks on logical volumes keep their data', { skip: await whyNoUmlHosts() }, async (t) => {
   const [h1, h2] = (await withUmlHosts(t, 2)) as [UmlHost, UmlHost];
   // The free extents hold earlier data.
-  const prepare = "tr '\\0' x </dev/zero | head -c 128M >/dev/ubdb; vgcreate xenvg /dev/ubdb";
+  const prepare = "tr '\\0' x </dev/zero | head -c 128M >/dev/ubdb";
   await Promise.all([h1, h2].map((host) => ok(host.sh(prepare))));
-  const skein = (line: string) => ok(h1.skein(...line.split(' ')));
+  const { skein, fails, shows, output } = commandsOn(h1);
+  await ok(h1.sh('vgcreate xenvg /dev/ubdb'));
   await skein(`cluster init c1 --primary-ip ${h1.address}`);
   await ok(h2.skein('join', JSON.parse(await skein('--json node add')).token));
   await skein('cluster modify --vg-name xenvg --enabled-disk-templates plain,file');
@@ -27,6 +29,19 @@ test('disks on logical volumes keep their data', { skip: await whyNoUmlHosts() }
   const path = await field('disk.paths');
   await ok(h1.sh(`dd if=/dev/urandom of=${path} bs=1M seek=9 count=7 conv=fsync`));
   let sum = await sumOn(h1);
+
+  await t.test('a guest is not stopped for a node that cannot create its volume', async () => {
+    await skein('instance start a');
+    const guest = () => ok(h1.sh('pgrep qemu-system'));
+    const before = await guest();
+    const move = 'instance move -f --shutdown-timeout 0 --ignore-ipolicy -n h2 a';
+    await fails(move, /volume group xenvg does not exist/);
+    await ok(h2.sh('vgcreate --physicalextentsize 32m xenvg /dev/ubdb'));
+    await shows(move, /multiple of 32 MiB/);
+    assert.equal(await guest(), before);
+    await skein('instance stop --timeout 0 a');
+    await ok(h2.sh('vgchange --physicalextentsize 4m xenvg'));
+  });
 
   await t.test('move', async () => {
     await skein('instance move -f --ignore-ipolicy -n h2 a');
@@ -69,14 +84,14 @@ test('disks on logical volumes keep their data', { skip: await whyNoUmlHosts() }
     assert.match(await ok(h1.sh(`mtype -i ${await field('disk.paths', 'd')}@@1M ::syslinux.cfg`)), /=d\b/);
   });
 
-  await t.test("verify reports orphaned and missing volumes, but not the host's own", async () => {
-    const orphan = '0b9b5f6a-53a8-47f3-a0a2-6d5b1d1d7c01.disk0';
+  await t.test('verify reports orphaned and missing volumes, but not reserved ones', async () => {
     const missing = await field('disk.paths', 'b');
-    await ok(h2.sh(`lvcreate -y -L4m -n swap xenvg; lvrename ${missing} ${orphan}`));
-    const { stdout, stderr } = await h1.skein('cluster', 'verify');
-    assert.deepEqual(
-      `${stdout}${stderr}`.match(/\/dev\/xenvg\/[\w.-]+/g)?.sort(),
-      [`/dev/xenvg/${orphan}`, missing].sort(),
-    );
+    await ok(h2.sh(`lvcreate -y -L4m -n swap xenvg; lvrename ${missing} swap2`));
+    await fails('cluster modify --reserved-lvs xenvg/(', /invalid regular expression/);
+    await skein('cluster modify --reserved-lvs other/.*,xenvg/sw.p');
+    assert.deepEqual((await output('cluster verify')).match(/\/dev\/xenvg\/[\w.-]+/g)?.sort(), [
+      missing,
+      '/dev/xenvg/swap2',
+    ]);
   });
 });

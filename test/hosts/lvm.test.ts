@@ -1,36 +1,25 @@
 /** The disk template plain on real LVM, as an administrator uses it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type CliResult, waitUntil } from '../cluster/support.ts';
+import { waitUntil } from '../cluster/support.ts';
+import { add, commandsOn } from './support/lvm-host.ts';
 import { ok, whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 
 const skip = await whyNoUmlHosts();
 const mib = 1 << 20;
 
-async function refused(running: Promise<CliResult>, message: RegExp): Promise<void> {
-  const { code, stdout, stderr } = await running;
-  assert.notEqual(code, 0, stdout);
-  assert.match(stderr + stdout, message);
-}
-
 test('the storage contract holds on LVM', { skip }, async (t) => {
   const host = (await withUmlHosts(t, 1))[0]!;
-  await ok(host.sh(`vgcreate contract ${host.disks[0]}`));
+  await ok(host.sh(`vgcreate contract ${host.disks.join(' ')}`));
   assert.match(await ok(host.sh(`node ${import.meta.dirname}/support/lvm-contract.ts`)), /pass [1-9]/);
 });
 
 test('instances on logical volumes', { skip }, async (t) => {
   const host = (await withUmlHosts(t, 1))[0]!;
-  const sh = async (script: string) => (await ok(host.sh(script))).trim();
-  const skein = async (line: string) => (await ok(host.skein(...line.split(' ')))).trim();
-  const fails = (line: string, message: RegExp) => refused(host.skein(...line.split(' ')), message);
-  const add = 'instance add -t plain -o skein-busybox+default --ignore-ipolicy -B memory=64m';
+  const { sh, skein, fails, shows, deviceOf } = commandsOn(host);
   const volumes = () => sh('lvs --noheadings -o lv_name xenvg');
-  const deviceOf = (name: string) => sh(`lvs --noheadings -o lv_path @originstname+${name}`);
   const nonZeroBytes = async (device: string) => Number(await sh(`tr -d '\\0' <${device} | wc -c`));
   const checksum = (path: string) => sh(`cat ${path} | md5sum`);
-  const listed = (line: string, text: string) =>
-    waitUntil(async () => (await skein(`${line} --no-headers`)) === text, `${line}: ${text}`, 60_000, 500);
 
   await t.test('plain needs a volume group', async () => {
     await skein(`cluster init c1 --primary-ip ${host.address}`);
@@ -45,15 +34,16 @@ test('instances on logical volumes', { skip }, async (t) => {
     await sh(
       `lvcreate -L 64m -n old xenvg; yes | head -c ${64 * mib} >/dev/xenvg/old; lvremove --yes xenvg/old`,
     );
-    await listed('node list -o dfree --units m', '200');
+    await shows('node list --no-headers -o dfree --units m', /^200$/);
     assert.match(await skein('node list-storage -t lvm-vg --units m'), /xenvg +200 +0 +200/);
   });
 
   await t.test('a new or grown volume shows no earlier data', async () => {
-    await skein(`${add} -s 16m --no-install --no-start a`);
+    await skein(`${add} -s 13m --no-install --no-start a`);
     const device = await deviceOf('a');
     assert.match(device, /^\/dev\/xenvg\/[-0-9a-f]{36}\.disk0$/);
-    await skein('instance grow-disk --ignore-ipolicy a 0 8m');
+    await skein('instance grow-disk --ignore-ipolicy a 0 5m');
+    assert.equal(await skein('instance list --no-headers --units m -o disk.size/0'), '24');
     assert.equal(await sh(`blockdev --getsize64 ${device}`), String(24 * mib));
     assert.equal(await nonZeroBytes(device), 0);
   });
@@ -71,9 +61,10 @@ test('instances on logical volumes', { skip }, async (t) => {
     const before = await volumes();
     await fails(`${add} -s 400m --no-install b`, /disk|space/);
     await fails(`${add} -n h1 --disk 0:size=8m --disk 1:size=400m --no-install b`, /disk|not enough space/);
-    await fails(`${add} -s 10m --no-install b`, /not a multiple of 4 MiB/);
-    await fails('instance grow-disk --ignore-ipolicy a 0 400m', /xenvg has 168 MiB free/);
-    await fails('instance grow-disk --ignore-ipolicy a 0 1m', /not a multiple of 4 MiB/);
+    await fails(
+      'instance grow-disk --ignore-ipolicy a 0 400m',
+      /xenvg: 400 MiB are needed, 168 MiB are free/,
+    );
     await fails('cluster modify --vg-name other', /have disks in xenvg: a/);
     assert.equal(await volumes(), before);
     await skein('instance remove --force --shutdown-timeout 0 a');
@@ -110,5 +101,24 @@ test('instances on logical volumes', { skip }, async (t) => {
     assert.equal(await checksum(await deviceOf('web')), sum);
     await skein('instance remove --force web');
     assert.equal(await volumes(), '');
+  });
+
+  await t.test('a conversion rounds the size up', async () => {
+    await skein(`${add} -t file -s 10m --no-install --no-start web`);
+    await skein('instance modify --ignore-ipolicy -t plain web');
+    assert.equal(await skein('instance list --no-headers --units m -o disk.size/0'), '12');
+  });
+
+  await t.test('a hanging LVM fails the jobs that need it, and no others', async () => {
+    // Every LVM command waits for this lock.
+    const holder = await sh(
+      "flock /run/lock/lvm/V_xenvg -c 'echo $$; exec sleep 300 >/dev/null' 2>/dev/null </dev/null >/run/holder & until test -s /run/holder; do sleep 0.1; done; cat /run/holder",
+    );
+    const hanging = fails(`${add} -n h1 -s 8m --no-install a`, /LVM does not answer/);
+    await skein(`${add} -t file -s 8m --no-install b`);
+    await hanging;
+    assert.equal(await skein('instance list --no-headers -o status b'), 'running');
+    await sh(`kill ${holder}`);
+    await shows('node list-storage -t lvm-vg', /xenvg +200/);
   });
 });

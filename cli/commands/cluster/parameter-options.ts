@@ -41,6 +41,7 @@ type Reader =
 const structured_readers: { readonly [K in ClusterParameterName]?: Reader } = {
   enabled_hypervisors: words,
   enabled_disk_templates: words,
+  reserved_lvs: words,
   hvparams: { repeated: hvParams },
   beparams: parseBackendParams,
   nicparams: parseKeyValues,

@@ -87,10 +87,12 @@ function printTable(
 
 export function registerNodeStorage(node: Command, wrap: Wrap): void {
   addTableOptions(addExamples(node.command('list-storage'), 'skein node list-storage n1'))
-    .description('list the storage directories or volume groups of nodes and their free space')
+    .description(
+      'list the storage directories, volume groups or physical volumes of nodes and their free space',
+    )
     .option(
       '-t, --storage-type <type>',
-      'file, sharedfile or lvm-vg (default: that of the first enabled disk template)',
+      'file, sharedfile, lvm-vg or lvm-pv (default: that of the first enabled disk template)',
     )
     .action(
       wrap((session, nodes: string[], options: TableOptions) => {
@@ -99,7 +101,7 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
       }),
     );
   addTableOptions(addExamples(node.command('volumes'), 'skein node volumes n1'))
-    .description('for Ganeti compatibility; always empty, use lvs')
+    .description('list the logical volumes of nodes, with their devices and instances')
     .action(
       wrap((session, nodes: string[], options: TableOptions) =>
         printTable(session, { OP_ID: 'OP_NODE_QUERYVOLS', nodes }, volume_fields, options),
@@ -108,9 +110,7 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
   const unit = (name: string) =>
     addSubmitOptions(node.command(name)).argument('<node>').argument('<storage-type>').argument('<name>');
   addExamples(unit('modify-storage'), 'skein node modify-storage --allocatable no n1 lvm-pv /dev/sdb1')
-    .description(
-      'allow or forbid new disks on an LVM physical volume (for Ganeti compatibility; not supported, use pvchange)',
-    )
+    .description('allow or forbid new disks on an LVM physical volume')
     .option('--allocatable <yes|no>', 'whether it accepts new disks')
     .action(
       wrap(
@@ -132,11 +132,24 @@ export function registerNodeStorage(node: Command, wrap: Wrap): void {
       ),
     );
   addExamples(unit('repair-storage'), 'skein node repair-storage n1 lvm-vg xenvg')
-    .description('repair an LVM volume group (for Ganeti compatibility; not supported, use vgreduce)')
-    .option('--ignore-consistency', 'accepted for Ganeti compatibility; has no effect')
+    .description('remove missing physical volumes from an LVM volume group')
+    .option('--ignore-consistency', 'delete the logical volumes that are partly on a missing physical volume')
     .action(
-      wrap((session, node_name: string, storage_type: string, name: string, options: SubmitOptions) =>
-        submitJobs(session, [[{ OP_ID: 'OP_REPAIR_NODE_STORAGE', node_name, storage_type, name }]], options),
+      wrap(
+        (
+          session,
+          node_name: string,
+          storage_type: string,
+          name: string,
+          options: SubmitOptions & { readonly ignoreConsistency?: boolean },
+        ) => {
+          const op = { OP_ID: 'OP_REPAIR_NODE_STORAGE', node_name, storage_type, name };
+          return submitJobs(
+            session,
+            [[{ ...op, ignore_consistency: options.ignoreConsistency === true }]],
+            options,
+          );
+        },
       ),
     );
 }

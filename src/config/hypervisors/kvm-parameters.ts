@@ -149,7 +149,7 @@ export const kvm_parameters: ParameterTable = {
   disk_cache: parameter(
     oneOf('default', 'none', 'writethrough', 'writeback'),
     'default',
-    "Disk cache mode; shared disks always bypass the host's page cache",
+    "Disk cache mode; shared disks and block devices always bypass the host's page cache",
   ),
   disk_discard: parameter(
     oneOf('default', 'ignore', 'unmap'),

@@ -17,7 +17,13 @@ const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string)
   sharedfile: (host) => imageFiles('sharedfile', host),
   mirror: (host) => imageFiles('mirror', host),
   plain: (host) => ({
-    ...createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? ''),
+    ...createLogicalVolumeDriver(
+      () => host.cluster()?.volume_group_name ?? '',
+      () => ({
+        params: host.diskParams('plain'),
+        exclusive: host.nodeParams?.()['exclusive_storage'] === true,
+      }),
+    ),
     adoption: createVolumeAdoption(),
   }),
   ext: createExternalStorageDriver,

@@ -7,6 +7,7 @@ import type { PoolName } from '../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../config/model.ts';
 import type { LogicalId } from '../../config/value-types.ts';
 import type { Capabilities } from '../types.ts';
+import type { VolumeManager } from './lvm/types.ts';
 import type { Replication } from './replication.ts';
 
 /** What a driver may know about its host. */
@@ -23,6 +24,8 @@ export interface StorageHost {
     readonly run: string;
     readonly providers: readonly string[];
   };
+  /** The node parameters in effect on this node. */
+  nodeParams?(): Params;
 }
 
 export interface DiskSpec {
@@ -69,6 +72,12 @@ export interface PoolUsage {
   readonly extent_mib?: number;
   /** Why the pool cannot be read; its sizes are 0 then. */
   readonly problem?: string;
+  /** What an administrator must attend to. A text stays the same while its condition lasts. */
+  readonly warnings?: readonly string[];
+  /** With exclusive storage: the physical volumes, and the empty ones. */
+  readonly spindles?: { readonly total: number; readonly free: number };
+  /** The thin pool inside a volume group, if new volumes go there. */
+  readonly thin_pool?: Pick<PoolUsage, 'total_mib' | 'free_mib' | 'problem'>;
 }
 
 export interface DiskCopyOptions {
@@ -117,8 +126,14 @@ export interface StorageDriver extends VolumeIo {
   deactivate(disk: DiskSpec): Promise<void>;
   /** Gives `use` a driver whose writes are done by a process that the keeper can kill. Absent for local templates. */
   fenced?<T>(fence: WriteFence, use: (storage: StorageDriver) => Promise<T>): Promise<T>;
+  /**
+   * For storage that allocates whole extents. Rejects unless all of these volumes could be created, or grown if they exist.
+   * Resolves to their sizes in MiB, which are rounded up only with `round`. It changes nothing.
+   */
+  fit?(disks: readonly DiskSpec[], round: boolean): Promise<readonly number[]>;
   /** Writes the instance's name into the volume's tag. */
   tag?(disk: DiskSpec): Promise<void>;
+  readonly volume_manager?: VolumeManager;
   readonly snapshots?: Snapshots;
   readonly adoption?: Adoption;
   /** Rejects if this host could not create the volume. It changes no volume. */

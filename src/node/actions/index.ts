@@ -61,6 +61,7 @@ import {
   sendExport,
 } from './transfer.ts';
 import type { ActionContext, Actions, ActionWorld } from './types.ts';
+import { fitDisks, repairGroup, reportLvm, setAllocatable, tagDisk } from './volume-groups.ts';
 
 const actions: Actions = {
   'disk.create': createDisk,
@@ -114,6 +115,11 @@ const actions: Actions = {
   'node.check': checkNode,
   'node.look-up': ({ measures }, { name, probe }) => measures.lookUpName(name, probe),
   'node.storage': storageOfNode,
+  'disk.fit': fitDisks,
+  'disk.tag': tagDisk,
+  'lvm.report': reportLvm,
+  'lvm.allocatable': setAllocatable,
+  'lvm.repair': repairGroup,
   'node.verify': verifyNode,
   'node.flush': async (world) => {
     await world.flush();

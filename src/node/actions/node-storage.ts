@@ -2,19 +2,18 @@
 
 import { basename } from 'node:path';
 import { templateOf, volumePath } from '../../config/disk-templates.ts';
-import { storageDirsOf, volumeGroupOf } from '../../config/storage-dirs.ts';
+import { storageDirsOf } from '../../config/storage-dirs.ts';
 import { probe_file_prefix } from '../../drivers/health/types.ts';
 import type { NodeVerifyReport, StorageReport } from '../../ops/node-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
 import { storageOf } from '../host/drivers.ts';
 import type { ActionWorld } from './types.ts';
+import { lookAtVolumeGroups } from './volume-groups.ts';
 
 /** Asks a node whether it sees a marker file in the shared directory. */
 export const marker_method = 'storage.has-marker';
 const most_peers_asked = 2;
-/** A volume group may also hold the host's own volumes, which are not named after a disk. */
-const disk_volume = /\/[0-9a-f-]{36}\.disk\d+(\.new)?$/;
 
 export function hasMarker({ state, measures }: ActionWorld, name: string): Promise<boolean> {
   const directory = state.get('cluster', 'cluster')?.shared_file_storage_dir ?? '';
@@ -105,14 +104,10 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
       storage[path] = { problem: { kind: 'fails', text: `cannot be read: ${(error as Error).message}` } };
     }
   }
-  const group = volumeGroupOf(state, world.node_uuid);
-  if (group !== undefined) {
-    try {
-      const volumes = (await driverOfPool(world, group)?.list()) ?? [];
-      orphan_files.push(...volumes.filter((path) => disk_volume.test(path) && !known_paths.has(path)));
-    } catch (error) {
-      storage[group] = { problem: { kind: 'fails', text: `cannot be read: ${(error as Error).message}` } };
-    }
-  }
-  return { orphan_files, free_mib, storage };
+  const groups = await lookAtVolumeGroups(world);
+  return {
+    orphan_files: [...orphan_files, ...groups.orphans],
+    free_mib,
+    storage: { ...storage, ...groups.storage },
+  };
 }

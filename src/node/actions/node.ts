@@ -16,6 +16,7 @@ import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
 import { lookAtDirectories } from './node-storage.ts';
 import type { Actions, ActionWorld } from './types.ts';
+import { sizesHere } from './volume-groups.ts';
 
 /** Everything that would make a creation fail later, found before anything is changed. */
 export const checkNode: Actions['node.check'] = async (world, args) => {
@@ -52,6 +53,8 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
       problems.push(`${text} (use disk template sharedfile for storage that several nodes mount)`);
     });
   }
+  if (problems.length === 0)
+    await attempt(async () => void (await sizesHere(world, args.new_disks ?? [], false)));
   const free = (await hostResources(world.drivers.hypervisors, args.hypervisor)).free_memory_mib;
   if (free < args.memory_mib) problems.push(`needs ${args.memory_mib} MiB of memory, ${free} MiB are free`);
   return {
@@ -155,11 +158,6 @@ export const verifyNode: Actions['node.verify'] = async (world) => {
 };
 
 export const storageOfNode: Actions['node.storage'] = async (world, { directory }) => {
-  if (directory === world.state.get('cluster', 'cluster')?.volume_group_name) {
-    const { total_mib, free_mib, extent_mib = 1, problem } = await spaceOfPool(world, directory);
-    if (problem !== undefined) throw new DriverError('failed', problem);
-    return { size: total_mib, used: total_mib - free_mib, free: free_mib, extent: extent_mib };
-  }
   const [space, used] = await Promise.all([spaceOfPool(world, directory), world.measures.usedBy(directory)]);
   return { size: space.total_mib, used, free: space.free_mib };
 };

@@ -51,11 +51,13 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     directories: () => ['/', options.data_dir, state.get('cluster', 'cluster')?.file_storage_dir || '/'],
     leaseMs: () => haParams(state).lease_ms,
   });
+  const noteStorage = (text: string): void =>
+    void events.note(state.index, env.wall_s(), 'storage', name(), text);
   const storage = createStorageWatch({
     env,
     probe: measures.storage,
     directories: () => storageDirsOf(state, node_uuid),
-    onChange: (text) => events.note(state.index, env.wall_s(), 'storage', name(), text),
+    onChange: noteStorage,
   });
   const markStalled = createStallWatch(env.now_ms);
   let pool_problem: string | undefined;
@@ -80,17 +82,18 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
     diskSpace,
   );
 
-  const volumeGroupSpace = watchVolumeGroup({ env, state, drivers });
+  const volumes = watchVolumeGroup({ env, state, drivers, node_uuid }, noteStorage);
+  const storageProblems = (): readonly string[] => [...storage.problems(), ...volumes.warnings()];
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
   const limitDisks = followDiskLimits({ env, state, drivers, node_uuid, mayStart });
 
   return {
     async collect() {
       const progress = markStalled(deps.mirrorProgress());
-      const storage_problems = storage.problems();
+      const storage_problems = storageProblems();
       const { reboot_program } = options;
       const can_reboot = await measures.isProgram(reboot_program);
-      const volume_group = volumeGroupSpace();
+      const volume_group = volumes.space();
       const found = {
         ...(await facts.collect(defaultHypervisor(state))),
         levels: env.levels ?? known_levels,
@@ -102,7 +105,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       void limitDisks(found.guests);
       return progress.length === 0 ? found : { ...found, mirrors: progress };
     },
-    storageProblems: () => storage.problems(),
+    storageProblems,
     stop() {
       health.stop();
       storage.stop();

@@ -1,9 +1,11 @@
 /** Finds the storage driver that reports on a pool. Templates that share a pool report the same. */
 import type { StateView } from '../../config/api.ts';
-import { isPoolEnabled, poolLocation, poolOf, templatesWhere } from '../../config/disk-templates.ts';
+import { poolLocation, poolOf, templateOf, templatesWhere } from '../../config/disk-templates.ts';
 import { cluster_key } from '../../config/keys.ts';
+import { volumeGroupOf } from '../../config/storage-dirs.ts';
+import type { VolumeManager } from '../../drivers/storage/lvm/types.ts';
 import type { PoolUsage, StorageDriver } from '../../drivers/storage/types.ts';
-import type { LiveNode } from '../../ops/types.ts';
+import type { DiskSpace, LiveNode } from '../../ops/types.ts';
 import { type Drivers, storageOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 
@@ -30,28 +32,68 @@ export async function spaceOfPool(deps: PoolDeps, location: string): Promise<Poo
   return pools?.find((pool) => pool.location === location) ?? { total_mib: 0, free_mib: 0 };
 }
 
-/** The returned function gives the last known space of the volume group and starts the next reading. It never waits for LVM. */
+/** undefined in simulations. */
+export function volumeManagerOf({ drivers }: Pick<PoolDeps, 'drivers'>): VolumeManager | undefined {
+  const [template] = templatesWhere((name) => templateOf(name).pool === 'volume-group');
+  return drivers.storage.get(template!)?.volume_manager;
+}
+
+export interface VolumeGroupWatch {
+  /** The last known space. It starts the next reading, and never waits for LVM. */
+  space(): LiveNode['volume_group'];
+  /** What an administrator must attend to, such as a thin pool that is nearly full. */
+  warnings(): readonly string[];
+}
+
+function diskSpace({ total_mib, free_mib, problem }: PoolSpace): DiskSpace {
+  return { total_disk_mib: total_mib, free_disk_mib: free_mib, ...(problem && { disk_problem: problem }) };
+}
+
+/** @param onChange is told when a warning appears or ends */
 export function watchVolumeGroup(
-  deps: PoolDeps & { readonly env: Pick<Env, 'log'> },
-): () => LiveNode['volume_group'] {
+  deps: PoolDeps & { readonly env: Pick<Env, 'log'>; readonly node_uuid: string },
+  onChange: (text: string) => void,
+): VolumeGroupWatch {
   let last: (PoolSpace & { readonly group: string }) | undefined;
+  let warnings: readonly string[] = [];
   let reading = false;
-  return () => {
-    const cluster = deps.state.get('cluster', cluster_key);
-    const group = cluster?.volume_group_name;
-    if (cluster === undefined || group === undefined || !isPoolEnabled(cluster, 'volume-group'))
-      return undefined;
-    if (!reading) {
-      reading = true;
-      void spaceOfPool(deps, group).then((space) => {
-        if (space.problem !== undefined && last?.problem === undefined)
-          deps.env.log('warn', 'cannot read the free space of the volume group', { error: space.problem });
-        last = { ...space, group };
-        reading = false;
-      });
+
+  function note(space: PoolSpace): void {
+    const now = space.problem === undefined ? (space.warnings ?? []) : [space.problem];
+    const fresh = now.filter((text) => !warnings.includes(text));
+    for (const text of fresh) {
+      deps.env.log('warn', text);
+      onChange(text);
     }
-    return last?.group === group
-      ? { total_disk_mib: last.total_mib, free_disk_mib: last.free_mib }
-      : undefined;
+    // A warning that another one replaces has not ended: its pool may be even fuller.
+    if (fresh.length === 0)
+      for (const text of warnings) if (!now.includes(text)) onChange(`resolved: ${text.split(';')[0]}`);
+    warnings = now;
+  }
+
+  return {
+    warnings: () => warnings,
+    space() {
+      const group = volumeGroupOf(deps.state, deps.node_uuid);
+      if (group === undefined) {
+        warnings = [];
+        return undefined;
+      }
+      if (!reading) {
+        reading = true;
+        void spaceOfPool(deps, group).then((space) => {
+          reading = false;
+          last = { ...space, group };
+          note(space);
+        });
+      }
+      if (last?.group !== group) return undefined;
+      const { spindles, thin_pool } = last;
+      return {
+        ...diskSpace(last),
+        ...(spindles && { spindles }),
+        ...(thin_pool && { thin_pool: diskSpace(thin_pool) }),
+      };
+    },
   };
 }

@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../config/api.ts';
 import { cluster_key } from '../../config/keys.ts';
-import { fillDiskParams } from '../../config/params.ts';
+import { fillDiskParams, fillNdParams } from '../../config/params.ts';
 import type { StorageHost } from '../../drivers/storage/types.ts';
 
 export interface Membership {
@@ -20,6 +20,12 @@ export function storageHost(membership: () => Membership | null): StorageHost {
       const { state, node_uuid = '' } = membership() ?? {};
       const group = state?.get('groups', state.get('nodes', node_uuid)?.group ?? '');
       return fillDiskParams(cluster() ?? { diskparams: {} }, group, template);
+    },
+    nodeParams() {
+      const { state, node_uuid = '' } = membership() ?? {};
+      const node = state?.get('nodes', node_uuid);
+      const none = { ndparams: {} };
+      return fillNdParams(cluster() ?? none, state?.get('groups', node?.group ?? '') ?? none, node ?? none);
     },
   };
 }

@@ -1,6 +1,7 @@
 /**
  * Fields of an instance's disks and network interfaces: each property as a list, and of each device by its number.
  */
+import { spindlesOf } from '../../ops/planning/pool-space.ts';
 import { type Field, field } from './field.ts';
 import type { InstanceRow } from './instance-row.ts';
 import type { FieldKind } from './types.ts';
@@ -28,8 +29,7 @@ const disk_properties: readonly Property[] = [
     one: ['disk.spindles', 'DiskSpindles', 'Spindles'],
     kind: 'number',
     list: ['disk.spindles', 'Disk_spindles', 'List of disk spindles'],
-    // Only exclusive storage counts them.
-    all: ({ disks }) => disks.map(() => null),
+    all: ({ disks }) => disks.map(spindlesOf),
   },
   {
     one: ['disk.name', 'DiskName', 'Name'],

@@ -218,14 +218,14 @@ const reports: readonly Field<NodeRow>[] = [
     'SpTotal',
     'number',
     'Total spindles in volume group (exclusive storage only)',
-    () => undefined,
+    (report) => report.volume_group?.spindles?.total,
   ),
   reported(
     'spfree',
     'SpFree',
     'number',
     'Available spindles in volume group (exclusive storage only)',
-    () => undefined,
+    (report) => report.volume_group?.spindles?.free,
   ),
   reported(
     'mtotal',

@@ -31,6 +31,8 @@ const looks: ReadonlySet<string> = new Set([
   'instance.may-plug',
   'disk.may-mirror',
   'disk.info',
+  'disk.fit',
+  'lvm.report',
   'backup.describe',
   'transfer.check',
 ]);

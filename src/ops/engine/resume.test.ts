@@ -1223,7 +1223,7 @@ for (const scenario of scenarios) {
 }
 
 /** Whatever their parameters. */
-const always_refused = new Set(['OP_NODE_ADD', 'OP_NODE_MODIFY_STORAGE', 'OP_REPAIR_NODE_STORAGE']);
+const always_refused = new Set(['OP_NODE_ADD']);
 
 test('every opcode that can run has a scenario', () => {
   const covered = new Set(scenarios.map((scenario) => scenario.op.OP_ID));

@@ -15,7 +15,7 @@ import { usesNodeSpace } from '../../config/disk-templates.ts';
 import { ailingNodes } from '../../config/ha/degraded.ts';
 import { cluster_key } from '../../config/keys.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
-import type { Cluster, Disk, Instance, Node, NodeGroup } from '../../config/model.ts';
+import type { Cluster, Instance, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillNdParams } from '../../config/params.ts';
 import type {
   DiskTemplate,
@@ -30,6 +30,7 @@ import type { LiveNode } from '../types.ts';
 import { canMigrate } from './can-migrate.ts';
 import type { Choice, ChosenInstance, MakingChoice, NewChoice } from './choices.ts';
 import { instancePolicy } from './placement-policy.ts';
+import { reportedSizeOf, type SizedDisk, spindlesOf } from './pool-space.ts';
 
 type Live = (node_uuid: string) => LiveNode | undefined;
 
@@ -123,7 +124,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
       if (choice.kind !== 'new' || !frame.node_at.has(choice.node)) return [];
       const { guests = [] } = reports[frame.node_at.get(choice.node)!] ?? {};
       const used_mib = guests.find(({ uuid }) => uuid === choice.instance.uuid)?.memory_mib;
-      return placed(frame, choice, used_mib, sizeOf(choice.disks));
+      return placed(frame, choice, used_mib, reportedSizeOf(cluster, choice.disks));
     });
 
     const promised_mib = node_loads.map((load) => load?.promised_mib ?? 0);
@@ -229,7 +230,14 @@ function loadOf(
       second,
       starts: made?.starts ?? false,
     };
-    here.push(placed(frame, where, used.get(uuid), there ? (made?.disk_mib ?? 0) : sizeOf(disks)));
+    here.push(
+      placed(
+        frame,
+        where,
+        used.get(uuid),
+        there ? (made?.disk_mib ?? 0) : reportedSizeOf(frame.cluster, disks),
+      ),
+    );
   }
   return {
     rows: here.map(({ row }) => row).sort((a, b) => (a.uuid < b.uuid ? -1 : 1)),
@@ -262,10 +270,6 @@ function placed(
     // Placement takes off what is reserved by itself.
     promised_disk_mib: instance.forthcoming || !usesNodeSpace(instance.disk_template) ? 0 : unmade_mib,
   };
-}
-
-function sizeOf(disks: readonly Pick<Disk, 'size'>[]): number {
-  return disks.reduce((sum, { size }) => sum + size, 0);
 }
 
 /** The first of the two if all their fields are the same. */
@@ -326,6 +330,7 @@ function nodeRow(
 ): PlacementNode {
   const nd = fillNdParams(cluster, group, node);
   const spindles = Number(nd['spindle_count'] ?? 1);
+  const counted = report?.volume_group?.spindles;
   const total_memory_mib = report?.total_memory_mib ?? 0;
   const reported_mib = report?.free_memory_mib ?? 0;
   return {
@@ -338,6 +343,7 @@ function nodeRow(
     free_memory_mib: reported_mib - place.promised_mib,
     total_disk_mib: report?.total_disk_mib ?? 0,
     free_disk_mib: (report?.free_disk_mib ?? 0) - place.promised_disk_mib,
+    ...(report?.disk_problem !== undefined && { disk_problem: report.disk_problem }),
     total_cpus: report?.cpus ?? 0,
     node_cpus: 0,
     ...(report?.threads_per_core === undefined ? {} : { threads_per_core: report.threads_per_core }),
@@ -348,8 +354,8 @@ function nodeRow(
     vm_capable: node.vm_capable,
     master: false,
     exclusive_storage: nd['exclusive_storage'] === true,
-    spindles,
-    free_spindles: spindles,
+    spindles: counted?.total ?? spindles,
+    free_spindles: counted?.free ?? spindles,
     tags: node.tags,
     failure_domains: no_domains,
   };
@@ -368,7 +374,7 @@ const one_each = { cpu: 1, memory: 1, disk: 1, net: 1 };
 export function wantedInstance(
   cluster: Cluster,
   instance: ChosenInstance,
-  disks: readonly Pick<Disk, 'size'>[],
+  disks: readonly SizedDisk[],
   status: RunStatus,
 ): WantedInstance {
   const { maxmem, vcpus, auto_balance, spindle_use } = fillBeParams(cluster, instance);
@@ -377,8 +383,8 @@ export function wantedInstance(
     name,
     uuid,
     memory_mib: maxmem,
-    disk_mib: sizeOf(disks),
-    disks: disks.map(({ size }) => ({ size_mib: size, spindles: null })),
+    disk_mib: reportedSizeOf(cluster, disks),
+    disks: disks.map((disk) => ({ size_mib: disk.size, spindles: spindlesOf(disk) })),
     vcpus,
     status,
     auto_balance,

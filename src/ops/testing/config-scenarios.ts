@@ -18,6 +18,10 @@ export interface Scenario {
 
 const masterIp = (down: boolean) => (w: FakeWorld) =>
   w.apply({ type: 'cluster-set', time: 1, changes: { master_ip: '192.0.2.1', master_ip_down: down } });
+function enableLvm(w: FakeWorld): void {
+  const enabled_disk_templates = [...cluster(w).enabled_disk_templates, 'plain'];
+  w.apply({ type: 'cluster-set', time: 1, changes: { enabled_disk_templates, volume_group_name: 'xenvg' } });
+}
 const cluster = (w: FakeWorld) => w.state.list('cluster')[0]!;
 const result = (w: FakeWorld) => w.job(1).ops[0]!.result;
 const groupNames = (w: FakeWorld) => w.state.list('groups').map(({ name }) => name);
@@ -230,6 +234,24 @@ export const config_scenarios: readonly Scenario[] = [
         [true, 'dmesg on node-1\n'],
         [true, 'dmesg on node-2\n'],
       ]),
+  },
+  {
+    name: 'a physical volume is closed to new disks',
+    op: {
+      OP_ID: 'OP_NODE_MODIFY_STORAGE',
+      node_name: 'n2',
+      storage_type: 'lvm-pv',
+      name: '/dev/sdb',
+      changes: { allocatable: false },
+    },
+    prepare: enableLvm,
+    check: (w) => assert.deepEqual(w.calls.at(-1)?.args, { device: '/dev/sdb', allocatable: false }),
+  },
+  {
+    name: 'a volume group is repaired',
+    op: { OP_ID: 'OP_REPAIR_NODE_STORAGE', node_name: 'n2', storage_type: 'lvm-vg', name: 'xenvg' },
+    prepare: enableLvm,
+    check: (w) => assert.deepEqual(w.calls.at(-1)?.args, { group: 'xenvg', may_delete: null }),
   },
   {
     name: 'hooks of a job that did not wait for them',

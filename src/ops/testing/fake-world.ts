@@ -504,6 +504,21 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         const in_use = args.probe === true && ['taken', '192.0.2.66'].includes(String(args.name));
         return args.name === 'unknown' ? null : { full_name, address: '192.0.2.77', in_use };
       }
+      case 'disk.fit': {
+        const { disks } = args as unknown as NodeVerbs['disk.fit']['args'];
+        return { sizes_mib: disks.map(({ spec }) => Math.ceil(spec.size / 4) * 4) };
+      }
+      case 'lvm.report': {
+        const physical = [{ name: '[unknown]', size_mib: 8, free_mib: 8, allocatable: true, missing: true }];
+        return {
+          groups: [{ name: 'xenvg', size_mib: 8, free_mib: 8, extent_mib: 4, physical, volumes: [] }],
+          unused: [],
+        };
+      }
+      case 'disk.tag':
+      case 'lvm.allocatable':
+      case 'lvm.repair':
+        return null;
       case 'node.storage':
         return { size: 1000, used: 10, free: 900 };
       case 'test.secrets':

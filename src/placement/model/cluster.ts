@@ -77,6 +77,8 @@ export interface PlacementNode {
   readonly free_memory_mib: number;
   readonly total_disk_mib: number;
   readonly free_disk_mib: number;
+  /** Why it has no disk space at all, for messages. Skein's own. */
+  readonly disk_problem?: string;
   readonly total_cpus: number;
   readonly node_cpus: number;
   /** What its CPUs are made of, as it says itself. Absent: as its tags say, or 1. Skein's own. */

@@ -41,10 +41,17 @@ export function bootIndex(
   return place === -1 ? null : 1 + place * 16 + index;
 }
 
+const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);
+
 /** What the block nodes of a disk have in common. */
-function cacheOptions(hvparams: GuestSpec['hvparams'], shared = false): Readonly<Record<string, unknown>> {
+function cacheOptions(
+  hvparams: GuestSpec['hvparams'],
+  disk: GuestSpec['disks'][number] | undefined,
+): Options {
+  // The host's cache would accept a write that a full thin pool refuses later, when QEMU can no longer repeat it.
+  const uncached = disk?.shared === true || isBlockDevice(disk?.path ?? '');
   return {
-    cache: { direct: shared || str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
+    cache: { direct: uncached || str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
     discard: str(hvparams, 'disk_discard', 'ignore') === 'unmap' ? 'unmap' : 'ignore',
   };
 }
@@ -73,7 +80,7 @@ export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disk
     driver: 'raw',
     'node-name': diskName(disks, index),
     file: fileName(disks[index] ?? {}, index),
-    ...cacheOptions(hvparams, disks[index]?.shared),
+    ...cacheOptions(hvparams, disks[index]),
     'read-only': disks[index]?.mode === 'ro',
   };
 }
@@ -92,8 +99,8 @@ export function diskParts(
   const boot = bootIndex(hvparams, 'disk', index);
   const name = diskName(guest.disks, index);
   const local = {
-    driver: /^\/dev\/(?!shm\/)/.test(disk.path) ? 'host_device' : 'file',
     'node-name': fileName(disk, index),
+    driver: isBlockDevice(disk.path) ? 'host_device' : 'file',
     filename: disk.path,
     aio: str(hvparams, 'disk_aio', 'threads'),
     // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the lock
@@ -102,7 +109,7 @@ export function diskParts(
   };
   const file = {
     ...(isDiskUri(disk.path) ? { ...uriBlockOptions(disk.path), 'node-name': local['node-name'] } : local),
-    ...cacheOptions(hvparams, disk.shared),
+    ...cacheOptions(hvparams, disk),
     'read-only': disk.mode === 'ro',
     'auto-read-only': false,
   };

@@ -165,6 +165,7 @@ test('disks: image lock on, cache and type as asked, boot order, any path', () =
     unknown
   >[];
   assert.equal(block[0]?.['driver'], 'host_device');
+  assert.deepEqual(block[0]?.['cache'], { direct: true, 'no-flush': false });
 });
 
 test('NICs: a boot ROM only for who boots from the network; a tap for every mode but user', () => {

@@ -116,6 +116,15 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
     copy: (disk, source, options) => create(disk, true, (data) => lvm.copy(data, source, options)),
     grow: (disk) => turns.take(disk.uuid, () => grow(disk)),
 
+    async fit(disks, round) {
+      const volumes = (['data', 'meta'] as const).flatMap((part) => disks.map((disk) => volume(disk, part)));
+      return (await lvm.fit(volumes, round)).slice(0, disks.length);
+    },
+
+    async tag(disk) {
+      for (const part of ['data', 'meta'] as const) await lvm.tag(volume(disk, part));
+    },
+
     async capabilities() {
       const volumes = await lvm.capabilities();
       if (!volumes.available) return volumes;

@@ -5,12 +5,24 @@
  * growing one has a tag with its old size until the new part is zeroed. Both survive a crash.
  */
 
+import type { Params } from '../../../config/model.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
-import type { DiskSpec, PoolUsage, StorageDriver } from '../types.ts';
+import type { DiskSpec, StorageDriver } from '../types.ts';
 import { createVolumeIo } from '../volume-io.ts';
+import { afterLayout, type Layout, planLayout, type Wish } from './layout.ts';
 import { createLvm } from './lvm-command.ts';
+import type { LvmReport, VolumeGroup } from './types.ts';
+import { findingsIn, owner_tag, type Placing, unreadable, usageIn } from './usage.ts';
+import { readLvm, readVolumeGroup } from './volume-groups.ts';
+import { removeMissing, setAllocatable } from './volume-manager.ts';
+
+/** What volumes inherit on this node. */
+export interface NodeDefaults {
+  readonly params: Params;
+  readonly exclusive: boolean;
+}
 
 interface VolumeName {
   readonly group: string;
@@ -23,6 +35,8 @@ interface Volume {
   readonly usable_mib: number;
   readonly growing: boolean;
   readonly active: boolean;
+  readonly thin: boolean;
+  readonly tags: readonly string[];
 }
 
 const mib = 1 << 20;
@@ -36,7 +50,7 @@ const idOf = ({ group, name }: VolumeName): string => `${group}/${name}`;
 const pathOf = (volume: VolumeName): string => `/dev/${idOf(volume)}`;
 const temporaryOf = ({ group, name }: VolumeName): VolumeName => ({ group, name: `${name}.new` });
 const ownerTag = ({ instance_name }: DiskSpec): string =>
-  `originstname+${instance_name}`.replace(/[^-\w+.]/g, '_').slice(0, 128);
+  `${owner_tag}${instance_name}`.replace(/[^-\w+.]/g, '_').slice(0, 128);
 
 function nameOf({ logical_id }: DiskSpec): VolumeName {
   const [group = '', name = ''] = logical_id.map(String);
@@ -45,29 +59,47 @@ function nameOf({ logical_id }: DiskSpec): VolumeName {
   return { group, name };
 }
 
-/** @param volumeGroup the cluster's, or ''; it is called each time, because the configuration can change */
-export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDriver {
+function wishOf(disk: DiskSpec, { params, exclusive }: NodeDefaults, round: boolean): Wish {
+  const { stripes = 1, spindles = 0, 'thin-pool': thin_pool } = { ...params, ...disk.params };
+  return {
+    name: nameOf(disk).name,
+    size_mib: disk.size,
+    stripes: Number(stripes),
+    spindles: Number(spindles),
+    thin_pool: String(thin_pool ?? ''),
+    exclusive,
+    round,
+  };
+}
+
+/** Without `--stripes`, LVM would take the number from its configuration or from the last segment, and round the size. */
+function sizeArguments({ size_mib, stripes }: Layout): readonly string[] {
+  return ['--size', `${size_mib}m`, ...(stripes > 0 ? ['--stripes', String(stripes)] : [])];
+}
+
+function createArguments(group: string, layout: Layout): readonly string[] {
+  const { size_mib, thin_pool, devices } = layout;
+  if (thin_pool !== '') return ['--virtualsize', `${size_mib}m`, '--thinpool', thin_pool, group];
+  return ['--wipesignatures', 'n', ...sizeArguments(layout), group, ...devices];
+}
+
+/** Both arguments are called each time, because the configuration can change. @param volumeGroup the cluster's, or '' */
+export function createLogicalVolumeDriver(
+  volumeGroup: () => string,
+  defaults: () => NodeDefaults = () => ({ params: {}, exclusive: false }),
+): StorageDriver & Required<Pick<StorageDriver, 'fit' | 'tag'>> {
   const lvm = createLvm();
   const turns = createTurns();
-  let usage:
-    | { readonly group: string; readonly at_ms: number; readonly value: Promise<PoolUsage> }
-    | undefined;
+  let last: { readonly at_ms: number; readonly report: Promise<LvmReport> } | undefined;
 
-  async function spaceOf(group: string) {
-    const [row] = await lvm.report('vgs', group, ['vg_size', 'vg_free', 'vg_extent_size']);
-    return {
-      total_mib: Math.floor(Number(row?.vg_size) / mib),
-      free_mib: Math.floor(Number(row?.vg_free) / mib),
-      extent_mib: Number(row?.vg_extent_size) / mib,
-    };
+  function placing(): Placing {
+    const { params, exclusive } = defaults();
+    return { group: volumeGroup(), thin_pool: String(params['thin-pool'] ?? ''), exclusive };
   }
 
-  async function usageOf(location: string): Promise<PoolUsage> {
-    try {
-      return { pool: 'volume-group', location, ...(await spaceOf(location)) };
-    } catch (error) {
-      return { pool: 'volume-group', location, total_mib: 0, free_mib: 0, problem: (error as Error).message };
-    }
+  function read(): Promise<LvmReport> {
+    last = { at_ms: performance.now(), report: readLvm(lvm) };
+    return last.report;
   }
 
   async function volumesOf(group: string): Promise<ReadonlyMap<string, Volume>> {
@@ -75,9 +107,11 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
     return new Map(
       rows.map(({ lv_name, lv_size, lv_tags, lv_attr }) => {
         const size_mib = Number(lv_size) / mib;
-        const tag = lv_tags.split(',').find((each) => each.startsWith(growing_tag));
+        const tags = lv_tags.split(',');
+        const tag = tags.find((each) => each.startsWith(growing_tag));
         const usable_mib = tag === undefined ? size_mib : Number(tag.slice(growing_tag.length));
-        return [lv_name, { size_mib, usable_mib, growing: tag !== undefined, active: lv_attr[4] === 'a' }];
+        const state = { growing: tag !== undefined, active: lv_attr[4] === 'a', thin: lv_attr[0] === 'V' };
+        return [lv_name, { size_mib, usable_mib, tags, ...state }];
       }),
     );
   }
@@ -87,37 +121,33 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
     return turns.take(disk.logical_id.join('/'), () => act(nameOf(disk)));
   }
 
-  async function allocate(command: string, ...args: readonly string[]): Promise<void> {
-    try {
-      await lvm.change(command, '--yes', ...args);
-    } finally {
-      usage = undefined;
-    }
+  /** The next report of the free space shows the change. */
+  function changingSpace(change: Promise<void>): Promise<void> {
+    return change.finally(() => {
+      last = undefined;
+    });
   }
 
-  async function checkSize(group: string, size_mib: number, more_mib: number): Promise<void> {
-    const { free_mib, extent_mib } = await spaceOf(group);
-    // LVM would round up. The guest would then use space that backups and copies, which go by the disk's size, leave out.
-    if (size_mib % extent_mib !== 0)
-      throw new DriverError(
-        'invalid',
-        `disk size ${size_mib} MiB is not a multiple of ${extent_mib} MiB, the extent size of volume group ${group}`,
-        `use ${Math.ceil(size_mib / extent_mib) * extent_mib} MiB`,
-      );
-    if (more_mib > free_mib)
-      throw new DriverError(
-        'no-space',
-        `not enough space in volume group ${group}: ${more_mib} MiB are needed, ${free_mib} MiB are free`,
-        'extend the volume group, choose another node, or use a smaller disk',
-      );
+  /** Allocations in one group take turns, so that two exclusive volumes never choose the same physical volume. */
+  function allocate(disk: DiskSpec, act: (layout: Layout) => Promise<void>): Promise<Layout> {
+    const { group } = nameOf(disk);
+    return turns.take(group, async () => {
+      const layout = planLayout(await readVolumeGroup(lvm, group), wishOf(disk, defaults(), false));
+      await changingSpace(act(layout));
+      return layout;
+    });
   }
+
+  const removeVolume = (volume: VolumeName): Promise<void> =>
+    changingSpace(lvm.change('lvremove', '--yes', idOf(volume)));
 
   async function removeVolumes(group: string, names: readonly string[]): Promise<void> {
     const present = await volumesOf(group);
-    for (const name of names) if (present.has(name)) await allocate('lvremove', idOf({ group, name }));
+    for (const name of names) if (present.has(name)) await removeVolume({ group, name });
   }
 
-  function create(disk: DiskSpec, fill: (path: string) => Promise<void>): Promise<void> {
+  /** @param fill `zeroed` is true for a thin volume, which reads as zeros already */
+  function create(disk: DiskSpec, fill: (path: string, zeroed: boolean) => Promise<void>): Promise<void> {
     return changing(disk, async (volume) => {
       const { group, name } = volume;
       const temporary = temporaryOf(volume);
@@ -130,12 +160,13 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
           `${pathOf(volume)} already exists with ${size_mib} MiB, not ${disk.size}`,
           'check what the volume contains before you remove it',
         );
-      if (present.has(temporary.name)) await allocate('lvremove', idOf(temporary));
-      await checkSize(group, disk.size, disk.size);
+      if (present.has(temporary.name)) await removeVolume(temporary);
       try {
-        const named = ['--name', temporary.name, '--addtag', ownerTag(disk)];
-        await allocate('lvcreate', '--wipesignatures', 'n', '--size', `${disk.size}m`, ...named, group);
-        await fill(pathOf(temporary));
+        const named = ['--yes', '--name', temporary.name, '--addtag', ownerTag(disk)];
+        const { thin_pool } = await allocate(disk, (layout) =>
+          lvm.change('lvcreate', ...named, ...createArguments(group, layout)),
+        );
+        await fill(pathOf(temporary), thin_pool !== '');
         await lvm.change('lvrename', group, temporary.name, name);
       } catch (error) {
         // If this fails too, the rollback's `remove` tries again.
@@ -145,18 +176,25 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
     });
   }
 
-  async function finishGrowing(volume: VolumeName, from_mib: number, to_mib: number): Promise<void> {
-    await zeroRange(pathOf(volume), from_mib * mib, (to_mib - from_mib) * mib);
-    await lvm.change('lvchange', '--deltag', `${growing_tag}${from_mib}`, idOf(volume));
-  }
-
-  /** Activates the volume and completes an interrupted grow. Resolves to its size in MiB. */
-  async function makeUsable(volume: VolumeName): Promise<number> {
+  /** Activates the volume, and zeroes what was added to it if that is still to be done. */
+  async function makeUsable(volume: VolumeName): Promise<Volume> {
     const found = (await volumesOf(volume.group)).get(volume.name);
     if (found === undefined) throw new DriverError('not-found', `${pathOf(volume)} does not exist`);
-    if (!found.active) await lvm.change('lvchange', '--activate', 'y', idOf(volume));
-    if (found.growing) await finishGrowing(volume, found.usable_mib, found.size_mib);
-    return found.size_mib;
+    const { active, growing, usable_mib, size_mib } = found;
+    if (!active) await lvm.change('lvchange', '--activate', 'y', idOf(volume));
+    if (growing) {
+      await zeroRange(pathOf(volume), usable_mib * mib, (size_mib - usable_mib) * mib);
+      await lvm.change('lvchange', '--deltag', `${growing_tag}${usable_mib}`, idOf(volume));
+    }
+    return found;
+  }
+
+  /** A detached disk has no instance, and keeps the tag of its last one. */
+  async function retag(disk: DiskSpec, { tags }: Volume): Promise<void> {
+    const wanted = ownerTag(disk);
+    if (disk.instance_name === '' || tags.includes(wanted)) return;
+    const former = tags.flatMap((tag) => (tag.startsWith(owner_tag) ? ['--deltag', tag] : []));
+    await lvm.change('lvchange', ...former, '--addtag', wanted, idOf(nameOf(disk)));
   }
 
   return {
@@ -166,7 +204,8 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
       const group = volumeGroup();
       if (group === '') return { available: false, reason: 'no volume group is configured', details: {} };
       try {
-        return { available: true, reason: '', details: await spaceOf(group) };
+        await lvm.report('vgs', group, ['vg_name']);
+        return { available: true, reason: '', details: {} };
       } catch (error) {
         const hint = error instanceof DriverError && error.hint !== '' ? `; ${error.hint}` : '';
         return { available: false, reason: `${(error as Error).message}${hint}`, details: {} };
@@ -176,14 +215,19 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
     async pools() {
       const group = volumeGroup();
       if (group === '') return [];
-      if (usage?.group !== group || performance.now() - usage.at_ms > usage_max_age_ms)
-        usage = { group, at_ms: performance.now(), value: usageOf(group) };
-      return [await usage.value];
+      const recent = last !== undefined && performance.now() - last.at_ms < usage_max_age_ms;
+      try {
+        return [usageIn(await (recent ? last!.report : read()), placing())];
+      } catch (error) {
+        return [unreadable(group, `volume group ${group} cannot be read: ${(error as Error).message}`)];
+      }
     },
 
     async list() {
       const group = volumeGroup();
-      return group === '' ? [] : [...(await volumesOf(group)).keys()].map((name) => pathOf({ group, name }));
+      if (group === '') return [];
+      const { volumes } = await readVolumeGroup(lvm, group);
+      return volumes.filter(({ pool }) => pool === undefined).map(({ name }) => pathOf({ group, name }));
     },
 
     async info(disk) {
@@ -192,19 +236,36 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
       return { exists: found !== undefined, size: found?.usable_mib ?? 0, path: pathOf(volume) };
     },
 
-    create: (disk) => create(disk, (path) => zeroRange(path, 0, disk.size * mib)),
+    async fit(disks, round) {
+      const groups = new Map<string, VolumeGroup>();
+      const sizes: number[] = [];
+      for (const disk of disks) {
+        const { group: name } = nameOf(disk);
+        const group = groups.get(name) ?? (await readVolumeGroup(lvm, name));
+        const layout = planLayout(group, wishOf(disk, defaults(), round));
+        groups.set(name, afterLayout(group, layout));
+        sizes.push(layout.size_mib);
+      }
+      return sizes;
+    },
+
+    create: (disk) =>
+      create(disk, async (path, zeroed) => {
+        if (!zeroed) await zeroRange(path, 0, disk.size * mib);
+      }),
 
     copy: (disk, source, options) =>
-      create(disk, (path) => copyToDevice(path, source, disk.size * mib, options)),
+      create(disk, (path, zeroed) => copyToDevice(path, source, disk.size * mib, { ...options, zeroed })),
 
     grow: (disk) =>
       changing(disk, async (volume) => {
-        const size_mib = await makeUsable(volume);
+        const { size_mib, thin } = await makeUsable(volume);
         if (size_mib >= disk.size) return;
-        await checkSize(volume.group, disk.size, disk.size - size_mib);
-        await lvm.change('lvchange', '--addtag', `${growing_tag}${size_mib}`, idOf(volume));
-        await allocate('lvextend', '--size', `${disk.size}m`, idOf(volume));
-        await finishGrowing(volume, size_mib, disk.size);
+        await allocate(disk, async (layout) => {
+          if (!thin) await lvm.change('lvchange', '--addtag', `${growing_tag}${size_mib}`, idOf(volume));
+          await lvm.change('lvextend', '--yes', ...sizeArguments(layout), idOf(volume), ...layout.devices);
+        });
+        await makeUsable(volume);
       }),
 
     remove: (disk) =>
@@ -212,10 +273,21 @@ export function createLogicalVolumeDriver(volumeGroup: () => string): StorageDri
 
     activate: (disk) =>
       changing(disk, async (volume) => {
-        await makeUsable(volume);
+        const found = await makeUsable(volume);
+        // The disk may have come from another instance. A stale tag must not keep a guest from starting.
+        await retag(disk, found).catch(() => undefined);
         return { kind: 'block', path: pathOf(volume) };
       }),
 
     deactivate: () => Promise.resolve(),
+
+    tag: (disk) => changing(disk, async (volume) => retag(disk, await makeUsable(volume))),
+
+    volume_manager: {
+      read,
+      findings: (report) => findingsIn(report, placing()),
+      setAllocatable: (device, allocatable) => changingSpace(setAllocatable(lvm, device, allocatable)),
+      removeMissing: (group, may_delete) => changingSpace(removeMissing(lvm, group, may_delete)),
+    },
   };
 }

@@ -11,11 +11,18 @@ export interface Lvm {
     group: string,
     fields: readonly F[],
   ): Promise<readonly Readonly<Record<F, string>>[]>;
+  /** The sections of `fullreport`, with these fields for each kind of row. No groups means all. */
+  fullReport(
+    fields: Readonly<Record<string, readonly string[]>>,
+    groups: readonly string[],
+  ): Promise<unknown>;
 }
 
-const report_timeout_ms = 30_000;
 const change_timeout_ms = 120_000;
 const settings_max_age_ms = 10_000;
+/** After a report has hung, others fail at once for this long, so that a job with many disks waits only once. */
+const hung_for_ms = 10_000;
+const report_format = ['--reportformat', 'json', '--units', 'b', '--nosuffix'];
 
 /** A scan of a frozen DRBD device never returns. 147 is DRBD's major number. */
 const rejected = ['"r|^/dev/drbd|"', '"r|^/dev/block/147:|"'];
@@ -32,7 +39,16 @@ export function deviceSettings(host_filter: string): string {
   return `devices { scan_lvs=0 global_filter=[${[...rejected, ...rules].join(',')}] }`;
 }
 
-export function createLvm(): Lvm {
+function timedOut(command: string, timeout_ms: number): DriverError {
+  return new DriverError(
+    'timeout',
+    `LVM does not answer: ${command} did not finish within ${timeout_ms / 1000} s`,
+    'look for a hanging device or another LVM command on this node',
+  );
+}
+
+export function createLvm(report_timeout_ms = 30_000): Lvm {
+  let hung: { readonly error: DriverError; readonly at_ms: number } | undefined;
   let known: { readonly settings: string; readonly at_ms: number } | undefined;
 
   async function settings(): Promise<string> {
@@ -61,12 +77,31 @@ export function createLvm(): Lvm {
     throw new DriverError(kind, `${command} failed with status ${code}: ${text.slice(-2_000)}`);
   }
 
+  async function read(command: string, args: readonly string[]): Promise<Record<string, never>[]> {
+    if (hung !== undefined && performance.now() - hung.at_ms < hung_for_ms) throw hung.error;
+    try {
+      return JSON.parse(await run(command, [...report_format, ...args], report_timeout_ms)).report;
+    } catch (error) {
+      if (!(error instanceof DriverError && error.code === 'timeout')) throw error;
+      hung = { error: timedOut(command, report_timeout_ms), at_ms: performance.now() };
+      throw hung.error;
+    }
+  }
+
   return {
     change: async (command, ...args) => void (await run(command, args, change_timeout_ms)),
     async report(command, group, fields) {
-      const format = ['--reportformat', 'json', '--units', 'b', '--nosuffix', '-o', fields.join(',')];
-      const { report } = JSON.parse(await run(command, [...format, group], report_timeout_ms));
-      return report[0][command === 'vgs' ? 'vg' : 'lv'];
+      const [section] = await read(command, ['-o', fields.join(','), group]);
+      return section![command === 'vgs' ? 'vg' : 'lv']!;
+    },
+    fullReport(fields, groups) {
+      const columns = Object.entries(fields).flatMap(([kind, names]) => [
+        '--configreport',
+        kind,
+        '-o',
+        names.join(','),
+      ]);
+      return read('fullreport', [...columns, ...groups]);
     },
   };
 }

@@ -128,6 +128,7 @@ const parse = parser({
   install_image: nullable(image_source),
   /** Ganeti's name for `volume_group_name`. */
   vg_name: nullable(text),
+  reserved_lvs: nullable(listOf(text, 100)),
   ...state_params,
   ...idle_cluster_params,
 });
@@ -317,8 +318,9 @@ function needNoDisksIn(
   const held = state
     .list('disks')
     .filter(
-      ({ dev_type, logical_id: [, path] }) =>
-        types.includes(dev_type) && (is_group || String(path).startsWith(`${now}/`)),
+      ({ dev_type, logical_id: [, path], params }) =>
+        types.includes(dev_type) &&
+        (is_group ? (params?.['vg'] || now) === now : String(path).startsWith(`${now}/`)),
     )
     .map(({ instance, uuid }) => state.get('instances', instance)?.name ?? `detached disk ${uuid}`);
   if (held.length === 0) return;

@@ -24,7 +24,6 @@ export const file_driver = idle('blktap and blktap2 belong to Xen', null, 'loop'
 
 /** Of OP_CLUSTER_SET_PARAMS, with Ganeti's defaults. */
 export const idle_cluster_params = {
-  reserved_lvs: idle('Skein leaves logical volumes alone that it did not create', null, []),
   drbd_helper: idle(no_drbd, null, '', '/bin/true'),
   max_tracked_jobs: idle('Skein does not track job files; use max_running_jobs', null, 25),
   maintain_node_health: idle('an isolated host always stops its own guests', null, false),

@@ -22,6 +22,7 @@ import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/
 import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
 import type { Cluster, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
+import { checkVolumeGroupName } from '../../../config/validate.ts';
 import { parseVlans, vlan_grammar } from '../../../drivers/vlan.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { checkDrbdParams } from '../disk/drbd-disks.ts';
@@ -217,6 +218,24 @@ export function checkDiskParams(template: string, given: Params): Params {
   return { ...given, ...checked };
 }
 
+/** LVM's limit. */
+const most_stripes = 128;
+
+function checkVolumeParams(what: string, checked: Params): void {
+  for (const key of ['stripes', 'spindles']) {
+    const count = checked[key];
+    if (typeof count === 'number' && (!Number.isInteger(count) || count < 1 || count > most_stripes))
+      throw wrongInput(
+        `${what} parameter ${key} is ${count}: expected a whole number from 1 to ${most_stripes}`,
+      );
+  }
+  for (const key of ['vg', 'thin-pool'])
+    if (checkVolumeGroupName(String(checked[key] ?? '')) !== null)
+      throw wrongInput(
+        `${what} parameter ${key} is ${shorten(checked[key])}: expected an LVM name, without a slash`,
+      );
+}
+
 /** For values that have their types already. */
 export function checkDiskRanges(what: string, checked: Params): void {
   const rate = checked['resync-rate'];
@@ -224,6 +243,7 @@ export function checkDiskRanges(what: string, checked: Params): void {
     throw wrongInput(
       `${what} parameter resync-rate is ${rate}: expected 0 (unlimited) to ${most_resync_kib_s} KiB/s`,
     );
+  checkVolumeParams(what, checked);
   for (const [key, value] of Object.entries(checked))
     if (isLimitName(key) && value !== 'default' && !isLimitValue(value))
       throw wrongInput(

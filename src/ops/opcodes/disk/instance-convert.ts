@@ -35,7 +35,7 @@ import { checkHvConflicts } from '../common/param-check.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
-import { needRecordedSizes } from './whole-volumes.ts';
+import { fitNewDisks, needRecordedSizes } from './whole-volumes.ts';
 
 /** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
 export const convertible = templatesWhere(hasDisks);
@@ -71,12 +71,13 @@ export function conversionLocks(
 
 export async function convertDisks(ctx: RunContext, given: Conversion): Promise<void> {
   const plan = await ctx.learn('plan', () => makePlan(ctx, given));
-  const { facts, second, others, disks } = plan;
+  const { facts, second, others } = plan;
   for (const warning of plan.warnings) await ctx.log(warning, 'warning');
   await needRecordedSizes(ctx, facts);
-  if (facts.admin_state === 'up') return await convertLive(ctx, facts, given.disk_template, disks);
+  if (facts.admin_state === 'up') return await convertLive(ctx, facts, given.disk_template, plan.disks);
   const former = facts.disks.map(({ template, spec }) => ({ template, spec }));
   const { node } = facts.owner;
+  const disks = facts.forthcoming ? plan.disks : await fitNewDisks(ctx, node, facts.name, plan.disks);
   if (!facts.forthcoming) {
     // Hosts that have copies and make none; the others are told by what they make.
     await announceRemoval(ctx, former, others);

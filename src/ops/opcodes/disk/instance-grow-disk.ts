@@ -22,6 +22,7 @@ import {
   refOf,
 } from '../common/lookup.ts';
 import { waitForSync } from './secondary-replica.ts';
+import { fitGrownDisk, hasWholeExtents } from './whole-volumes.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -56,22 +57,22 @@ export const instanceGrowDisk: Opcode<GrowParams> = {
   summary: (given) => summary('OP_INSTANCE_GROW_DISK', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { facts, disk, size, nodes, ignored, shared, group, as_it_is } = await ctx.learn('plan', () =>
-      makePlan(ctx, given),
-    );
+    const plan = await ctx.learn('plan', () => makePlan(ctx, given));
+    const { facts, disk, nodes, ignored, shared } = plan;
     if (ignored) await ctx.log(ignored, 'warning');
     const { uuid, owner } = facts;
     if (shared) await checkSharedRoom(ctx, owner.node, shared.directory, shared.more_mib);
-    if (group) await checkVolumeGroup(ctx, owner.node, group.name, size, group.more_mib);
+    const { template, spec } = facts.disks[given.disk]!;
+    // The size is recorded before the volume grows, so the nodes are asked first whether it can.
+    const size = await fitGrownDisk(ctx, nodes, { template, spec: { ...spec, size: plan.size } });
     // A provider can refuse, and a disk that is smaller than its recorded size would keep the guest from starting.
     if (usesProviders(facts.disk_template) && !facts.forthcoming) {
-      const { template, spec } = facts.disks[given.disk]!;
       await ctx.step('extend', owner.node, 'disk.extend', {
         instance: uuid,
         disk: { template, spec: { ...spec, size } },
       });
     }
-    if (!as_it_is)
+    if (size > spec.size)
       await ctx.commit('grow', [
         { type: 'disk-grow', time: ctx.wall(), uuid, if_epoch: owner.epoch, disk, size },
       ]);
@@ -113,8 +114,8 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     .get('disks', found.spec.uuid)
     ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
-  const in_group = templateOf(disk_template).pool === 'volume-group' && !facts.forthcoming;
-  if (usesNodeSpace(disk_template) && !in_group) checkFreeSpace(ctx, nodes, size - before);
+  if (usesNodeSpace(disk_template) && !hasWholeExtents(disk_template))
+    checkFreeSpace(ctx, nodes, size - before);
   const instance = needInstance(state, facts.uuid);
   if (facts.forthcoming) {
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
@@ -128,13 +129,11 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     facts,
     disk: found.spec.uuid,
     size,
-    as_it_is: size === before,
     nodes,
     shared:
       templateOf(disk_template).pool === 'shared-dir' && !facts.forthcoming
         ? { directory: dirname(String(found.spec.logical_id[1])), more_mib: size - before }
         : null,
-    ...(in_group && { group: { name: String(found.spec.logical_id[0]), more_mib: size - before } }),
     ignored: obeyPolicy(name, violations, given.ignore_ipolicy),
   };
 }
@@ -172,25 +171,4 @@ async function checkSharedRoom(
     `${directory} has ${room.free} MiB free for disks, but ${more_mib} MiB are needed`,
     'insufficient_resources',
   );
-}
-
-/** The new size is recorded before the volume grows, so the node is asked first whether it can. */
-async function checkVolumeGroup(
-  ctx: RunContext,
-  node: string,
-  group: string,
-  size_mib: number,
-  more_mib: number,
-): Promise<void> {
-  const { free, extent = 1 } = await ctx.step('room', node, 'node.storage', { directory: group });
-  if (size_mib % extent !== 0)
-    throw wrongInput(
-      `disk size ${size_mib} MiB is not a multiple of ${extent} MiB, the extent size of volume group ${group}; use ${Math.ceil(size_mib / extent) * extent} MiB`,
-    );
-  if (free < more_mib)
-    throw new OpError(
-      'OpPrereqError',
-      `volume group ${group} has ${free} MiB free, but ${more_mib} MiB are needed`,
-      'insufficient_resources',
-    );
 }

@@ -1,9 +1,67 @@
 /** A guest uses all of a block device, but a copy takes only the recorded size of its disk. */
 
-import { usesBlockDevices } from '../../../config/disk-templates.ts';
+import { templateOf, usesBlockDevices } from '../../../config/disk-templates.ts';
+import type { Disk } from '../../../config/model.ts';
+import { volumeSpec } from '../../../config/volume.ts';
 import type { RunContext } from '../../engine/op-context.ts';
+import type { PlacedDisk } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
-import type { InstanceFacts } from '../common/lookup.ts';
+import { type InstanceFacts, needNode } from '../common/lookup.ts';
+import { cannotTake } from '../move/target-check.ts';
+
+type Planned = Pick<Disk, 'uuid' | 'dev_type' | 'size' | 'mode' | 'logical_id' | 'params'>;
+
+export const hasWholeExtents = (template: string): boolean => templateOf(template).pool === 'volume-group';
+
+/** Rounds up the sizes of new disks to what `node` will allocate, so that the recorded size is the volume's. Refuses disks that do not fit. */
+export async function fitNewDisks<D extends Planned>(
+  ctx: RunContext,
+  node: string,
+  instance: string,
+  disks: readonly D[],
+): Promise<readonly D[]> {
+  if (disks[0] === undefined || !hasWholeExtents(disks[0].dev_type)) return disks;
+  const placed = disks.map((disk, index) => ({
+    template: disk.dev_type,
+    spec: volumeSpec(disk, instance, index),
+  }));
+  const answer = await ctx.step('fit', node, 'disk.fit', { disks: placed });
+  if ('problem' in answer) throw cannotTake(needNode(ctx.state, node).name, instance, [answer.problem]);
+  const fitted = disks.map((disk, at) => ({ ...disk, size: answer.sizes_mib[at]! }));
+  for (const [at, { size }] of fitted.entries()) await logRounding(ctx, disks[at]!.size, size);
+  return fitted;
+}
+
+/** The size to record for a disk that is to grow to the size in its `spec`. Refuses if one of the nodes lacks the space. */
+export async function fitGrownDisk(
+  ctx: RunContext,
+  nodes: readonly string[],
+  disk: PlacedDisk,
+): Promise<number> {
+  const { size: wanted, index, instance_name } = disk.spec;
+  let size = wanted;
+  if (!hasWholeExtents(disk.template)) return size;
+  for (const [at, node] of nodes.entries()) {
+    // The last node is the primary one. A secondary node that is down grows its replica later.
+    const options = { tolerate_lost: at < nodes.length - 1 };
+    const answer = await ctx.step(`fit-${at}`, node, 'disk.fit', { disks: [disk] }, options);
+    if (answer === null) continue;
+    if ('problem' in answer)
+      throw new OpError(
+        'OpPrereqError',
+        `disk ${index} of instance ${instance_name} cannot grow on node ${needNode(ctx.state, node).name}: ${answer.problem}`,
+        'insufficient_resources',
+      );
+    size = Math.max(size, ...answer.sizes_mib);
+  }
+  await logRounding(ctx, wanted, size);
+  return size;
+}
+
+async function logRounding(ctx: RunContext, wanted: number, size: number): Promise<void> {
+  if (size !== wanted)
+    await ctx.log(`rounded the disk size up from ${wanted} MiB to ${size} MiB, a whole number of extents`);
+}
 
 /** Call it before disks are copied. Refuses if a volume was extended by hand, because the copy would lose its end. */
 export async function needRecordedSizes(ctx: RunContext, facts: InstanceFacts): Promise<void> {

@@ -8,6 +8,7 @@ import type { FoundBackup } from '../backup/instance-import.ts';
 import { needNode } from '../common/lookup.ts';
 import { checkName } from '../common/name-check.ts';
 import { placed } from '../disk/new-disks.ts';
+import { fitNewDisks } from '../disk/whole-volumes.ts';
 import { cannotTake, isRefusal, most_targets, noOtherNode, type PassedOver } from '../move/target-check.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
@@ -42,7 +43,10 @@ export async function planAndCheck(
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await checkName(ctx, node, instance.name, given);
     try {
-      return { plan, by_helper: await checkNode(ctx, plan, given) };
+      const by_helper = await checkNode(ctx, plan, given);
+      const allocates = !given.forthcoming && given.disks.every(({ adopt }) => adopt === undefined);
+      const fitted = allocates ? await fitNewDisks(ctx, node, instance.name, disks) : disks;
+      return { plan: { ...plan, disks: fitted }, by_helper };
     } catch (error) {
       const may_choose = given.pnode === null && !given.commit && passed.length + 1 < most_targets;
       if (!may_choose || !(error instanceof OpError) || !isRefusal(error.message)) throw error;

@@ -91,7 +91,10 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const wanted = {
     instance: { ...own, ...born, uuid, name: given.name, disk_template, tags, nics: networks },
     // An adopted volume needs no free space.
-    disks: given.disks.map(({ size_mib, adopt }) => ({ size: adopt === undefined ? size_mib : 0 })),
+    disks: given.disks.map(({ size_mib, adopt, params }) => ({
+      size: adopt === undefined ? size_mib : 0,
+      ...(params && { params }),
+    })),
     starts: given.start,
   };
   const subject = policySubject(be, {

@@ -8,6 +8,7 @@ import { volumePath } from '../../../config/disk-templates.ts';
 import { shownLogicalId } from '../../../config/drbd.ts';
 import type { Cluster, Disk, Instance, Nic, NodeGroup } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../config/params.ts';
+import { spindlesOf } from '../../planning/pool-space.ts';
 import type { LiveNode } from '../../types.ts';
 
 /** Ganeti's `LDS_OKAY`. */
@@ -99,7 +100,7 @@ function diskData(
     children: [],
     mode: disk.mode,
     size: disk.size,
-    spindles: null,
+    spindles: spindlesOf(disk),
     name: disk.name,
     uuid: disk.uuid,
   };

@@ -31,6 +31,7 @@ import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
 import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-params.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
+import { fitNewDisks } from '../disk/whole-volumes.ts';
 import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
 import { keepsDevices, type Plugging, plug, unplug } from './device-plug.ts';
 import {
@@ -317,6 +318,16 @@ function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<strin
   const { link, ...rest } = nicparams;
   const own = fields.bridge === undefined && link !== undefined ? { ...rest, link } : rest;
   return { ...own, mac, network, ip: addressesOf(nic).join('+') };
+}
+
+/** The plan with the sizes that its new disks will really have. */
+export async function fitDevices(ctx: RunContext, plan: DevicePlan): Promise<DevicePlan> {
+  const { facts, disks } = plan;
+  if (facts.forthcoming || disks === null) return plan;
+  const created = plan.made.filter(({ uuid }) => plan.adopted?.[uuid] === undefined);
+  const fitted = await fitNewDisks(ctx, facts.owner.node, facts.name, created);
+  const withSize = (disk: NewDisk): NewDisk => fitted.find(({ uuid }) => uuid === disk.uuid) ?? disk;
+  return { ...plan, made: plan.made.map(withSize), disks: disks.map(withSize) };
 }
 
 /** Up to the entry that {@link deviceCommands} is a part of. */

@@ -3,6 +3,7 @@
  * moved that could get lost, and the change is one entry of the log.
  */
 
+import { usesProviders } from '../../../config/disk-templates.ts';
 import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
@@ -11,6 +12,7 @@ import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { factsOfAny, findInstance, instance_ref, instanceLocks, refOf } from '../common/lookup.ts';
 import { checkName, type NameChecks, name_checks } from '../common/name-check.ts';
+import { hasWholeExtents } from '../disk/whole-volumes.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 
 const parse = parser({
@@ -63,6 +65,11 @@ export const instanceRename: Opcode<RenameParams> = {
     await orWarn(ctx, 'the logs and sockets with the old name could not be removed', () =>
       ctx.step('clear', owner.node, 'instance.cleanup', former),
     );
+    for (const { template, spec } of facts.disks)
+      if (hasWholeExtents(template) || usesProviders(template))
+        await orWarn(ctx, `the volume of disk ${spec.index} still has the old name in its tag`, () =>
+          ctx.step(`tag-${spec.index}`, owner.node, 'disk.tag', { disk: spec.uuid }),
+        );
     if (has_os) await runRenameScript(ctx, uuid, owner.node, old_name);
     return new_name;
   },

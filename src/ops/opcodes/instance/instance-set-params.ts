@@ -48,6 +48,7 @@ import {
   type DevicePlan,
   deviceCommands,
   disk_changes,
+  fitDevices,
   nic_changes,
   planDevices,
   prepareDevices,
@@ -268,7 +269,8 @@ export const instanceSetParams: Opcode<SetParams> = {
         warning: await growthWarning(ctx, instance, changes),
       };
     });
-    const { devices, start } = plan;
+    const { start } = plan;
+    const devices = plan.devices && (await fitDevices(ctx, plan.devices));
     ctx.foretell({ changed: { beparams: plan.changes.beparams, nics: devices?.nics ?? undefined } });
     const asks = Object.keys(start.hvparams).length + start.nics.length > 0 || start.os !== '';
     if (asks) await checkStart(ctx, start);

@@ -1,12 +1,17 @@
-/** Ganeti's OP_NODE_QUERY_STORAGE: the storage directories or the volume group of nodes, with their free space. */
+/** Ganeti's OP_NODE_QUERY_STORAGE: the storage directories, volume groups or physical volumes of nodes, with their free space. */
 import { ganeti_storage_types, poolOf, storage_pools } from '../../../config/disk-templates.ts';
 import type { Cluster } from '../../../config/model.ts';
+import type { LvmReport } from '../../../drivers/storage/lvm/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { listOf, name, nullable, oneOf, optional, parser, shorten, wrongInput } from '../../params.ts';
+import { listOf, name, nullable, oneOf, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { cluster_shared, clusterOf, needNode } from '../common/lookup.ts';
+import { cluster_shared, clusterOf } from '../common/lookup.ts';
+import { nodesToAsk, readFields, rowsOfNodes } from './storage-query.ts';
 
+/** The parts of a volume group; they are no pool of their own. */
+const physical_volumes = 'lvm-pv';
+const volume_groups = storage_pools['volume-group'].storage_type;
 const units = Object.values(storage_pools).map((pool) => pool.storage_type);
 /** Ganeti's; what is enabled nowhere here fails in its job, as there. */
 export const storage_type = oneOf(...new Set([...units, ...ganeti_storage_types]));
@@ -35,46 +40,49 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
   version: 1,
   parse(input) {
     const { output_fields, storage_type: type, ...rest } = parse(input);
-    const known = output_fields.map((given) => {
-      const found = fields.find((each) => each === given);
-      if (found !== undefined) return found;
-      throw wrongInput(`unknown output field ${shorten(given)}: expected any of ${fields.join(', ')}`);
-    });
-    return { ...rest, fields: known, type };
+    return { ...rest, fields: readFields(fields, output_fields), type };
   },
   summary: () => summary('OP_NODE_QUERY_STORAGE', null),
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
     const { type, directory, nodes } = await ctx.learn('what', () => ({
       ...unitOf(clusterOf(ctx.state), given.type),
-      nodes: nodesOf(ctx, given.nodes),
+      nodes: nodesToAsk(ctx, given.nodes),
     }));
-    if (given.name !== null && given.name !== directory) return [];
-    const rows = await Promise.all(
-      nodes.map(async (node, at): Promise<readonly Row[]> => {
-        const asked = ctx.step(
-          `ask-${at}`,
-          node.uuid,
-          'node.storage',
-          { directory },
-          { tolerate_lost: true },
-        );
-        const found = await asked.catch((error: unknown) => {
-          if (!(error instanceof OpError)) throw error;
-          return error.message;
-        });
-        if (found !== null && typeof found !== 'string')
-          return [{ node: node.name, type, name: directory, ...found, allocatable: true }];
-        await ctx.log(
-          `no storage information from node ${node.name}: ${found ?? 'the node is down'}`,
-          'warning',
-        );
-        return [];
-      }),
-    );
-    return rows.flat().map((row) => given.fields.map((field) => row[field]));
+    const is_lvm = type === physical_volumes || type === volume_groups;
+    if (!is_lvm && given.name !== null && given.name !== directory) return [];
+    const options = { tolerate_lost: true } as const;
+    const rows = await rowsOfNodes(ctx, nodes, async (step, node): Promise<readonly Row[] | null> => {
+      if (is_lvm) {
+        const report: LvmReport | null = await ctx.step(step, node.uuid, 'lvm.report', {}, options);
+        return report && lvmRows(node.name, type, report);
+      }
+      const found = await ctx.step(step, node.uuid, 'node.storage', { directory }, options);
+      return found && [{ node: node.name, type, name: directory, ...found, allocatable: true }];
+    });
+    return rows
+      .filter((row) => given.name === null || row.name === given.name)
+      .map((row) => given.fields.map((field) => row[field]));
   },
 };
+
+/** Thin pools are listed after their volume group, as `GROUP/POOL`. */
+function lvmRows(node: string, type: string, { groups, unused }: LvmReport): readonly Row[] {
+  const row = (unit: string, size_mib: number, free_mib: number, allocatable = true): Row => {
+    const [size, free] = [Math.floor(size_mib), Math.floor(free_mib)];
+    return { node, type, name: unit, size, used: size - free, free, allocatable };
+  };
+  if (type === physical_volumes)
+    return [...groups.flatMap(({ physical }) => physical), ...unused].map((each) =>
+      row(each.name, each.size_mib, each.free_mib, each.allocatable && !each.missing),
+    );
+  return groups.flatMap((group) => [
+    row(group.name, group.size_mib, group.free_mib),
+    ...group.volumes.flatMap(({ name: volume, size_mib, pool }) =>
+      pool ? row(`${group.name}/${volume}`, size_mib, (size_mib * (100 - pool.data_percent)) / 100) : [],
+    ),
+  ]);
+}
 
 /** @throws OpError unless the cluster has storage of that type. Mirrored disks are files too. */
 export function unitOf(cluster: Cluster, asked: string | null): { type: string; directory: string } {
@@ -82,23 +90,17 @@ export function unitOf(cluster: Cluster, asked: string | null): { type: string; 
   const refuse = (message: string): never => {
     throw new OpError('OpPrereqError', message);
   };
-  const pool = enabled.find((each) => asked === null || each.storage_type === asked);
+  const pool = enabled.find(
+    (each) => asked === null || each.storage_type === (asked === physical_volumes ? volume_groups : asked),
+  );
   if (pool === undefined) {
     const known =
       [...new Set(enabled.map((each) => each.storage_type))].join(' or ') ||
       'a disk template with disks to be enabled';
     return refuse(`storage of type ${asked ?? units[0]} is not enabled: expected ${known}`);
   }
-  const type = pool.storage_type;
+  const type = asked ?? pool.storage_type;
   const directory = cluster[pool.setting] ?? '';
   if (directory === '') refuse(`the cluster has no directory for storage of type ${type}`);
   return { type, directory };
-}
-
-/** As Ganeti, nothing of those that are marked offline. */
-function nodesOf({ state }: RunContext, refs: readonly string[]): { uuid: string; name: string }[] {
-  return (refs.length === 0 ? state.list('nodes') : refs.map((ref) => needNode(state, ref)))
-    .filter(({ offline, vm_capable }) => !offline && vm_capable)
-    .map(({ uuid, name: node_name }) => ({ uuid, name: node_name }))
-    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }

@@ -1,69 +1,70 @@
-/** What Ganeti's clients may ask about the logical volumes of nodes, where there are none. */
+/** Ganeti's OP_NODE_QUERYVOLS: the logical volumes of nodes, with one row for each device that holds a part of one. */
+import type { StateView } from '../../../config/api.ts';
+import { isPoolEnabled } from '../../../config/disk-templates.ts';
+import { volumeOwners } from '../../../config/volume-owners.ts';
+import type { LvmReport } from '../../../drivers/storage/lvm/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import {
-  flag,
-  isObject,
-  listOf,
-  name,
-  nullable,
-  optional,
-  type Param,
-  parser,
-  wrongInput,
-} from '../../params.ts';
+import { listOf, name, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
-import type { Opcode, OpInput } from '../../types.ts';
-import { cluster_shared, clusterOf, needNode, node_ref } from '../common/lookup.ts';
-import { storage_type, unitOf } from './node-query-storage.ts';
+import type { Opcode } from '../../types.ts';
+import { cluster_shared, clusterOf } from '../common/lookup.ts';
+import { nodesToAsk, readFields, rowsOfNodes } from './storage-query.ts';
 
-const parseQuery = parser({
-  output_fields: { ...listOf(name, 100), unused: true },
-  nodes: optional(listOf(name, 1_000), []),
-});
+const fields = ['node', 'phys', 'vg', 'name', 'size', 'instance'] as const;
+type Field = (typeof fields)[number];
 
-export const nodeQueryVolumes: Opcode<{ readonly nodes: readonly string[] }> = {
-  id: 'OP_NODE_QUERYVOLS',
-  version: 1,
-  parse: parseQuery,
-  summary: () => summary('OP_NODE_QUERYVOLS', null),
-  locks: () => [cluster_shared],
-  run: (ctx: RunContext, { nodes }) =>
-    ctx.learn('volumes', () => {
-      for (const ref of nodes) needNode(ctx.state, ref);
-      return [];
-    }),
-};
+const parse = parser({ output_fields: listOf(name, 100), nodes: optional(listOf(name, 1_000), []) });
 
-const unit = { ...node_ref, storage_type, name: nullable(name) };
-
-/** Only volume groups can be repaired, and only physical volumes closed to new disks: a job that fails, as Ganeti's. */
-function refusing(
-  id: string,
-  what: string,
-  known: (input: OpInput) => { readonly storage_type: string },
-): Opcode<{ readonly storage_type: string }> {
-  return {
-    id,
-    version: 1,
-    parse: known,
-    summary: () => summary(id, null),
-    locks: () => [cluster_shared],
-    async run(ctx: RunContext, given) {
-      const { type } = unitOf(clusterOf(ctx.state), given.storage_type);
-      throw wrongInput(`storage units of type ${type} cannot be ${what}`);
-    },
-  };
+/** The name of the instance that has a volume; undefined if none has. */
+export function instanceOfVolume(state: StateView): (group: string, name: string) => string | undefined {
+  const ownerOf = volumeOwners(state.list('disks'));
+  return (group, volume) => state.get('instances', ownerOf(group, volume)?.instance ?? '')?.name;
 }
 
-const changes: Param<unknown> = {
-  expected: 'an object',
-  required: true,
-  read: (value) => (isObject(value) ? value : undefined),
-};
+/** As in Ganeti, every row has the size of the whole volume. A thin volume has its pool as its device. */
+function rowsOf(node: string, { groups }: LvmReport) {
+  return groups
+    .flatMap(({ name: vg, volumes }) =>
+      volumes.flatMap(({ name: volume, size_mib, parts, in_pool }) =>
+        (parts.length === 0 ? [in_pool || '-'] : parts.map(({ device }) => device)).map((phys) => ({
+          ...{ node, phys, vg, name: volume },
+          size: Math.floor(size_mib),
+        })),
+      ),
+    )
+    .sort((a, b) => a.phys.localeCompare(b.phys, 'en', { numeric: true }));
+}
 
-export const nodeModifyStorage = refusing('OP_NODE_MODIFY_STORAGE', 'modified', parser({ ...unit, changes }));
-export const nodeRepairStorage = refusing(
-  'OP_REPAIR_NODE_STORAGE',
-  'repaired',
-  parser({ ...unit, ignore_consistency: optional(flag, false) }),
-);
+export const nodeQueryVolumes: Opcode<{
+  readonly fields: readonly Field[];
+  readonly nodes: readonly string[];
+}> = {
+  id: 'OP_NODE_QUERYVOLS',
+  version: 1,
+  parse(input) {
+    const { output_fields, nodes } = parse(input);
+    return { fields: readFields(fields, output_fields), nodes };
+  },
+  summary: () => summary('OP_NODE_QUERYVOLS', null),
+  locks: () => [cluster_shared],
+  async run(ctx: RunContext, given) {
+    const nodes = await ctx.learn('volumes', () => {
+      const named = nodesToAsk(ctx, given.nodes);
+      return isPoolEnabled(clusterOf(ctx.state), 'volume-group') ? named : [];
+    });
+    const rows = await rowsOfNodes(ctx, nodes, async (step, node) => {
+      const report: LvmReport | null = await ctx.step(
+        step,
+        node.uuid,
+        'lvm.report',
+        {},
+        { tolerate_lost: true },
+      );
+      return report && rowsOf(node.name, report);
+    });
+    const instanceOf = instanceOfVolume(ctx.state);
+    return rows
+      .map((row) => ({ ...row, instance: instanceOf(row.vg, row.name) ?? '-' }))
+      .map((row) => given.fields.map((field) => row[field]));
+  },
+};

@@ -17,6 +17,7 @@ import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
+import { verifyVolumeGroups } from './verify-volume-groups.ts';
 
 export interface NodeReport {
   readonly uuid: string;
@@ -131,7 +132,7 @@ export function verifyNodes(
   }
   const owned = Map.groupBy(state.list('instances'), ({ owner }) => owner.node);
   const shared_dir = `${clusterOf(state).shared_file_storage_dir}/`;
-  const volumes = `/dev/${clusterOf(state).volume_group_name ?? ''}/`;
+  found.push(...verifyVolumeGroups(state, answered));
   /** Every node sees these: once is enough. */
   const told = new Set<string>();
   for (const { uuid, name, report } of answered) {
@@ -139,7 +140,7 @@ export function verifyNodes(
       found.push([type, code, 'node', name, what]);
     for (const file of report.orphan_files.filter((path) => !told.has(path))) {
       if (shared_dir !== '/' && file.startsWith(shared_dir)) told.add(file);
-      const [code, what] = file.startsWith(volumes)
+      const [code, what] = /^\/dev\/[^/]+\/[^/]+$/.test(file)
         ? ['ENODEORPHANLV', 'volume']
         : ['ENODEFILESTORAGEPATHS', 'file'];
       say(code, `has the orphaned ${what} ${file}, which belongs to no known disk`, 'WARNING');

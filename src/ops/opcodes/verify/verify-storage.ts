@@ -1,7 +1,7 @@
 /** What `cluster verify` reports about storage directories and the second copies of mirrored disks. Pure. */
 import type { StateView } from '../../../config/api.ts';
 import type { Instance } from '../../../config/model.ts';
-import { storageDirsOf, volumeGroupOf } from '../../../config/storage-dirs.ts';
+import { storageDirsOf } from '../../../config/storage-dirs.ts';
 import type { NodeVerifyReport } from '../../node-verbs.ts';
 import type { LiveNode } from '../../types.ts';
 import type { Finding } from './finding.ts';
@@ -42,10 +42,6 @@ export function verifyStorage(
       found.push(['ERROR', 'EINSTANCEMISSINGDISK', 'node', node.name, text]);
     }
   }
-  const group = volumeGroupOf(state, node.uuid);
-  const problem = group === undefined ? undefined : report.storage?.[group]?.problem;
-  if (problem !== undefined)
-    found.push(['ERROR', 'ENODELVM', 'node', node.name, `volume group ${group} ${problem.text}`]);
   return found;
 }
 

@@ -1,0 +1,72 @@
+/** What LVM reports on a host, and what the node commands can change there. Sizes are in MiB. */
+
+export interface PhysicalVolume {
+  /** Its device, or `[unknown]` if it is missing. */
+  readonly name: string;
+  readonly size_mib: number;
+  readonly free_mib: number;
+  readonly allocatable: boolean;
+  readonly missing: boolean;
+}
+
+export interface ThinPool {
+  /** Both are 0 while the pool is inactive. */
+  readonly data_percent: number;
+  readonly metadata_percent: number;
+  /** It zeroes a block before a volume gets it. */
+  readonly zeroes: boolean;
+  /** When it is full, a write fails at once instead of hanging. */
+  readonly errors_when_full: boolean;
+  /** It has failed, or its metadata is read-only. */
+  readonly failed: boolean;
+}
+
+export interface LogicalVolume {
+  readonly name: string;
+  readonly size_mib: number;
+  readonly tags: readonly string[];
+  readonly open: boolean;
+  /** Part of it is on a missing physical volume. */
+  readonly damaged: boolean;
+  /** Of its first segment; 0 for a thin volume. */
+  readonly stripes: number;
+  /** The devices that hold it, each with its share. A thin volume has none. */
+  readonly parts: readonly { readonly device: string; readonly size_mib: number }[];
+  /** The thin pool that holds it, or ''. */
+  readonly in_pool: string;
+  /** Present if it is a thin pool. */
+  readonly pool?: ThinPool;
+}
+
+export interface VolumeGroup {
+  readonly name: string;
+  readonly size_mib: number;
+  readonly free_mib: number;
+  readonly extent_mib: number;
+  readonly physical: readonly PhysicalVolume[];
+  readonly volumes: readonly LogicalVolume[];
+}
+
+export interface LvmReport {
+  readonly groups: readonly VolumeGroup[];
+  /** Physical volumes that are in no group. */
+  readonly unused: readonly PhysicalVolume[];
+}
+
+/** Something that an administrator must attend to. Its text stays the same while the condition lasts. */
+export interface LvmFinding {
+  readonly severity: 'warning' | 'error';
+  readonly text: string;
+}
+
+export interface VolumeManager {
+  /** Always asks LVM. */
+  read(): Promise<LvmReport>;
+  findings(report: LvmReport): readonly LvmFinding[];
+  setAllocatable(device: string, allocatable: boolean): Promise<void>;
+  /**
+   * Removes the missing physical volumes from a group.
+   * @param may_delete the damaged volumes that may be deleted for that; null: none, not even LVM's internal ones
+   */
+  removeMissing(group: string, may_delete: readonly string[] | null): Promise<void>;
+}

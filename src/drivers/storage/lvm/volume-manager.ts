@@ -1,0 +1,40 @@
+/** The changes of physical volumes and volume groups that the node commands make. */
+
+import { DriverError } from '../../types.ts';
+import type { Lvm } from './lvm-command.ts';
+import { readLvm, readVolumeGroup } from './volume-groups.ts';
+
+export async function setAllocatable(lvm: Lvm, device: string, allocatable: boolean): Promise<void> {
+  const present = (await readLvm(lvm)).groups
+    .flatMap(({ physical }) => physical)
+    .filter(({ missing }) => !missing);
+  const found = present.find(({ name }) => name === device);
+  if (found === undefined)
+    throw new DriverError(
+      'not-found',
+      `${device} is not a physical volume of a volume group on this node`,
+      'list them: skein node list-storage -t lvm-pv',
+    );
+  // pvchange fails if there is nothing to change, and a step may be repeated.
+  if (found.allocatable !== allocatable)
+    await lvm.change('pvchange', '--allocatable', allocatable ? 'y' : 'n', device);
+}
+
+export async function removeMissing(
+  lvm: Lvm,
+  name: string,
+  may_delete: readonly string[] | null,
+): Promise<void> {
+  const { physical, volumes } = await readVolumeGroup(lvm, name);
+  if (!physical.some(({ missing }) => missing)) return;
+  // Another physical volume may have failed, or a guest may have started, since the job looked.
+  const kept = volumes.find(
+    (volume) => volume.damaged && (!may_delete?.includes(volume.name) || (volume.open && !volume.pool)),
+  );
+  if (kept !== undefined)
+    throw new DriverError(
+      'failed',
+      `volume group ${name} was not repaired, because that would delete ${kept.name}`,
+    );
+  await lvm.change('vgreduce', '--removemissing', ...(may_delete === null ? [] : ['--force']), name);
+}
