@@ -9,6 +9,7 @@ import type { Member } from '../../src/node/member-types.ts';
 import { Knobs } from '../kit/knobs.ts';
 import { Marks } from '../kit/marks.ts';
 import type { Trace } from '../kit/trace.ts';
+import { SimCeph } from './host/ceph.ts';
 import { DrbdNet } from './host/drbd/net.ts';
 import { MirrorNet } from './host/mirror.ts';
 import { SimHost } from './host/sim-host.ts';
@@ -119,6 +120,7 @@ export class SimCluster {
       links,
       habits: options.habits,
       watcher: this.oracles,
+      ceph: new SimCeph({ time, fail: (what) => this.fail(what) }),
       shared_files: new Map(),
       doors: new Map(),
       failing_starts: new Set(),

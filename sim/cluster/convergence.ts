@@ -122,6 +122,7 @@ export function leftOver(cluster: SimCluster): string | null {
     if (isDrbd(disk.dev_type)) continue;
     const path = String(disk.logical_id[1]);
     if (disk.dev_type === 'sharedfile') shared.add(path);
+    else if (disk.dev_type === 'rbd') shared.add(disk.logical_id.join('/'));
     else {
       const owner =
         state.get('nodes', disk.detached?.node ?? '')?.name ?? nameOf(cluster, instances.get(disk.instance)!);

@@ -5,6 +5,7 @@ import type { StepKey } from '../../src/ops/types.ts';
 import type { Knobs } from '../kit/knobs.ts';
 import type { Marks } from '../kit/marks.ts';
 import type { Trace } from '../kit/trace.ts';
+import type { SimCeph } from './host/ceph.ts';
 import type { DrbdNet } from './host/drbd/net.ts';
 import type { Copy } from './host/migration.ts';
 import type { MirrorNet } from './host/mirror.ts';
@@ -87,6 +88,7 @@ export interface World {
   /** Mirrored disks, between the hosts. */
   readonly mirrors: MirrorNet;
   readonly drbd: DrbdNet;
+  readonly ceph: SimCeph;
   /** Whether bytes go from one host to another, and back. */
   reaches(from: string, to: string): boolean;
   /** A keeper without an agent asks the agents that it reaches; whether one has had it recorded. */

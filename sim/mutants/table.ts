@@ -1,5 +1,6 @@
 /** All mutants of the source. Those of the lease model's rules are its parameters (sim/lease), and counted apart. */
 import { agent_mutants } from './agents.ts';
+import { ceph_mutants } from './ceph.ts';
 import { damage_mutants } from './damage.ts';
 import { election_mutants } from './elections.ts';
 import { latecomer_mutants } from './latecomers.ts';
@@ -22,6 +23,7 @@ export const mutants: readonly Mutant[] = [
   ...agent_mutants,
   ...latecomer_mutants,
   ...mirror_mutants,
+  ...ceph_mutants,
   ...repair_mutants,
   ...watchdog_mutants,
 ];

@@ -19,7 +19,9 @@ export type Locality =
 /** A kind of place from which volumes are allocated. Several templates can use the same one. */
 export interface StoragePool {
   /** The cluster parameter that says where the pool is. */
-  readonly setting: string;
+  readonly setting?: string;
+  /** Instead of {@link setting}, for shared storage: the disk parameter that says it, which can differ between node groups. */
+  readonly parameter?: string;
   /** Its name in `node list-storage`, as in Ganeti. */
   readonly storage_type: string;
   /** For messages. */
@@ -34,6 +36,7 @@ export const storage_pools = {
     label: 'shared storage directory',
   },
   'volume-group': { setting: 'volume_group_name', storage_type: 'lvm-vg', label: 'volume group' },
+  'ceph-pool': { parameter: 'pool', storage_type: 'rados', label: 'Ceph pool' },
 } as const satisfies Record<string, StoragePool>;
 
 /** The storage types that Ganeti's `list-storage` accepts, whether or not a pool has them here. */
@@ -77,6 +80,8 @@ export interface DiskTemplate {
   readonly providers?: true;
   /** Whether a node can create a disk depends on the disk's parameters, so the node is asked first. */
   readonly check_new?: true;
+  /** Why some of these parameters have a wrong value; undefined if none has. */
+  paramsProblem?(params: Params): string | undefined;
   /** The hypervisor writes both replicas, the secondary one through the disk gate. */
   readonly disk_gate?: true;
   /** DRBD writes both replicas. The template exists only where the cluster parameter `drbd_enabled` is set. */
@@ -93,6 +98,16 @@ export interface DiskTemplate {
 
 function imageFileId({ location, sub_directory, instance_name, uuid }: NewVolume): LogicalId {
   return ['loop', `${sub_directory ? `${location}/${sub_directory}` : location}/${instance_name}/${uuid}`];
+}
+
+function rbdParamsProblem({ access, ...rest }: Params): string | undefined {
+  if (access !== undefined && !['userspace', 'kernelspace', 'default'].includes(String(access)))
+    return `rbd disk parameter access is ${JSON.stringify(access)}: expected userspace or kernelspace`;
+  const wrong = ['pool', 'namespace', 'user-id'].find(
+    (key) => key in rest && !/^\w[\w.-]*$/.test(String(rest[key])) && (key === 'pool' || rest[key] !== ''),
+  );
+  if (wrong === undefined) return undefined;
+  return `rbd disk parameter ${wrong} is ${JSON.stringify(rest[wrong])}: expected a name of letters, digits, dots, hyphens and underscores`;
 }
 
 const rows = {
@@ -182,6 +197,16 @@ const rows = {
     check_new: true,
     // Ganeti uses the instance's UUID, with which a disk that is added later can get the name of another one.
     logicalId: ({ uuid, index = 0 }: NewVolume): LogicalId => ['loop', `ganeti/${uuid}.${index}`],
+  },
+  rbd: {
+    locality: 'shared',
+    pool: 'ceph-pool',
+    grow: true,
+    level: 3,
+    params: { pool: 'rbd', namespace: '', 'user-id': '', access: 'userspace' },
+    fixed_params: ['pool', 'namespace'],
+    paramsProblem: rbdParamsProblem,
+    logicalId: ({ uuid, index = 0 }: NewVolume): LogicalId => ['rbd', `${uuid}.rbd.disk${index}`],
   },
 } as const satisfies Record<string, DiskTemplate>;
 
@@ -280,17 +305,29 @@ export function detachedTemplate(template: string): string {
   return templateOf(template).detaches_as ?? template;
 }
 
-export function poolOf(template: string): (typeof storage_pools)[PoolName] | null {
+type PoolSetting = Extract<(typeof storage_pools)[PoolName], { setting: string }>['setting'];
+
+export function poolOf(template: string): (StoragePool & { readonly setting?: PoolSetting }) | null {
   const { pool } = templateOf(template);
   return pool === null ? null : storage_pools[pool];
 }
 
-type PoolSettings = { readonly [setting in (typeof storage_pools)[PoolName]['setting']]?: string };
+type PoolSettings = { readonly [setting in PoolSetting]?: string } & {
+  readonly diskparams?: Readonly<Record<string, Params>>;
+};
 
 /** Where the template's pool is in this cluster; '' if it has none, or none is configured. */
 export function poolLocation(cluster: PoolSettings, template: string): string {
   const pool = poolOf(template);
-  return pool === null ? '' : (cluster[pool.setting] ?? '');
+  if (pool?.parameter === undefined) return (pool?.setting && cluster[pool.setting]) ?? '';
+  return String({ ...templateOf(template).params, ...cluster.diskparams?.[template] }[pool.parameter] ?? '');
+}
+
+/** The enabled templates whose pool is named by a disk parameter. Each node reports the space of its own such pool. */
+export function sharedPoolTemplates(cluster: {
+  readonly enabled_disk_templates: readonly string[];
+}): readonly string[] {
+  return cluster.enabled_disk_templates.filter((template) => poolOf(template)?.parameter !== undefined);
 }
 
 export function isPoolEnabled(

@@ -46,3 +46,8 @@ export function storageDirsOf(
     });
   return found;
 }
+
+/** Where a node's report for `cluster verify` has the problem of a template's shared pool. No directory has such a name. */
+export function sharedPoolKey(template: string): string {
+  return `disk template ${template}`;
+}

@@ -282,8 +282,9 @@ export interface NodeVerbs {
   };
   /** In MiB: the file system that a directory is in, and what its files take of it, holes not counted. */
   'node.storage': {
-    args: { directory: string };
-    result: { size: number; used: number; free: number };
+    /** With `template`: of the shared pool that the node uses for it, which `location` names. */
+    args: { template?: string; directory: string };
+    result: { size: number; used: number; free: number; location?: string };
   };
   /** The sizes that disks of one template would have once they are created or grown here, or why they do not fit. */
   'disk.fit': {

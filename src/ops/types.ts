@@ -100,6 +100,8 @@ export interface LiveNode extends DiskSpace {
     /** The thin pool that the node's disks inherit. */
     readonly thin_pool?: DiskSpace;
   };
+  /** By disk template, for `sharedPoolTemplates`. A pool that is not measured yet is absent. */
+  readonly shared_pools?: Readonly<Record<string, SharedPoolSpace>>;
   readonly guests: readonly {
     readonly name: string;
     readonly uuid: string;
@@ -289,3 +291,11 @@ export interface JobEngine {
 }
 
 export type { LockRequest, OpInput, OpLogLine };
+
+export interface SharedPoolSpace {
+  readonly location: string;
+  readonly total_mib: number;
+  readonly free_mib: number;
+  /** Why the pool cannot be read; its sizes are 0 then. */
+  readonly problem?: string;
+}

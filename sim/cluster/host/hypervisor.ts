@@ -5,7 +5,12 @@
  */
 
 import { postcopy_capability } from '../../../src/config/hypervisors/common-parameters.ts';
-import type { GuestInfo, GuestSpec, HypervisorDriver } from '../../../src/drivers/hypervisor/types.ts';
+import type {
+  DisksOpened,
+  GuestInfo,
+  GuestSpec,
+  HypervisorDriver,
+} from '../../../src/drivers/hypervisor/types.ts';
 import type { MirrorJob } from '../../../src/drivers/mirror/types.ts';
 import { createTurns } from '../../../src/drivers/process/turns.ts';
 import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
@@ -74,8 +79,9 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     });
   }
 
-  async function confirm(guest: GuestSpec, paused: boolean): Promise<void> {
+  async function confirm(guest: GuestSpec, paused: boolean, opened: DisksOpened): Promise<void> {
     await proc.sleep(knobs.range(20, 300));
+    if (opened) await opened();
     if (paused) return;
     const found = there(guest.name);
     if (found.monitor === 'prelaunch') world.mirrors.begin(kernel, found);
@@ -90,10 +96,15 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     openDoor(world, kernel, there(guest.name));
   }
 
-  async function start(guest: GuestSpec, paused: boolean, incoming: boolean): Promise<void> {
+  async function start(
+    guest: GuestSpec,
+    paused: boolean,
+    incoming: boolean,
+    opened?: DisksOpened,
+  ): Promise<void> {
     const tag = `${guest.uuid}:${guest.epoch}`;
     const running = await kept(guest.name);
-    const confirmed = () => (incoming ? confirmDoor(guest) : confirm(guest, paused));
+    const confirmed = () => (incoming ? confirmDoor(guest) : confirm(guest, paused, opened));
     if (running !== undefined) {
       if (!incoming && kernel.guests.get(running.name)?.awaits === true)
         throw new DriverError('exists', `${guest.name} is here to be sent its state`);
@@ -183,11 +194,11 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
       return { total_memory_mib, free_memory_mib: total_memory_mib - used_mib, cpus: 16 };
     },
     validate: () => undefined,
-    start: (guest, { paused, here = false }) =>
+    start: (guest, { paused, here = false, opened }) =>
       turns.take(guest.name, async () => {
         if (here && (await kept(guest.name)) === undefined)
           throw new DriverError('not-found', `${guest.name} ended meanwhile`);
-        await start(guest, paused, false);
+        await start(guest, paused, false, opened);
         if (world.failing_starts.has(kernel.host))
           throw new DriverError('failed', `cannot start ${guest.name}`);
       }),

@@ -130,6 +130,7 @@ export class Kernel {
     };
     this.guests.set(spec.name, made);
     this.#world.drbd.opened(this, made);
+    this.#world.ceph.opened(this, made);
     this.#world.watcher.leases.started(this.host, guest.uuid, guest.epoch);
     return made;
   }
@@ -191,6 +192,7 @@ export class Kernel {
       return;
     }
     guest.gone = true;
+    this.#world.ceph.ended(guest, this.#on && signal === null);
     this.guests.delete(guest.spec.name);
     this.settle(guest);
     this.onExit(guest, signal, code);
@@ -224,6 +226,7 @@ export class Kernel {
       !guest.awaits &&
       !guest.frozen &&
       !this.#frozen;
+    this.#world.ceph.settled(this, guest, runs);
     if (runs === guest.running) return;
     guest.running = runs;
     if (runs) {

@@ -93,6 +93,7 @@ export function createSimDrivers(deps: DriversDeps): HostDrivers {
       world.shared_files,
       (disk) => removeCopy(deps.mirrors, disk),
       { net: world.drbd, here: world.drbd.hosts.get(kernel.host)! },
+      { ceph: world.ceph, host_name: kernel.host },
     ),
     backup: no_backups,
     transfer: no_transfers,

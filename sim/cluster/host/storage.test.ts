@@ -2,6 +2,8 @@ import { hasDisks, templateOf, templatesWhere } from '../../../src/config/disk-t
 import type { Cluster } from '../../../src/config/model.ts';
 import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
 import type { Knobs } from '../../kit/knobs.ts';
+import type { World } from '../world.ts';
+import { SimCeph } from './ceph.ts';
 import { type DrbdDeps, isDrbd } from './drbd/driver.ts';
 import type { SimProcess } from './sim-process.ts';
 import { createSimStorage } from './storage.ts';
@@ -33,6 +35,7 @@ for (const template of templatesWhere(
         new Map(),
         () => undefined,
         { net: {}, here: {} } as DrbdDeps,
+        { ceph: new SimCeph({} as World), host_name: 'n1' },
       );
       return { cluster, driver: drivers.get(template)! };
     },

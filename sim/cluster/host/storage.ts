@@ -16,6 +16,7 @@ import type { DiskSpec, StorageDriver, StorageHost } from '../../../src/drivers/
 import { accessPath } from '../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
+import { createSimRbd, type RbdDeps } from './ceph.ts';
 import { createSimDrbd, type DrbdDeps, isDrbd } from './drbd/driver.ts';
 import { device_prefix } from './drbd/net.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -34,6 +35,7 @@ export function createSimStorage(
   /** The image of a mirrored disk is gone. */
   onCopyRemoved: (disk: string) => void,
   drbd: Pick<DrbdDeps, 'net' | 'here'>,
+  rbd: RbdDeps,
 ): ReadonlyMap<string, StorageDriver> {
   /** The act, and its answer a while after: an agent that dies between the two has done it and knows nothing of it. */
   async function act<T>(fn: () => T): Promise<T> {
@@ -45,7 +47,9 @@ export function createSimStorage(
   function images(template: string): StorageDriver {
     const files = isShared(template) ? shared_files : own_files;
     const pathOf = ({ logical_id }: DiskSpec) =>
-      templateOf(template).pool === 'volume-group' ? logical_id.join('/') : String(logical_id[1]);
+      ['volume-group', 'ceph-pool'].includes(templateOf(template).pool ?? '')
+        ? logical_id.join('/')
+        : String(logical_id[1]);
     const location = (): string => {
       const cluster = host.cluster();
       return cluster === undefined ? '' : poolLocation(cluster, template);
@@ -76,7 +80,7 @@ export function createSimStorage(
       deactivate: async () => undefined,
       create: (disk) => act(() => make(disk)),
       copy: async (disk, access, { signal }) => {
-        const source = accessPath(access);
+        const source = accessPath(access).replace(/^rbd:/, '');
         // It has its name only when it is complete.
         await proc.sleep(knobs.range(1, 3_000));
         signal.throwIfAborted();
@@ -114,6 +118,7 @@ export function createSimStorage(
 
   function driverOf(template: string): StorageDriver {
     if (isDrbd(template)) return createSimDrbd({ ...drbd, host, proc }, images(template));
+    if (template === 'rbd') return createSimRbd({ ...rbd, host, proc, knobs }, images(template));
     return hasDisks(template) ? images(template) : createDisklessDriver();
   }
   return new Map(template_names.map((name) => [name, driverOf(name)]));

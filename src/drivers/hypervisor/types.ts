@@ -239,7 +239,7 @@ export interface Hotplug {
    * Adds the devices whose uuids the guest lacks, and reconnects the NICs that it already has. After a failure the
    * guest may have some of the new devices.
    */
-  plug(name: string, devices: Pick<GuestSpec, 'disks' | 'nics'>): Promise<void>;
+  plug(name: string, devices: Pick<GuestSpec, 'disks' | 'nics'>, opened?: DisksOpened): Promise<void>;
   /**
    * Removes devices, which the guest has to release. Resolves when they are closed. Rejects on a timeout or once
    * `signal` is aborted; {@link plug} then restores those that were released.
@@ -248,6 +248,9 @@ export interface Hotplug {
   /** Takes the links of NICs down until the next {@link plug}. */
   disconnect(name: string, nics: readonly string[]): Promise<void>;
 }
+
+/** Runs when the hypervisor has opened disks, before the guest can write them. If it rejects, the guest never gets them. */
+export type DisksOpened = ((disk_uuid?: string) => Promise<void>) | undefined;
 
 export interface Balloon {
   /** Asks a guest to use this much memory, waits briefly, and resolves with what it has. It may comply later, or never. */
@@ -320,7 +323,10 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * Refuses if the guest is running with another uuid or epoch.
    * @param options `paused`: create the guest without starting its CPUs. `here`: refuse unless it exists already
    */
-  start(guest: GuestSpec, options: { readonly paused: boolean; readonly here?: boolean }): Promise<void>;
+  start(
+    guest: GuestSpec,
+    options: { readonly paused: boolean; readonly here?: boolean; readonly opened?: DisksOpened },
+  ): Promise<void>;
   /**
    * Asks the guest to power off, and kills it after `timeout_ms` (0: at once). Resolves when it is proven gone and its
    * NICs are down.

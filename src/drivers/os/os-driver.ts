@@ -10,6 +10,7 @@ import { tapName } from '../network/tap.ts';
 import { containedArgv } from '../process/contained-argv.ts';
 import { runCommand } from '../process/run-command.ts';
 import { filesFor } from '../storage/storage-files.ts';
+import { withDiskFiles } from '../storage/uri/uri-files.ts';
 import { DriverError } from '../types.ts';
 import { installAnswers, work_paths } from './install-package.ts';
 import { createMetadataService } from './metadata-service.ts';
@@ -149,17 +150,27 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       });
     }
     if (script.name === 'verify') return;
-    const block_devices = await Promise.all(
-      run.guest.disks.map(async ({ path }) => (await filesFor(path).stat(path)).is_block_device),
+    const disks = run.guest.disks.map(({ path }, index) => ({
+      path,
+      size_mib: run.disk_sizes_mib[index] ?? 0,
+    }));
+    await withDiskFiles(
+      disks,
+      { signal, ...(run.admit && { admit: run.admit }) },
+      async ({ paths, prefix }) => {
+        await run.opened?.();
+        const block_devices = await Promise.all(
+          paths.map(async (path) => (await filesFor(path).stat(path)).is_block_device),
+        );
+        await runCommand([...prefix, ...(await command(script.name))], {
+          timeout_ms: run.timeout_ms,
+          admit: run.admit,
+          env: { ...createEnvironment(run, version, block_devices, paths), ...script.env },
+          onLine: hear,
+          signal,
+        });
+      },
     );
-    const argv = await command(script.name);
-    await runCommand(argv, {
-      timeout_ms: run.timeout_ms,
-      admit: run.admit,
-      env: { ...createEnvironment(run, version, block_devices), ...script.env },
-      onLine: hear,
-      signal,
-    });
   }
 
   async function runWithLog(

@@ -5,6 +5,7 @@
 
 import type { NicNetwork } from '../network/types.ts';
 import { default_path } from '../process/program-path.ts';
+import { isDiskUri } from '../storage/uri/disk-uri.ts';
 import type { OsRun } from './types.ts';
 
 const python = (value: unknown): string => {
@@ -60,11 +61,12 @@ export function networkEnvironment(network: NicNetwork, prefix: string): Readonl
   );
 }
 
-/** What `create` gets. `block_devices` tells for each disk whether it is one (otherwise it is a file). */
+/** What `create` gets. `block_devices` tells for each disk whether it is one (otherwise it is a file), and `paths` where a disk with a URI is shown as a file. */
 export function createEnvironment(
   run: OsRun,
   api_version: number,
   block_devices: readonly boolean[],
+  paths: readonly string[] = [],
 ): Readonly<Record<string, string>> {
   const { guest } = run;
   const env: Record<string, string> = {
@@ -82,7 +84,8 @@ export function createEnvironment(
   };
   for (const [index, disk] of guest.disks.entries()) {
     const prefix = `DISK_${index}_`;
-    env[`${prefix}PATH`] = disk.path;
+    env[`${prefix}PATH`] = paths[index] ?? disk.path;
+    if (isDiskUri(disk.path)) env[`${prefix}URI`] = disk.path;
     env[`${prefix}ACCESS`] = disk.mode;
     env[`${prefix}UUID`] = disk.uuid;
     const name = run.disk_names[index];

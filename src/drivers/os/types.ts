@@ -39,6 +39,8 @@ export interface OsRun {
   readonly timeout_ms: number;
   /** The script that is given the disks waits, as this process, until that resolves; if it rejects, it never begins. */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
+  /** Runs when the disks are open on this host, before the script. */
+  readonly opened?: (() => Promise<void>) | undefined;
 }
 
 /** The OS parameter that names an image for the first disk; no definition needs to list it. */

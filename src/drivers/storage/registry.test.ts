@@ -7,7 +7,7 @@ import { createStorageDrivers } from './registry.ts';
 import { storageContract } from './testing/contract.ts';
 
 // Templates that need a volume group run the contract in test/hosts.
-for (const template of templatesWhere((name) => poolOf(name)?.setting.endsWith('_dir') === true)) {
+for (const template of templatesWhere((name) => poolOf(name)?.setting?.endsWith('_dir') === true)) {
   storageContract(template, async (t) => {
     const directory = await mkdtemp(join(tmpdir(), 'storage-contract-'));
     t.after(() => rm(directory, { recursive: true }));

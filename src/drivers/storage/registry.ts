@@ -9,6 +9,7 @@ import { createImageFileDriver } from './file/image-file.ts';
 import { createGlusterDriver } from './gluster/gluster-files.ts';
 import { createVolumeAdoption } from './lvm/adoption.ts';
 import { createLogicalVolumeDriver } from './lvm/logical-volumes.ts';
+import { createRbdDriver } from './rbd/rbd-driver.ts';
 import type { StorageDriver, StorageHost } from './types.ts';
 
 const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string) => StorageDriver> = {
@@ -30,6 +31,7 @@ const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string)
   blockdev: () => createAdoptedDeviceDriver(),
   gluster: createGlusterDriver,
   drbd: createDrbdDriver,
+  rbd: createRbdDriver,
 };
 
 function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {

@@ -134,6 +134,8 @@ export interface StorageDriver extends VolumeIo {
   /** Writes the instance's name into the volume's tag. */
   tag?(disk: DiskSpec): Promise<void>;
   readonly volume_manager?: VolumeManager;
+  /** For storage that can cut off single clients, and that accepts the writes of a failed host until it does. */
+  readonly clients?: VolumeClients;
   readonly snapshots?: Snapshots;
   readonly adoption?: Adoption;
   /** Rejects if this host could not create the volume. It changes no volume. */
@@ -166,6 +168,16 @@ export interface ProviderReport {
   /** From its `space` script, if it has one. */
   readonly space?: { readonly total_mib: number; readonly free_mib: number };
   readonly space_problem?: string;
+}
+
+export interface VolumeClients {
+  /** Durably records the clients that have the volume open on this host. None of them may write before this resolves. */
+  record(disk: DiskSpec): Promise<void>;
+  /**
+   * Cuts off all recorded clients for good, on every host.
+   * @param confirm runs after the records were read; if it rejects, no client is touched
+   */
+  evict(disk: DiskSpec, confirm: () => Promise<void>): Promise<void>;
 }
 
 export interface Snapshots {

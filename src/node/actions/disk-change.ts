@@ -9,6 +9,7 @@ import type { PlacedDisk } from '../../ops/node-verbs.ts';
 import { deactivateDisks } from '../guests/disk-activation.ts';
 import { storageOf } from '../host/drivers.ts';
 import { removeDisk } from './disk.ts';
+import { evictClients, hasClients } from './disk-clients.ts';
 import { needNoGuest } from './instance.ts';
 import { isKnownDisk } from './leftovers.ts';
 import { type Actions, type ActionWorld, instanceOf } from './types.ts';
@@ -43,6 +44,7 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
 /** Neither a guest here nor one of an earlier owner elsewhere writes to the disk from here on. */
 async function endWriters(world: ActionWorld, instance: Instance, from: PlacedDisk): Promise<void> {
   await needNoGuest(world, instance);
+  if (hasClients(world, instance)) await evictClients(world, instance);
   const epoch = world.state.get('disks', from.spec.uuid)?.mirror?.epoch;
   if (epoch !== undefined && usesDiskGate(from.template))
     await world.drivers.mirror.close(from.spec.uuid, epoch);

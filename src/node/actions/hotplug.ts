@@ -10,6 +10,7 @@ import { deactivateDisks, heldDisks } from '../guests/disk-activation.ts';
 import { guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf } from '../host/drivers.ts';
 import { prepareMirrors } from '../mirror/prepare.ts';
+import { clientRecorder, placedDisks } from './disk-clients.ts';
 import { diskPaths } from './instance.ts';
 import { ours } from './migration.ts';
 import type { Actions } from './types.ts';
@@ -43,10 +44,15 @@ export const plugDevices: Actions['instance.plug'] = async (world, { instance: u
     ? await prepareMirrors(world, uuid, check, false, (disk) => disks.includes(disk))
     : undefined;
   const spec = guestSpec(world.state, { ...instance, disks }, {}, paths, mirrors);
-  await featureOf(driver, 'hotplug').plug(instance.name, {
-    disks: spec.disks,
-    nics: spec.nics.filter(wanted),
-  });
+  const opened = async (disk?: string) => {
+    const placed = placedDisks(world, instance).filter((each) => each.spec.uuid === disk);
+    await clientRecorder(world, placed, check)?.();
+  };
+  await featureOf(driver, 'hotplug').plug(
+    instance.name,
+    { disks: spec.disks, nics: spec.nics.filter(wanted) },
+    opened,
+  );
   return null;
 };
 

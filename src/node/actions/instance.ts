@@ -17,6 +17,7 @@ import { diskSpecs, guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { recordEven } from '../mirror/even.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
+import { clientRecorder, evictClients, hasClients, placedDisks } from './disk-clients.ts';
 import { fenceProgram } from './fence-program.ts';
 import { ownerFence } from './provider-disks.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
@@ -92,6 +93,7 @@ export async function bootInstance(
   const instance = instanceOf(world, args.instance);
   checkOwner(world, instance, args.epoch);
   mayStart(world, instance);
+  if (hasClients(world, instance)) await evictClients(world, instance, signal);
   const paths = await diskPaths(world, instance);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const check = () => {
@@ -105,10 +107,12 @@ export async function bootInstance(
   const spec = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
   // The configuration may have moved on while the disks were looked up.
   check();
+  const opened = clientRecorder(world, placedDisks(world, instance), check);
   // If it has ended since, another would run without its second copies, which the log believes in.
   await driver.start(helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec, {
     paused: args.paused,
     here: mirrors === null,
+    ...(opened && { opened }),
   });
   return null;
 }
@@ -285,6 +289,7 @@ async function runOs(
   const instance = instanceOf(world, args.instance);
   await needNoGuest(world, instance);
   try {
+    if (!args.disks && hasClients(world, instance)) await evictClients(world, instance, ctx.signal);
     const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
     // No other host can be given a local disk: that is not worth a reset.
     const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);
@@ -293,6 +298,7 @@ async function runOs(
       {
         ...osRunOf(world, args, disks, script),
         admit: is_fenced ? (pid) => fenceProgram(world, pid, ctx.signal) : undefined,
+        opened: clientRecorder(world, args.disks ?? placedDisks(world, instance)),
       },
       (line) => {
         lines += 1;

@@ -7,6 +7,7 @@ import type { NodeVerbs } from '../../ops/node-verbs.ts';
 import { activateDisk } from '../guests/disk-activation.ts';
 import { limitsOfDisk } from '../guests/guest-spec.ts';
 import { hypervisorOf } from '../host/drivers.ts';
+import { clientRecorder } from './disk-clients.ts';
 import { checkOwner } from './instance.ts';
 import { type Actions, type ActionWorld, instanceOf } from './types.ts';
 
@@ -33,6 +34,7 @@ export const mirrorDisks: Actions['disk.mirror'] = async (world, { instance: uui
   }
   ctx.signal.throwIfAborted();
   await moves.begin(instance.name, volumes);
+  await clientRecorder(world, disks)?.();
   for (;;) {
     const { done_bytes: done, total_bytes: total, ready } = await moves.progress(instance.name);
     ctx.signal.throwIfAborted();

@@ -18,6 +18,7 @@ import { RpcError } from '../mesh/mesh-types.ts';
 import { checkReplicas, proveDrained } from '../mirror/drained.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { leadTogether } from '../mirror/together.ts';
+import { clientRecorder, hasClients } from './disk-clients.ts';
 import { checkOwner } from './instance.ts';
 import { type Actions, type ActionWorld, instanceOf } from './types.ts';
 
@@ -76,6 +77,9 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const copy = { ...guest, disks, nics, ...(guest.uid_pool && { uid_pool }) };
   const driver = hypervisorOf(world.drivers, hypervisor);
   const refusal = await featureOf(driver, 'migration').receive(copy, with_disks, address, port, postcopy);
+  // The copy stays paused until after this step.
+  const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));
+  if (hasClients(world, instance)) await clientRecorder(world, opened)?.();
   return refusal === null ? null : { no_postcopy: refusal };
 };
 

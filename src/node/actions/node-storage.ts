@@ -1,8 +1,8 @@
 /** What a node finds in its storage directories for `cluster verify`. A directory that hangs or fails is a finding. */
 
 import { basename } from 'node:path';
-import { templateOf, volumePath } from '../../config/disk-templates.ts';
-import { storageDirsOf } from '../../config/storage-dirs.ts';
+import { sharedPoolTemplates, templateOf, volumePath } from '../../config/disk-templates.ts';
+import { sharedPoolKey, storageDirsOf } from '../../config/storage-dirs.ts';
 import { probe_file_prefix } from '../../drivers/health/types.ts';
 import type { NodeVerifyReport, StorageReport } from '../../ops/node-verbs.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -103,6 +103,13 @@ export async function lookAtDirectories(world: ActionWorld): Promise<Directories
     } catch (error) {
       storage[path] = { problem: { kind: 'fails', text: `cannot be read: ${(error as Error).message}` } };
     }
+  }
+  const cluster = state.get('cluster', 'cluster');
+  const has_guests = state.get('nodes', world.node_uuid)?.vm_capable;
+  for (const template of cluster && has_guests ? sharedPoolTemplates(cluster) : []) {
+    const [usage] = await storageOf(world.drivers, template).pools();
+    if (usage?.problem !== undefined)
+      storage[sharedPoolKey(template)] = { problem: { kind: 'fails', text: usage.problem } };
   }
   const groups = await lookAtVolumeGroups(world);
   return {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { diskLabel } from '../../config/apply/apply-detached.ts';
 import { poolOf, usesProviders, volumePath } from '../../config/disk-templates.ts';
 import { known_levels } from '../../config/levels.ts';
+import { sharedPoolKey } from '../../config/storage-dirs.ts';
 import { volumeSpec } from '../../config/volume.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { DriverError } from '../../drivers/types.ts';
@@ -83,13 +84,14 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
   const broken = Object.keys(storage).filter(
     (path) => (storage[path]?.problem?.kind ?? 'missing') !== 'missing',
   );
-  const inBroken = ({ logical_id }: Pick<DiskSpec, 'logical_id'>) =>
+  const inBroken = ({ logical_id }: Pick<DiskSpec, 'logical_id'>, template: string) =>
+    broken.includes(sharedPoolKey(template)) ||
     broken.some((path) => path === logical_id[0] || String(logical_id[1]).startsWith(join(path, '/')));
   const missing_disks: { instance: string; disk: string; path: string }[] = [];
   for (const instance of world.state.list('instances')) {
     if (instance.owner.node !== world.node_uuid || instance.forthcoming) continue;
     for (const spec of diskSpecs(world.state, instance)) {
-      if (inBroken(spec)) continue;
+      if (inBroken(spec, instance.disk_template)) continue;
       const info = await storageOf(world.drivers, instance.disk_template)
         .info(spec)
         .catch(absent(instance.disk_template, spec));
@@ -104,7 +106,7 @@ export async function verifyReport(world: ActionWorld): ReturnType<Actions['node
     const node = disk.detached?.node;
     if (node === null ? !has_guests : node !== world.node_uuid) continue;
     // Looking for a provider's volume would attach it to every node.
-    if (inBroken(disk) || usesProviders(disk.dev_type)) continue;
+    if (inBroken(disk, disk.dev_type) || usesProviders(disk.dev_type)) continue;
     const { exists, path } = await storageOf(world.drivers, disk.dev_type)
       .info(volumeSpec(disk, '', 0))
       .catch(absent(disk.dev_type, disk));
@@ -157,7 +159,14 @@ export const verifyNode: Actions['node.verify'] = async (world) => {
   };
 };
 
-export const storageOfNode: Actions['node.storage'] = async (world, { directory }) => {
+export const storageOfNode: Actions['node.storage'] = async (world, { directory, template }) => {
+  if (template !== undefined) {
+    const [usage] = await storageOf(world.drivers, template).pools();
+    if (usage === undefined || usage.problem !== undefined)
+      throw new DriverError('failed', usage?.problem ?? `disk template ${template} reports no space`);
+    const { location, total_mib, free_mib } = usage;
+    return { location, size: total_mib, used: total_mib - free_mib, free: free_mib };
+  }
   const [space, used] = await Promise.all([spaceOfPool(world, directory), world.measures.usedBy(directory)]);
   return { size: space.total_mib, used, free: space.free_mib };
 };

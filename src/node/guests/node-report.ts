@@ -19,6 +19,7 @@ import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
 import { defaultHypervisor } from './host-resources.ts';
 import { spaceOfPool, watchVolumeGroup } from './pools.ts';
+import { watchSharedPools } from './shared-pools.ts';
 import { createStorageWatch } from './storage-watch.ts';
 
 export interface NodeReportDeps {
@@ -84,6 +85,7 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
 
   const volumes = watchVolumeGroup({ env, state, drivers, node_uuid }, noteStorage);
   const storageProblems = (): readonly string[] => [...storage.problems(), ...volumes.warnings()];
+  const sharedPoolSpace = watchSharedPools({ state, drivers }, node_uuid);
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
   const limitDisks = followDiskLimits({ env, state, drivers, node_uuid, mayStart });
 
@@ -94,10 +96,12 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       const { reboot_program } = options;
       const can_reboot = await measures.isProgram(reboot_program);
       const volume_group = volumes.space();
+      const shared_pools = sharedPoolSpace();
       const found = {
         ...(await facts.collect(defaultHypervisor(state))),
         levels: env.levels ?? known_levels,
         ...(volume_group && { volume_group }),
+        ...(shared_pools && { shared_pools }),
         ...(!can_reboot && { no_reboot_program: reboot_program }),
         ...(storage_problems.length > 0 && { storage_problems }),
       };

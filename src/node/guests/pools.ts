@@ -21,7 +21,7 @@ export function driverOfPool({ state, drivers }: PoolDeps, location: string): St
   const cluster = state.get('cluster', cluster_key);
   if (cluster === undefined) return undefined;
   const [template] = templatesWhere(
-    (name) => poolOf(name) !== null && poolLocation(cluster, name) === location,
+    (name) => poolOf(name)?.setting !== undefined && poolLocation(cluster, name) === location,
   );
   return template === undefined ? undefined : storageOf(drivers, template);
 }

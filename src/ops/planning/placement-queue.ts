@@ -17,6 +17,7 @@ import { type Choice, plan_step, recordedChoices } from './choices.ts';
 import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
 import { mainLocalTemplate, reportsFor } from './pool-space.ts';
+import { withoutFullPools } from './shared-pools.ts';
 
 /** Searches; changes nothing. */
 export interface PlacementEngine {
@@ -113,7 +114,7 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
         return Promise.reject(new OpError('OpExecError', text, 'temp_insufficient_resources'));
       }
       waiting += 1;
-      const served = last.then(() => serve(ask, choiceOf));
+      const served = last.then(() => serve(withoutFullPools(state, live, ask), choiceOf));
       last = served.then(
         () => (waiting -= 1),
         () => (waiting -= 1),

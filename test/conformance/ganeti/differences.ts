@@ -37,8 +37,7 @@ export const differences: readonly Difference[] = [
       'body.diskparams.drbd.metavg: missing',
       'body.diskparams.drbd.net-custom: missing',
       'body.diskparams.drbd.protocol: missing',
-      'body.diskparams.rbd.access: missing',
-      'body.diskparams.rbd.pool: missing',
+      'body.diskparams.rbd.access: "kernelspace", ours "userspace"',
     ],
   },
   {
@@ -60,8 +59,7 @@ export const differences: readonly Difference[] = [
       'body.default.diskparams.drbd.net-custom: missing',
       'body.default.diskparams.drbd.protocol: missing',
       'body.default.diskparams.drbd.resync-rate: missing',
-      'body.default.diskparams.rbd.access: missing',
-      'body.default.diskparams.rbd.pool: missing',
+      'body.default.diskparams.rbd.access: "kernelspace", ours "userspace"',
       'body.spare.diskparams.drbd.c-delay-target: missing',
       'body.spare.diskparams.drbd.c-fill-target: missing',
       'body.spare.diskparams.drbd.c-max-rate: missing',
@@ -77,8 +75,7 @@ export const differences: readonly Difference[] = [
       'body.spare.diskparams.drbd.net-custom: missing',
       'body.spare.diskparams.drbd.protocol: missing',
       'body.spare.diskparams.drbd.resync-rate: missing',
-      'body.spare.diskparams.rbd.access: missing',
-      'body.spare.diskparams.rbd.pool: missing',
+      'body.spare.diskparams.rbd.access: "kernelspace", ours "userspace"',
     ],
   },
   {
@@ -104,7 +101,6 @@ export const differences: readonly Difference[] = [
       'output."    metavg: ": missing',
       'output."    net-custom: ": missing',
       'output."    protocol: ": missing',
-      'output."    pool: ": missing',
     ],
   },
   {
@@ -125,7 +121,6 @@ export const differences: readonly Difference[] = [
       'output."      metavg: ": missing',
       'output."      net-custom: ": missing',
       'output."      protocol: ": missing',
-      'output."      pool: ": missing',
     ],
   },
   {

@@ -6,7 +6,7 @@
 
 import type { NicSpec } from '../../network/types.ts';
 import { DriverError } from '../../types.ts';
-import type { GuestDisk, GuestSpec, Hotplug, PlugChange } from '../types.ts';
+import type { DisksOpened, GuestDisk, GuestSpec, Hotplug, PlugChange } from '../types.ts';
 import { deviceId, diskName, diskParts, netName, nicParts, withQueues } from './guest-devices.ts';
 import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from './guest-directory.ts';
 import { announce, command_timeout_ms, pause } from './guest-monitor.ts';
@@ -104,6 +104,7 @@ async function add(
   client: QmpClient,
   record: GuestRecord,
   place: Place,
+  opened?: DisksOpened,
 ): Promise<boolean> {
   const { guest, accel } = record;
   const [kind, index] = place;
@@ -122,6 +123,7 @@ async function add(
     const nodes = await blockNodesOf(client);
     for (const each of [file, node])
       if (!nodes.has(each['node-name'])) await client.execute('blockdev-add', each, command_timeout_ms);
+    await opened?.(guest.disks[index]!.uuid);
     await attach(device);
     await limitNewDisks(client, guest.disks);
     return true;
@@ -173,6 +175,7 @@ async function plugOne(
   files: GuestFiles,
   kind: Kind,
   device: GuestDisk | NicSpec,
+  opened?: DisksOpened,
 ): Promise<void> {
   const before = await needGuestRecord(files);
   const had = placeOf(before.guest, device.uuid) !== null;
@@ -180,7 +183,7 @@ async function plugOne(
   if (!had) await writeGuestRecord(files, record);
   const place = placeOf(record.guest, device.uuid)!;
   try {
-    const added = await add(networks, client, record, place);
+    const added = await add(networks, client, record, place, opened);
     if (!added && 'mac' in device) await reconnect(networks, client, files, device);
     if ('mirror' in device) {
       record = withMirror(record, device);
@@ -268,9 +271,13 @@ export class KvmHotplug implements Hotplug {
     });
   }
 
-  plug(name: string, { disks, nics }: Pick<GuestSpec, 'disks' | 'nics'>): Promise<void> {
+  plug(
+    name: string,
+    { disks, nics }: Pick<GuestSpec, 'disks' | 'nics'>,
+    opened?: DisksOpened,
+  ): Promise<void> {
     return this.#ifRunning(name, async (client, files) => {
-      for (const disk of disks) await plugOne(this.#networks, client, files, 'disks', disk);
+      for (const disk of disks) await plugOne(this.#networks, client, files, 'disks', disk, opened);
       for (const nic of nics) await plugOne(this.#networks, client, files, 'nics', nic);
     });
   }

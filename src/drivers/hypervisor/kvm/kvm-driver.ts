@@ -36,6 +36,7 @@ import { createQemuChoice, type QemuChoice } from './qemu-choice.ts';
 import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
 import { screenAddress } from './screen.ts';
+import { createSentGuests } from './sent-guests.ts';
 import { GuestStarter } from './start.ts';
 import { checkFiles } from './start-checks.ts';
 import { GuestStatus } from './status.ts';
@@ -159,7 +160,9 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const hotplug = new KvmHotplug(guests, networks, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
   const stopping: StopDeps = { guests, status, networks };
   const live_emulated = options.live_emulated === true;
+  const sent = createSentGuests(guests);
   const migrating: MigrationDeps = {
+    sent,
     guests,
     starter,
     rescue,
@@ -172,8 +175,8 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     name: 'kvm',
     ...hostChecks(options, choice),
     resources: linuxResources,
-    start: (guest, { paused, here = false }) => starter.boot(guest, paused, here),
-    stop: (name, stop_timeout_ms) => stopGuest(stopping, name, stop_timeout_ms),
+    start: (guest, { paused, here = false, opened }) => starter.boot(guest, paused, here, opened),
+    stop: (name, stop_timeout_ms) => sent.quit(name).then(() => stopGuest(stopping, name, stop_timeout_ms)),
     endHelper: (name, id, stop_timeout_ms) => stopHelper(stopping, name, id, stop_timeout_ms),
     cleanup: (name) => cleanUp(stopping, name),
     reset: (name, key) =>

@@ -13,11 +13,13 @@ import { mirrorFromHere } from './mirroring.ts';
 import { isWhole, listenAgain, sendRest } from './postcopy.ts';
 import type { QmpClient } from './qmp.ts';
 import type { RescueMonitors } from './rescue-monitor.ts';
+import type { SentGuests } from './sent-guests.ts';
 import type { GuestStarter } from './start.ts';
 
 const arrival_poll_ms = 10;
 
 export interface MigrationDeps {
+  readonly sent: SentGuests;
   readonly guests: GuestProcesses;
   readonly starter: Pick<GuestStarter, 'incoming'>;
   readonly rescue: RescueMonitors;
@@ -84,7 +86,7 @@ export function createMigration(deps: MigrationDeps): Migration {
       // QEMU's tracking of written pages is unreliable while it emulates the processor, so pages could be lost.
       const live = limits.live && (record?.accel === 'kvm' || deps.live_emulated);
       const disks = diskNames(record?.guest.disks ?? []);
-      return send(
+      const result = await send(
         guests.talkTo(name),
         guests.files(name),
         disks,
@@ -93,8 +95,13 @@ export function createMigration(deps: MigrationDeps): Migration {
         onProgress,
         signal,
       );
+      await deps.sent.note(name);
+      return result;
     },
-    abort: (name) => abort(guests.talkTo(name), guests.files(name)),
+    abort(name) {
+      deps.sent.forget(name);
+      return abort(guests.talkTo(name), guests.files(name));
+    },
     async arrive(name, timeout_ms, mirrors) {
       const deadline_ms = Date.now() + timeout_ms;
       while (

@@ -8,7 +8,7 @@ import { default_path } from '../../process/program-path.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
-import type { GuestSpec } from '../types.ts';
+import type { DisksOpened, GuestSpec } from '../types.ts';
 import { confine } from './confinement.ts';
 import type { CpuBinding } from './cpu-binding.ts';
 import {
@@ -69,12 +69,15 @@ export class GuestStarter {
   }
 
   /** @param here refuse unless the process exists already */
-  boot(given: GuestSpec, paused: boolean, here: boolean): Promise<void> {
+  boot(given: GuestSpec, paused: boolean, here: boolean, opened?: DisksOpened): Promise<void> {
     const { guests } = this.#deps;
     return guests.turns.take(given.name, async () => {
       if (here && !(await guests.exists(given.name))) throw stoppedMeanwhile(given.name);
       const guest = withSlots(withHardware(asBooted(given)));
-      await this.#start({ guest, paused }, (client, files) => this.#run(client, files, guest, paused));
+      await this.#start({ guest, paused }, async (client, files) => {
+        await opened?.();
+        await this.#run(client, files, guest, paused);
+      });
     });
   }
 

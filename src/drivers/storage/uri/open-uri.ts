@@ -22,9 +22,9 @@ export interface OpenOptions {
   readonly admit?: WriteFence['admit'];
 }
 
-const open_timeout_ms = 60_000;
+export const open_timeout_ms = 60_000;
 const request_timeout_ms = 120_000;
-const close_timeout_ms = 10_000;
+export const close_timeout_ms = 10_000;
 /** The step that uses the process ends it sooner. */
 const lifetime_ms = 7 * 86_400_000;
 const poll_ms = 20;
@@ -40,6 +40,7 @@ export interface QemuTool {
 /** Starts a program that serves `uri` and that dies with the agent. */
 export function startQemuTool(
   uri: string,
+  program: string,
   argv: readonly string[],
   { signal, admit }: Omit<OpenOptions, 'writable'>,
 ): QemuTool {
@@ -52,8 +53,12 @@ export function startQemuTool(
     admit,
   })
     .then(
-      ({ stderr }) => stderr.trim().replaceAll(uriFileName(uri), uri).slice(-2_000) || `${argv[0]} exited`,
-      (error: Error) => error.message.replace(/^"setpriv .*?" (?=was )/, `${argv[0]} `),
+      ({ stderr }) =>
+        stderr
+          .trim()
+          .replace(/ 'json:.*?'| --\w+ \{.*\}/g, '')
+          .slice(-2_000) || `${program} exited`,
+      (error: Error) => error.message.replace(/^"setpriv .*?" (?=was )/, `${program} `),
     )
     .then((why) => {
       running = false;
@@ -91,7 +96,12 @@ export async function openUri(uri: string, options: OpenOptions): Promise<OpenUr
   const directory = await mkdtemp(join(tmpdir(), 'skein-nbd-'));
   const path = join(directory, 'socket');
   const mode = options.writable ? [] : ['--read-only'];
-  const tool = startQemuTool(uri, ['qemu-nbd', '--cache=none', ...mode, '--socket', path, file], options);
+  const tool = startQemuTool(
+    uri,
+    'qemu-nbd',
+    ['qemu-nbd', '--cache=none', ...mode, '--socket', path, file],
+    options,
+  );
   let socket: Socket | undefined;
 
   /** qemu-nbd closes the disk and exits when its client leaves. */

@@ -5,7 +5,7 @@ import { DriverError } from '../../types.ts';
 import { withSource } from '../copy-source.ts';
 import type { DiskAccess, DiskCopyOptions, DiskSpec, StorageDriver, VolumeIo } from '../types.ts';
 import { hashingAndPacking } from '../volume-io.ts';
-import { type OpenOptions, type OpenUri, openUri } from './open-uri.ts';
+import { type OpenUri, openUri } from './open-uri.ts';
 
 type UriOf = (disk: DiskSpec) => string | Promise<string>;
 
@@ -111,9 +111,9 @@ export async function copyToUri(
   size_bytes: number,
   { signal, progress, zeroed = false }: Pick<DiskCopyOptions, 'signal' | 'progress'> & { zeroed?: boolean },
 ): Promise<void> {
-  const options: OpenOptions = { writable: true, signal };
   await withSource(source, signal, async (from) => {
-    const to = await openUri(uri, options);
+    // It gets no signal: Ceph would keep the image of a killed client for 30 s.
+    const to = await openUri(uri, { writable: true });
     try {
       if (to.size_bytes < size_bytes)
         throw new DriverError('invalid', `${uri} is smaller than ${size_bytes} bytes`);

@@ -14,6 +14,7 @@ import { isLimitName, isLimitValue, largest_limit, no_limits } from '../../../co
 import {
   type DrbdSetting,
   fromGanetiTemplate,
+  templateOf,
   toGanetiTemplate,
   usesDrbd,
 } from '../../../config/disk-templates.ts';
@@ -213,7 +214,7 @@ export function checkDiskParams(template: string, given: Params): Params {
   const model = default_diskparams[template];
   const known = Object.entries(given).filter(([key]) => model !== undefined || isLimitName(key));
   const checked = checkLike(`${template} disk`, { ...model, ...no_limits }, Object.fromEntries(known));
-  checkDiskRanges(`${template} disk`, checked);
+  checkDiskRanges(`${template} disk`, template, checked);
   if (usesDrbd(template)) checkDrbdParams(checked);
   return { ...given, ...checked };
 }
@@ -237,7 +238,9 @@ function checkVolumeParams(what: string, checked: Params): void {
 }
 
 /** For values that have their types already. */
-export function checkDiskRanges(what: string, checked: Params): void {
+export function checkDiskRanges(what: string, template: string, checked: Params): void {
+  const problem = templateOf(template).paramsProblem?.(checked);
+  if (problem !== undefined) throw wrongInput(problem);
   const rate = checked['resync-rate'];
   if (typeof rate === 'number' && (!Number.isSafeInteger(rate) || rate < 0 || rate > most_resync_kib_s))
     throw wrongInput(

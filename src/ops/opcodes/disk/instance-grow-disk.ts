@@ -10,6 +10,7 @@ import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
 import { admitReservation } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
+import { checkSharedPool } from '../../planning/shared-pools.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
@@ -116,6 +117,8 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
   if (usesNodeSpace(disk_template) && !hasWholeExtents(disk_template))
     checkFreeSpace(ctx, nodes, size - before);
+  if (!facts.forthcoming)
+    checkSharedPool(ctx.ports.live(facts.owner.node), disk_template, found.spec, size - before);
   const instance = needInstance(state, facts.uuid);
   if (facts.forthcoming) {
     const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);

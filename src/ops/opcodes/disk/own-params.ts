@@ -38,7 +38,7 @@ export function checkOwnParams(what: string, template: string, given: Params = {
     );
   const known = Object.fromEntries(entries.filter(([key]) => Object.hasOwn(allowed, key)));
   const checked = checkLike(what, allowed, known);
-  checkDiskRanges(what, checked);
+  checkDiskRanges(what, template, checked);
   if (usesDrbd(template)) checkDrbdParams(checked);
   return mergeParams({}, { ...Object.fromEntries(others), ...checked });
 }

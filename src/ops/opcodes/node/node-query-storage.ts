@@ -1,5 +1,5 @@
 /** Ganeti's OP_NODE_QUERY_STORAGE: the storage directories, volume groups or physical volumes of nodes, with their free space. */
-import { ganeti_storage_types, poolOf, storage_pools } from '../../../config/disk-templates.ts';
+import { ganeti_storage_types, poolLocation, poolOf, storage_pools } from '../../../config/disk-templates.ts';
 import type { Cluster } from '../../../config/model.ts';
 import type { LvmReport } from '../../../drivers/storage/lvm/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -45,20 +45,28 @@ export const nodeQueryStorage: Opcode<QueryParams> = {
   summary: () => summary('OP_NODE_QUERY_STORAGE', null),
   locks: () => [cluster_shared],
   async run(ctx: RunContext, given) {
-    const { type, directory, nodes } = await ctx.learn('what', () => ({
+    const { type, directory, template, nodes } = await ctx.learn('what', () => ({
       ...unitOf(clusterOf(ctx.state), given.type),
       nodes: nodesToAsk(ctx, given.nodes),
     }));
     const is_lvm = type === physical_volumes || type === volume_groups;
-    if (!is_lvm && given.name !== null && given.name !== directory) return [];
+    if (!is_lvm && template === undefined && given.name !== null && given.name !== directory) return [];
     const options = { tolerate_lost: true } as const;
     const rows = await rowsOfNodes(ctx, nodes, async (step, node): Promise<readonly Row[] | null> => {
       if (is_lvm) {
         const report: LvmReport | null = await ctx.step(step, node.uuid, 'lvm.report', {}, options);
         return report && lvmRows(node.name, type, report);
       }
-      const found = await ctx.step(step, node.uuid, 'node.storage', { directory }, options);
-      return found && [{ node: node.name, type, name: directory, ...found, allocatable: true }];
+      const found = await ctx.step(
+        step,
+        node.uuid,
+        'node.storage',
+        { directory, ...(template && { template }) },
+        options,
+      );
+      return (
+        found && [{ node: node.name, type, name: found.location ?? directory, ...found, allocatable: true }]
+      );
     });
     return rows
       .filter((row) => given.name === null || row.name === given.name)
@@ -85,7 +93,10 @@ function lvmRows(node: string, type: string, { groups, unused }: LvmReport): rea
 }
 
 /** @throws OpError unless the cluster has storage of that type. Mirrored disks are files too. */
-export function unitOf(cluster: Cluster, asked: string | null): { type: string; directory: string } {
+export function unitOf(
+  cluster: Cluster,
+  asked: string | null,
+): { type: string; directory: string; template?: string } {
   const enabled = cluster.enabled_disk_templates.flatMap((template) => poolOf(template) ?? []);
   const refuse = (message: string): never => {
     throw new OpError('OpPrereqError', message);
@@ -100,7 +111,9 @@ export function unitOf(cluster: Cluster, asked: string | null): { type: string; 
     return refuse(`storage of type ${asked ?? units[0]} is not enabled: expected ${known}`);
   }
   const type = asked ?? pool.storage_type;
-  const directory = cluster[pool.setting] ?? '';
+  const template = cluster.enabled_disk_templates.find((each) => poolOf(each) === pool)!;
+  const directory = poolLocation(cluster, template);
+  if (pool.parameter !== undefined) return { type, directory, template };
   if (directory === '') refuse(`the cluster has no directory for storage of type ${type}`);
   return { type, directory };
 }

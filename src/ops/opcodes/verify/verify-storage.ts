@@ -1,7 +1,8 @@
 /** What `cluster verify` reports about storage directories and the second copies of mirrored disks. Pure. */
 import type { StateView } from '../../../config/api.ts';
+import { template_names } from '../../../config/disk-templates.ts';
 import type { Instance } from '../../../config/model.ts';
-import { storageDirsOf } from '../../../config/storage-dirs.ts';
+import { sharedPoolKey, storageDirsOf } from '../../../config/storage-dirs.ts';
 import type { NodeVerifyReport } from '../../node-verbs.ts';
 import type { LiveNode } from '../../types.ts';
 import type { Finding } from './finding.ts';
@@ -41,6 +42,11 @@ export function verifyStorage(
       const text = `cannot access the shared disks of ${unseen.first.join(', ')}${more}, which cannot fail over to it; check the mount of ${path}`;
       found.push(['ERROR', 'EINSTANCEMISSINGDISK', 'node', node.name, text]);
     }
+  }
+  for (const template of template_names) {
+    const text = report.storage?.[sharedPoolKey(template)]?.problem?.text;
+    if (text !== undefined)
+      found.push(['ERROR', 'ENODESETUP', 'node', node.name, `disk template ${template}: ${text}`]);
   }
   return found;
 }
