@@ -80,6 +80,8 @@ export interface DiskTemplate {
   readonly providers?: true;
   /** Whether a node can create a disk depends on the disk's parameters, so the node is asked first. */
   readonly check_new?: true;
+  /** Its storage accepts the writes of a failed host until that host's clients are evicted. */
+  readonly evicts_clients?: true;
   /** Why some of these parameters have a wrong value; undefined if none has. */
   paramsProblem?(params: Params): string | undefined;
   /** The hypervisor writes both replicas, the secondary one through the disk gate. */
@@ -205,6 +207,7 @@ const rows = {
     level: 3,
     params: { pool: 'rbd', namespace: '', 'user-id': '', access: 'userspace' },
     fixed_params: ['pool', 'namespace'],
+    evicts_clients: true,
     paramsProblem: rbdParamsProblem,
     logicalId: ({ uuid, index = 0 }: NewVolume): LogicalId => ['rbd', `${uuid}.rbd.disk${index}`],
   },

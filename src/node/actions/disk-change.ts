@@ -44,7 +44,7 @@ export const makeDisk: Actions['disk.make'] = async (world, { instance: uuid, di
 /** Neither a guest here nor one of an earlier owner elsewhere writes to the disk from here on. */
 async function endWriters(world: ActionWorld, instance: Instance, from: PlacedDisk): Promise<void> {
   await needNoGuest(world, instance);
-  if (hasClients(world, instance)) await evictClients(world, instance);
+  if (hasClients(instance)) await evictClients(world, instance);
   const epoch = world.state.get('disks', from.spec.uuid)?.mirror?.epoch;
   if (epoch !== undefined && usesDiskGate(from.template))
     await world.drivers.mirror.close(from.spec.uuid, epoch);

@@ -1,5 +1,6 @@
 /** Records and evicts the clients of storage that fences them by itself (docs/internals/fencing.md, "Ceph RBD"). */
 
+import { templateOf } from '../../config/disk-templates.ts';
 import type { Instance } from '../../config/model.ts';
 import type { PlacedDisk } from '../../ops/node-verbs.ts';
 import { heldDisks } from '../guests/disk-activation.ts';
@@ -11,7 +12,7 @@ type World = Pick<ActionWorld, 'drivers'>;
 
 const withClients = ({ drivers }: World, disks: readonly PlacedDisk[]) =>
   disks.flatMap(({ template, spec }) => {
-    const { clients } = storageOf(drivers, template);
+    const clients = templateOf(template).evicts_clients && storageOf(drivers, template).clients;
     return clients === undefined ? [] : [{ clients, spec }];
   });
 
@@ -40,8 +41,8 @@ export function placedDisks(
   return diskSpecs(state, instance).map((spec) => ({ template: instance.disk_template, spec }));
 }
 
-export function hasClients(world: World, { disk_template }: Pick<Instance, 'disk_template'>): boolean {
-  return storageOf(world.drivers, disk_template).clients !== undefined;
+export function hasClients({ disk_template }: Pick<Instance, 'disk_template'>): boolean {
+  return templateOf(disk_template).evicts_clients === true;
 }
 
 /**

@@ -93,7 +93,7 @@ export async function bootInstance(
   const instance = instanceOf(world, args.instance);
   checkOwner(world, instance, args.epoch);
   mayStart(world, instance);
-  if (hasClients(world, instance)) await evictClients(world, instance, signal);
+  if (hasClients(instance)) await evictClients(world, instance, signal);
   const paths = await diskPaths(world, instance);
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
   const check = () => {
@@ -289,7 +289,7 @@ async function runOs(
   const instance = instanceOf(world, args.instance);
   await needNoGuest(world, instance);
   try {
-    if (!args.disks && hasClients(world, instance)) await evictClients(world, instance, ctx.signal);
+    if (!args.disks && hasClients(instance)) await evictClients(world, instance, ctx.signal);
     const disks = args.disks ? await newDisks(world, args.disks) : await ownDisks(world, instance);
     // No other host can be given a local disk: that is not worth a reset.
     const is_fenced = disks.length > 0 && !isLocal(instance.disk_template);

@@ -79,7 +79,7 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const refusal = await featureOf(driver, 'migration').receive(copy, with_disks, address, port, postcopy);
   // The copy stays paused until after this step.
   const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));
-  if (hasClients(world, instance)) await clientRecorder(world, opened)?.();
+  if (hasClients(instance)) await clientRecorder(world, opened)?.();
   return refusal === null ? null : { no_postcopy: refusal };
 };
 

@@ -14,7 +14,7 @@ export const writeOsImage: Actions['os.image'] = async (world, { instance: uuid,
   const spec = disk?.spec ?? diskSpecs(world.state, instance)[0];
   if (spec === undefined) throw new Error(`${instance.name} has no disk to write the OS image to`);
   await needNoGuest(world, instance);
-  if (disk === undefined && hasClients(world, instance)) await evictClients(world, instance, ctx.signal);
+  if (disk === undefined && hasClients(instance)) await evictClients(world, instance, ctx.signal);
   const pieces = world.drivers.os.readImage(image, spec.size * bytes_per_mib, ctx.signal);
   await withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {
     for await (const { offset, bytes, size_bytes } of pieces) {
