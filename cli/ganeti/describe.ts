@@ -14,6 +14,8 @@ const joined = (value: unknown): string => list(value).join(', ');
 /** The path of a logical volume is /dev/GROUP/NAME. */
 function logicalIdText(template: string, path: string): string {
   if (template === 'rbd') return `['rbd', '${path}']`;
+  if (template === 'ext') return `['${path.replace(':', "', '")}']`;
+  if (template === 'blockdev') return `['manual', '${path}']`;
   return poolOf(template)?.storage_type === 'lvm-vg' ? path.replace(/^\/dev\//, '') : `['loop', '${path}']`;
 }
 

@@ -3,10 +3,11 @@
  * put the nearest way, and said.
  */
 
+import { isLimitName } from '../config/disk-limits.ts';
 import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
 import { ganetiParameters } from '../config/cluster-parameters.ts';
 import { default_ndparams } from '../config/defaults.ts';
-import { usesBlockDevices } from '../config/disk-templates.ts';
+import { templateOf } from '../config/disk-templates.ts';
 import { fillIPolicy } from '../config/ipolicy.ts';
 import type {
   Disk,
@@ -32,7 +33,7 @@ export interface Export {
   readonly notes: readonly Note[];
 }
 
-const templates: readonly string[] = ['diskless', 'file', 'sharedfile', 'plain'];
+const templates: readonly string[] = ['diskless', 'file', 'sharedfile', 'plain', 'ext', 'blockdev', 'gluster'];
 /** Mirrored disks are image files, too: Ganeti knows the owner's copy. */
 const templateThere = (ours: string): string =>
   ours === 'drbd' ? 'plain' : templates.includes(ours) ? ours : 'file';
@@ -104,7 +105,7 @@ function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy, enabled: re
   if (allowed === undefined) return policy;
   // A policy may name plain although it is not enabled, which Ganeti does not accept.
   const there = allowed.map((each) =>
-    usesBlockDevices(each) && !enabled.includes(each) ? 'file' : templateThere(each),
+    templateOf(each).level > 1 && !enabled.includes(each) ? 'file' : templateThere(each),
   );
   return { ...policy, 'disk-templates': [...new Set(there)] };
 }
@@ -138,6 +139,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     ...stateThere(cluster, 'the cluster', notes),
     volume_group_name: cluster.volume_group_name ?? null,
     ...fixed_settings,
+    ...(cluster.enabled_disk_templates.includes('gluster') && { gluster_storage_dir: '/var/run/ganeti/gluster' }),
   };
 }
 
@@ -258,6 +260,10 @@ function instanceThere(
   };
 }
 
+function providerParams({ params = {} }: Disk): object {
+  return Object.fromEntries(Object.entries(params).filter(([key]) => key !== 'script-timeout' && !isLimitName(key)));
+}
+
 function diskThere({ instances }: Present, disk: Disk): object {
   const instance = instances.find(({ uuid }) => uuid === disk.instance);
   const node = disk.detached?.node ?? instance?.primary_node;
@@ -273,7 +279,8 @@ function diskThere({ instances }: Present, disk: Disk): object {
     iv_name: disk.iv_name,
     nodes: node === undefined ? [] : [node],
     children: [],
-    params: {},
+    // Ganeti keeps only a provider's parameters with the disk.
+    params: templateOf(disk.dev_type).providers ? providerParams(disk) : {},
     ...(disk.name === null ? {} : { name: disk.name }),
   };
 }

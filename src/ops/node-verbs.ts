@@ -38,8 +38,8 @@ export interface NodeVerbs {
   'disk.give-back': { args: { disk: PlacedDisk; volume: LogicalId }; result: null };
   /** Grows a volume to the size in `disk` before the configuration has that size. */
   'disk.extend': { args: { instance: string; disk: PlacedDisk }; result: null };
-  /** Opens the disks of a guest of this node for another use. On any other node it does nothing. */
-  'disk.reopen': { args: { instance: string; use: 'exclusive' | 'migration' }; result: null };
+  /** Opens the disks of an instance of this node for another use, or closes them. On any other node it does nothing. */
+  'disk.reopen': { args: { instance: string; use: 'exclusive' | 'migration' | 'none' }; result: null };
   /** What this host has of a disk. */
   'disk.info': { args: { disk: string }; result: { exists: boolean; path: string; size_mib: number } };
   /** Makes what is in this host's image of a disk the same as in that of the node `from`, whose guest does not run. */

@@ -80,7 +80,7 @@ test('guests on external storage', { skip: whyNoLoopDevices() }, async (t) => {
     await guest.skein(`instance migrate -f -n ${other} web1`);
     assert.equal(
       calls(),
-      'B attach, A attach, A open False, B attach, B close, B open False, A close, A detach, B attach, B open True',
+      'A attach, A open False, B attach, B close, B open False, A close, A detach, B attach, B open True',
     );
     await guest.countsOn();
     await guest.skein(`instance failover -f --shutdown-timeout 0 -n ${home} web1`);
@@ -119,6 +119,9 @@ test('guests on external storage', { skip: whyNoLoopDevices() }, async (t) => {
   await t.test('it is backed up, restored onto loopfile, converted and removed', async () => {
     await guest.skein('instance stop --timeout 0 web1');
     const data = volume();
+    assert.match(await guest.skein('instance activate-disks web1'), /:disk\/0:\/dev\/loop\d+/);
+    await guest.skein('instance deactivate-disks web1');
+    assert.deepEqual(loopDevicesIn(directory), []);
     await guest.skein(`backup export --force -n ${other} web1`);
     await guest.skein('instance remove -f web1');
     assert.deepEqual([fs.readdirSync(provider.volumes), loopDevicesIn(directory)], [[], []]);

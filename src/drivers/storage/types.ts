@@ -140,6 +140,8 @@ export interface StorageDriver extends VolumeIo {
   readonly adoption?: Adoption;
   /** Rejects if this host could not create the volume. It changes no volume. */
   checkNew?(disk: DiskSpec): Promise<void>;
+  /** Rejects if this host could not use the volume. For storage on which {@link info} could take it from the host that has it. */
+  checkUsable?(disk: DiskSpec): Promise<void>;
   /** The external storage providers on this host. */
   providers?(): Promise<readonly ProviderReport[]>;
   /** For storage that replicates by itself. Templates that use the disk gate do not have it. */

@@ -2,7 +2,7 @@
  * Disk verbs. Both are idempotent in their drivers.
  */
 
-import { usesDiskGate } from '../../config/disk-templates.ts';
+import { usesDiskGate, volumePath } from '../../config/disk-templates.ts';
 import { volumeSpec } from '../../config/volume.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -43,7 +43,13 @@ export function specOf(
 
 export const infoOfDisk: Actions['disk.info'] = async (world, args) => {
   const { spec, template } = specOf(world, args.disk);
-  const { exists, path, size } = await storageOf(world.drivers, template).info(spec);
+  const storage = storageOf(world.drivers, template);
+  const instance = world.state.get('instances', world.state.get('disks', args.disk)?.instance ?? '');
+  if (storage.checkUsable && instance !== undefined && instance.owner.node !== world.node_uuid) {
+    await storage.checkUsable(spec);
+    return { exists: true, path: volumePath(template, spec.logical_id), size_mib: spec.size };
+  }
+  const { exists, path, size } = await storage.info(spec);
   return { exists, path, size_mib: size };
 };
 

@@ -2,7 +2,7 @@
 
 import type { Instance } from '../../config/model.ts';
 import type { WriteFence } from '../../drivers/storage/types.ts';
-import { activateDisk, heldDisks } from '../guests/disk-activation.ts';
+import { activateDisk, deactivateInstance, heldDisks } from '../guests/disk-activation.ts';
 import { storageOf } from '../host/drivers.ts';
 import { fenceProgram } from './fence-program.ts';
 import { type Actions, type ActionWorld, instanceOf } from './types.ts';
@@ -27,7 +27,8 @@ export function ownerFence(
 export const reopenDisks: Actions['disk.reopen'] = async (world, { instance: uuid, use }) => {
   const instance = instanceOf(world, uuid);
   if (instance.owner.node !== world.node_uuid) return null;
-  for (const disk of heldDisks(world.state, instance)) await activateDisk(world, disk, use);
+  if (use === 'none') await deactivateInstance(world, uuid);
+  else for (const disk of heldDisks(world.state, instance)) await activateDisk(world, disk, use);
   return null;
 };
 

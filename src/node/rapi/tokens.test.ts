@@ -106,6 +106,18 @@ test('a token for instances has no host read a file or fetch a URL as an image',
   }
 });
 
+test('a token for instances cannot adopt a volume or choose where a disk is stored', () => {
+  const state = stateWith(init, instanceAdd('web'));
+  const submit = (op: string, disks: unknown, ...rights: string[]) =>
+    permitOp({ token: { name: 'a', rights } as never, state }, { OP_ID: `OP_INSTANCE_${op}`, instance_name: 'web', disks });
+  for (const fields of [{ adopt: 'root' }, { size: 64, host: 'gluster.example.org' }]) {
+    assert.throws(() => submit('CREATE', [fields], 'instance:*'), /lacks cluster:modify for \S+ of a disk/);
+    assert.throws(() => submit('SET_PARAMS', [['add', -1, fields]], 'instance:*'), /of a disk/);
+    submit('CREATE', [fields], 'instance:*', 'cluster:modify');
+  }
+  submit('CREATE', [{ size: 64, mode: 'rw', name: 'root', adopt: null }], 'instance:*');
+});
+
 test('metrics are a text, of what the token may read', async (t) => {
   const { send, grant } = await start(t);
   const answer = await send(grant('shop', 'node:read', 'instance:read:*.shop').text, 'GET /skein/v1/metrics');

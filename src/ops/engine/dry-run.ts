@@ -33,6 +33,7 @@ const looks: ReadonlySet<string> = new Set([
   'disk.info',
   'disk.fit',
   'lvm.report',
+  'disk.inspect',
   'backup.describe',
   'transfer.check',
 ]);

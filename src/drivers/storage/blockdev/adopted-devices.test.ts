@@ -38,6 +38,7 @@ test('a device is used as it is, and is never created, grown or removed', { skip
     code: 'unsupported',
   });
   await assert.rejects(driver.grow({ ...disk, size: 8 }), { code: 'unsupported' });
+  await driver.grow(disk);
   await driver.remove(disk);
   assert.ok(data.equals(await driver.read(disk, 0, 4 * mib)));
 

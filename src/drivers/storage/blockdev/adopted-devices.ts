@@ -58,7 +58,10 @@ export function createAdoptedDeviceDriver(directory = '/dev/disk'): StorageDrive
 
     create: () => refuse('create'),
     copy: () => refuse('create'),
-    grow: () => refuse('grow'),
+    async grow(disk) {
+      // The administrator may have enlarged it already.
+      if ((await driver.info(disk)).size < disk.size) await refuse('grow');
+    },
     remove: () => Promise.resolve(),
     activate: async (disk) => ({ kind: 'block', path: await deviceNode(pathOf(disk)) }),
     deactivate: () => Promise.resolve(),

@@ -40,12 +40,13 @@ describe('the provider loopfile', { skip }, () => {
     const directory = loopDirectory(t);
     process.env.LOOPFILE_DIR = directory;
     // Providers cannot list their volumes.
-    const list = async () =>
-      fs.readdirSync(directory).flatMap((name) => (/\.disk\d$/.test(name) ? `loopfile:${name}` : []));
+    const driver = driverIn(directory);
+    const pathOf = async (name: string) => (await driver.info({ ...newDisk(), logical_id: ['loopfile', name] })).path;
+    const list = () => Promise.all(fs.readdirSync(directory).filter((name) => /\.disk\d$/.test(name)).map(pathOf));
     return {
       cluster: {} as Cluster,
       params: { provider: 'loopfile' },
-      driver: { ...driverIn(directory), list },
+      driver: { ...driver, list },
     };
   });
 });

@@ -136,21 +136,21 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
     list: () => Promise.resolve([]),
     providers: async () => await Promise.all((await listProviders(paths)).map(report)),
     checkNew: (disk) => withVolume(disk, (volume) => checkNewVolume(volume, disk.size)),
+    checkUsable: (disk) => withVolume(disk, () => Promise.resolve()),
     tag: (disk) => withVolume(disk, (volume) => volume.label()),
 
     info: (disk) =>
       withVolume(disk, async (volume) => {
-        const path = volumePath('ext', disk.logical_id);
         const known = opened.get(keyOf(disk));
         // A start looks its disks up first, and must then run `open` again: another node may have had them meanwhile.
         if (known !== undefined) opened.set(keyOf(disk), { ...known, at_ms: Number.NEGATIVE_INFINITY });
         const found = await lookUp(volume);
-        if (typeof found === 'string') return { exists: false, size: 0, path: `${path} (${found})` };
+        if (typeof found === 'string') return { exists: false, size: 0, path: `${volumePath('ext', disk.logical_id)} (${found})` };
         const unfinished = (await unzeroedFrom(found, volume.name)) !== null;
         return {
           exists: true,
           size: Math.floor(found.size_bytes / mib),
-          path,
+          path: found.path,
           ...(unfinished && { unfinished }),
         };
       }),

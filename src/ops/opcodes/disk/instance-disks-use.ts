@@ -1,7 +1,8 @@
 /**
- * Ganeti's verbs for the disks of an instance that does not run. The disks of the templates that there are need no
- * activation: what is left of it is to look whether they are there, and to tell where.
+ * Ganeti's verbs for the disks of an instance that does not run. Only the volumes of storage providers are opened
+ * and closed; for the others, activation checks that they exist and reports their paths.
  */
+import { reopenVolumes } from '../move/provider-access.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -58,6 +59,7 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
     }
     if (problems.length > 0)
       throw new OpError('OpExecError', `instance ${facts.name}: ${problems.join('; ')}`);
+    await reopenVolumes(ctx, facts, 'exclusive');
     if (given.wait_for_sync) await waitForSync(ctx, facts);
     return devices;
   },
@@ -85,7 +87,9 @@ export const instanceDeactivateDisks: Opcode<DeactivateParams> = {
       if (!force) refuseUnlessDown(found);
       return found;
     });
-    if (!force) await awaitDown(ctx, facts);
+    if (force) return null;
+    await awaitDown(ctx, facts);
+    await reopenVolumes(ctx, facts, 'none');
     return null;
   },
 };
