@@ -36,6 +36,7 @@ export const storage_pools = {
     label: 'shared storage directory',
   },
   'volume-group': { setting: 'volume_group_name', storage_type: 'lvm-vg', label: 'volume group' },
+  'gluster-volume': { parameter: 'volume', storage_type: 'gluster', label: 'Gluster volume' },
   'ceph-pool': { parameter: 'pool', storage_type: 'rados', label: 'Ceph pool' },
 } as const satisfies Record<string, StoragePool>;
 
@@ -102,9 +103,14 @@ function imageFileId({ location, sub_directory, instance_name, uuid }: NewVolume
   return ['loop', `${sub_directory ? `${location}/${sub_directory}` : location}/${instance_name}/${uuid}`];
 }
 
+function accessProblem({ access = 'default' }: Params): string | undefined {
+  if (['userspace', 'kernelspace', 'default'].includes(String(access))) return undefined;
+  return `disk parameter access is ${JSON.stringify(access)}: expected userspace or kernelspace`;
+}
+
 function rbdParamsProblem({ access, ...rest }: Params): string | undefined {
-  if (access !== undefined && !['userspace', 'kernelspace', 'default'].includes(String(access)))
-    return `rbd disk parameter access is ${JSON.stringify(access)}: expected userspace or kernelspace`;
+  const problem = access === undefined ? undefined : accessProblem({ access });
+  if (problem !== undefined) return `rbd ${problem}`;
   const wrong = ['pool', 'namespace', 'user-id'].find(
     (key) => key in rest && !/^\w[\w.-]*$/.test(String(rest[key])) && (key === 'pool' || rest[key] !== ''),
   );
@@ -172,6 +178,7 @@ const rows = {
     params: { access: 'kernelspace', provider: '', 'script-timeout': 120 },
     any_params: true,
     fixed_params: ['provider'],
+    paramsProblem: accessProblem,
     providers: true,
     check_new: true,
     devicePath: ([provider, name]: LogicalId) => `${provider}:${name}`,
@@ -191,11 +198,12 @@ const rows = {
   },
   gluster: {
     locality: 'shared',
-    pool: null,
+    pool: 'gluster-volume',
     grow: true,
     level: 3,
     params: { access: 'kernelspace', host: '127.0.0.1', port: 24_007, volume: 'gv0' },
     fixed_params: ['volume'],
+    paramsProblem: accessProblem,
     check_new: true,
     // Ganeti uses the instance's UUID, with which a disk that is added later can get the name of another one.
     logicalId: ({ uuid, index = 0 }: NewVolume): LogicalId => ['loop', `ganeti/${uuid}.${index}`],

@@ -3,10 +3,10 @@
  * put the nearest way, and said.
  */
 
-import { isLimitName } from '../config/disk-limits.ts';
 import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
 import { ganetiParameters } from '../config/cluster-parameters.ts';
 import { default_ndparams } from '../config/defaults.ts';
+import { isLimitName } from '../config/disk-limits.ts';
 import { templateOf } from '../config/disk-templates.ts';
 import { fillIPolicy } from '../config/ipolicy.ts';
 import type {
@@ -33,7 +33,15 @@ export interface Export {
   readonly notes: readonly Note[];
 }
 
-const templates: readonly string[] = ['diskless', 'file', 'sharedfile', 'plain', 'ext', 'blockdev', 'gluster'];
+const templates: readonly string[] = [
+  'diskless',
+  'file',
+  'sharedfile',
+  'plain',
+  'ext',
+  'blockdev',
+  'gluster',
+];
 /** Mirrored disks are image files, too: Ganeti knows the owner's copy. */
 const templateThere = (ours: string): string =>
   ours === 'drbd' ? 'plain' : templates.includes(ours) ? ours : 'file';
@@ -139,7 +147,9 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     ...stateThere(cluster, 'the cluster', notes),
     volume_group_name: cluster.volume_group_name ?? null,
     ...fixed_settings,
-    ...(cluster.enabled_disk_templates.includes('gluster') && { gluster_storage_dir: '/var/run/ganeti/gluster' }),
+    ...(cluster.enabled_disk_templates.includes('gluster') && {
+      gluster_storage_dir: '/var/run/ganeti/gluster',
+    }),
   };
 }
 
@@ -261,7 +271,9 @@ function instanceThere(
 }
 
 function providerParams({ params = {} }: Disk): object {
-  return Object.fromEntries(Object.entries(params).filter(([key]) => key !== 'script-timeout' && !isLimitName(key)));
+  return Object.fromEntries(
+    Object.entries(params).filter(([key]) => key !== 'script-timeout' && !isLimitName(key)),
+  );
 }
 
 function diskThere({ instances }: Present, disk: Disk): object {

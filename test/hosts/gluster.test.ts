@@ -44,6 +44,9 @@ test('guests on Gluster', { skip }, async (t) => {
     /cannot mount Gluster volume gv1/,
   );
 
+  assert.match(await guest.skein('node list-storage -t gluster'), /n3 +gluster +gv0 +\d/);
+  await guest.refused('cluster modify -D gluster:access=fuse', /expected userspace or kernelspace/);
+
   for (const access of ['kernelspace', 'userspace'])
     await t.test(`access=${access}`, async () => {
       await guest.skein(`${add_guest} -n ${guest.home} --disk 0:size=64m,access=${access} web1`);

@@ -47,9 +47,11 @@ export function createSimStorage(
   function images(template: string): StorageDriver {
     const files = isShared(template) ? shared_files : own_files;
     const pathOf = ({ logical_id }: DiskSpec) =>
-      ['volume-group', 'ceph-pool'].includes(templateOf(template).pool ?? '')
-        ? logical_id.join('/')
-        : String(logical_id[1]);
+      templateOf(template).pool === 'gluster-volume'
+        ? `${location()}/${logical_id[1]}`
+        : ['volume-group', 'ceph-pool'].includes(templateOf(template).pool ?? '')
+          ? logical_id.join('/')
+          : String(logical_id[1]);
     const location = (): string => {
       const cluster = host.cluster();
       return cluster === undefined ? '' : poolLocation(cluster, template);

@@ -71,8 +71,8 @@ const absent =
   (template: string, { logical_id }: Pick<DiskSpec, 'logical_id'>) =>
   (error: unknown) => {
     const path = volumePath(template, logical_id);
-    // No other check reports the failure of storage that has no pool.
-    if (error instanceof DriverError && poolOf(template) === null)
+    // Such storage has no directory, which would be reported instead of its disks.
+    if (error instanceof DriverError && poolOf(template)?.setting === undefined)
       return { exists: false, path: `${path} (${error.message})` };
     if (!(error instanceof DriverError && error.code === 'not-found')) throw error;
     return { exists: false, path };

@@ -109,7 +109,10 @@ test('a token for instances has no host read a file or fetch a URL as an image',
 test('a token for instances cannot adopt a volume or choose where a disk is stored', () => {
   const state = stateWith(init, instanceAdd('web'));
   const submit = (op: string, disks: unknown, ...rights: string[]) =>
-    permitOp({ token: { name: 'a', rights } as never, state }, { OP_ID: `OP_INSTANCE_${op}`, instance_name: 'web', disks });
+    permitOp(
+      { token: { name: 'a', rights } as never, state },
+      { OP_ID: `OP_INSTANCE_${op}`, instance_name: 'web', disks },
+    );
   for (const fields of [{ adopt: 'root' }, { size: 64, host: 'gluster.example.org' }]) {
     assert.throws(() => submit('CREATE', [fields], 'instance:*'), /lacks cluster:modify for \S+ of a disk/);
     assert.throws(() => submit('SET_PARAMS', [['add', -1, fields]], 'instance:*'), /of a disk/);

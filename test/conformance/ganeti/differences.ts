@@ -343,7 +343,6 @@ export const differences: readonly Difference[] = [
   {
     why: 'a parameter that cannot be right is refused before a job is made',
     asked: [
-      'POST /2/instances {"name":"new3","disk_template":"gluster","disks":[{"size":64}]}',
       'PUT /2/instances/web1/modify {}',
       'PUT /2/instances/web2/modify {"disk_template":"diskless"}',
       'POST /2/groups {"group_name":"g","ndparams":{"nosuch":1}}',

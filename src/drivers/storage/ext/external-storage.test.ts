@@ -41,8 +41,15 @@ describe('the provider loopfile', { skip }, () => {
     process.env.LOOPFILE_DIR = directory;
     // Providers cannot list their volumes.
     const driver = driverIn(directory);
-    const pathOf = async (name: string) => (await driver.info({ ...newDisk(), logical_id: ['loopfile', name] })).path;
-    const list = () => Promise.all(fs.readdirSync(directory).filter((name) => /\.disk\d$/.test(name)).map(pathOf));
+    const pathOf = async (name: string) =>
+      (await driver.info({ ...newDisk(), logical_id: ['loopfile', name] })).path;
+    const list = () =>
+      Promise.all(
+        fs
+          .readdirSync(directory)
+          .filter((name) => /\.disk\d$/.test(name))
+          .map(pathOf),
+      );
     return {
       cluster: {} as Cluster,
       params: { provider: 'loopfile' },

@@ -145,7 +145,8 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
         // A start looks its disks up first, and must then run `open` again: another node may have had them meanwhile.
         if (known !== undefined) opened.set(keyOf(disk), { ...known, at_ms: Number.NEGATIVE_INFINITY });
         const found = await lookUp(volume);
-        if (typeof found === 'string') return { exists: false, size: 0, path: `${volumePath('ext', disk.logical_id)} (${found})` };
+        if (typeof found === 'string')
+          return { exists: false, size: 0, path: `${volumePath('ext', disk.logical_id)} (${found})` };
         const unfinished = (await unzeroedFrom(found, volume.name)) !== null;
         return {
           exists: true,

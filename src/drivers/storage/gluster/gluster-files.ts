@@ -9,15 +9,35 @@ import { DriverError } from '../../types.ts';
 import { createImageFileDriver, withImageFile } from '../file/image-file.ts';
 import { imagePath } from '../file/image-path.ts';
 import { filesIn } from '../storage-files.ts';
-import type { DiskSpec, StorageDriver, StorageHost } from '../types.ts';
+import type { DiskSpec, PoolUsage, StorageDriver, StorageHost } from '../types.ts';
 import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.ts';
 import { createMounts, glusterVolume } from './mounts.ts';
+
+/** Every lease renewal asks for the space, and each reading may try to mount the volume. */
+const usage_max_age_ms = 10_000;
 
 export function createGlusterDriver(host: StorageHost): StorageDriver {
   const mounted = createMounts(join(host.directories?.run ?? '/run/skein', 'gluster'));
   const paramsOf = (disk?: DiskSpec): Params => ({ ...host.diskParams('gluster'), ...disk?.params });
   const filesAt = (directory: string): StorageDriver =>
     createImageFileDriver('gluster', { allowedDirs: () => [directory] });
+
+  let usage: { readonly key: string; readonly at_ms: number; readonly value: Promise<PoolUsage> } | undefined;
+
+  async function usageOf(params: Params): Promise<PoolUsage> {
+    const empty = {
+      pool: 'gluster-volume',
+      location: String(params.volume),
+      total_mib: 0,
+      free_mib: 0,
+    } as const;
+    try {
+      const [found] = await filesAt(await mounted(glusterVolume(params))).pools();
+      return { ...empty, ...found, location: empty.location };
+    } catch (error) {
+      return { ...empty, problem: (error as Error).message };
+    }
+  }
 
   /** Gives `act` the file driver, and the disk as that driver names it. */
   async function asFile<T>(
@@ -43,7 +63,13 @@ export function createGlusterDriver(host: StorageHost): StorageDriver {
     // Each disk can name another volume, so `checkNew` tests the mount.
     capabilities: () => Promise.resolve({ available: true, reason: '', details: {} }),
     checkNew: (disk) => asFile(disk, () => Promise.resolve()),
-    pools: () => Promise.resolve([]),
+    async pools() {
+      const params = paramsOf();
+      const key = JSON.stringify(params);
+      if (usage?.key !== key || performance.now() - usage.at_ms > usage_max_age_ms)
+        usage = { key, at_ms: performance.now(), value: usageOf(params) };
+      return [await usage.value];
+    },
     async list() {
       const directory = await mounted(glusterVolume(paramsOf()));
       return await filesIn(directory).filesUnder(join(directory, 'ganeti'));

@@ -1,6 +1,6 @@
 /** Mounts Gluster volumes with FUSE when they are first needed. They stay mounted, because guests outlive the agent. */
 
-import { mkdir, readFile, realpath } from 'node:fs/promises';
+import { mkdir, readFile, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Params } from '../../../config/model.ts';
 import { runCommand } from '../../process/run-command.ts';
@@ -48,6 +48,8 @@ async function mountGluster({ host, port, volume }: GlusterVolume, path: string)
     '--log-level=WARNING',
     path,
   ];
+  // The log is in memory, and failing attempts would make it grow without end.
+  await rm(`${path}.log`, { force: true });
   try {
     await runCommand(argv, { timeout_ms });
   } catch (error) {

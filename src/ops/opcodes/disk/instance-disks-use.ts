@@ -2,13 +2,14 @@
  * Ganeti's verbs for the disks of an instance that does not run. Only the volumes of storage providers are opened
  * and closed; for the others, activation checks that they exist and reports their paths.
  */
-import { reopenVolumes } from '../move/provider-access.ts';
+
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { instance_ref, instanceFacts, instanceLocks, refOf } from '../common/lookup.ts';
 import { awaitDown, refuseUnlessDown } from '../instance/need-down.ts';
+import { reopenVolumes } from '../move/provider-access.ts';
 import { waitForSync } from './secondary-replica.ts';
 
 const parseActivate = parser({

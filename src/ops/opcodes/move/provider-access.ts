@@ -31,7 +31,11 @@ export async function claimVolumes(ctx: RunContext, facts: InstanceFacts, target
 }
 
 /** For `activate-disks` and `deactivate-disks`. */
-export async function reopenVolumes(ctx: RunContext, facts: InstanceFacts, use: 'exclusive' | 'none'): Promise<void> {
+export async function reopenVolumes(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  use: 'exclusive' | 'none',
+): Promise<void> {
   if (usesProviders(facts.disk_template))
     await ctx.step('reopen-volumes', facts.owner.node, 'disk.reopen', { instance: facts.uuid, use });
 }
