@@ -157,7 +157,7 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     assert.equal(await a.written(), false);
     await a.call('resume');
     await waitUntil(a.written, 'the write');
-    await a.link({ discard_peer: true });
+    await Promise.all([a.link({ discard_peer: true }), b.link({ discard_local: true })]);
     await a.write(2);
     b.setLink(true);
     await bothHave(await a.sum());
@@ -209,9 +209,15 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     await b.sh(`dd if=/dev/urandom of=/dev/xenvg/d1.disk0_data bs=4k seek=7 count=1 oflag=direct; sync`);
     await b.powerOff();
     await a.reaches({ connection: 'connecting' });
-    await a.link({ discard_peer: true });
     await b.powerOn();
     await b.call('up');
+    // It cannot connect before the other side knows that it is the source.
+    await a.link();
+    await b.link({ discard_local: true });
+    const states = () => both(async (side) => (await side.call('status')).connection);
+    await waitUntil(async () => (await states()).includes('standalone'), 'the refusal', 40_000, 200);
+    await a.reaches({ data: 'up-to-date', peer_data: null });
+    await a.link({ discard_peer: true });
     await b.link({ discard_local: true });
     await bothHave(sum);
   });

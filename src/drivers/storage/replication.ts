@@ -19,7 +19,10 @@ export interface ReplicaLink {
   readonly two_primaries: boolean;
   /** This replica is out of sync in the Raft log, so it is overwritten if both have changed. Only for a secondary. */
   readonly discard_local: boolean;
-  /** The peer is out of sync in the Raft log. This replica then counts as changed, even if it has not been written. */
+  /**
+   * The peer is out of sync in the Raft log. This replica then counts as changed, even if it has not been written. A side
+   * with this or `discard_local` does not connect to one that has neither.
+   */
   readonly discard_peer?: boolean;
 }
 

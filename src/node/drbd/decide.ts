@@ -132,6 +132,9 @@ function ownerStep(
       ? { kind: 'disconnect' }
       : null;
   }
+  // If this host crashed as the primary, DRBD resyncs the peer on connecting, and the peer is of no use until that ends.
+  if (status.data === 'consistent' && record.peer === 'in-sync' && !record.owner_failed)
+    return { kind: 'record-alone' };
   // Promoting first keeps a former owner, which may still be primary, from connecting in between.
   const may_promote = status.connection === 'standalone' || link?.two_primaries === false;
   const is_whole = status.data === 'up-to-date' || status.data === 'consistent';

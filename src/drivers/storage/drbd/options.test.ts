@@ -32,6 +32,12 @@ test('two primaries use protocol C', () => {
   assert.deepEqual([protocol(false), protocol(true)], [['--protocol=A'], ['--protocol=C']]);
 });
 
+test('only sides that agree on whether one of them is out of sync have the same secret', () => {
+  const secret = (options: object) => matching(netOptions({}, 's', { ...link, ...options }), /secret/);
+  assert.deepEqual(secret({ discard_local: true }), secret({ discard_peer: true }));
+  assert.notDeepEqual(secret({ discard_local: true }), secret({}));
+});
+
 test("Ganeti's parameters for barriers and the resync controller", () => {
   const params = { 'disk-barriers': 'bf', 'meta-barriers': true, 'c-plan-ahead': 20, 'c-max-rate': 9000 };
   assert.deepEqual(matching(diskOptions(params), /flushes|drain|--c-/), [

@@ -80,6 +80,14 @@ export function diskOptions(params: Params): readonly string[] {
   });
 }
 
+/**
+ * A side that overwrites or is overwritten connects only to a peer that knows of it. A peer that still waits with its
+ * earlier options would otherwise accept a resync from a crashed primary that the log has out of sync.
+ */
+export function sharedSecret(secret: string, { discard_local, discard_peer }: ReplicaLink): string {
+  return discard_local || discard_peer ? `${secret}-resync` : secret;
+}
+
 export function netOptions(params: Params, secret: string, link: ReplicaLink): readonly string[] {
   return toArguments({
     // DRBD then notices a dead peer within about 6 s, before a failover can begin. The timeouts are in tenths of a second.
@@ -95,7 +103,7 @@ export function netOptions(params: Params, secret: string, link: ReplicaLink): r
     'after-sb-1pri': 'disconnect',
     'after-sb-2pri': 'disconnect',
     'cram-hmac-alg': 'sha256',
-    'shared-secret': secret,
+    'shared-secret': sharedSecret(secret, link),
   });
 }
 
