@@ -1,7 +1,7 @@
 /**
  * The cluster simulator's command line: whole agents in one process and virtual time, one seed after the other.
  *
- *   node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M] [--minutes M] [--protection-changes] [--postcopy] [--trace]
+ *   node sim/run-cluster.ts [--seed S] [--seeds N] [--budget SECONDS] [--nodes N|N-M] [--minutes M] [--protection-changes] [--postcopy] [--drbd] [--trace]
  *   node sim/run-cluster.ts --seed S --history FILE     what its clients saw of registers (docs/internals/testing.md)
  *
  * Ends with status 1 at the first seed that fails, after its one-line replay and the last lines of its trace.
@@ -24,6 +24,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '10' },
     'protection-changes': { type: 'boolean', default: false },
     postcopy: { type: 'boolean', default: false },
+    drbd: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     history: { type: 'string' },
   },
@@ -73,6 +74,7 @@ for (; done < seeds; done += 1) {
     minutes,
     protection_changes: values['protection-changes'],
     postcopy: values.postcopy || null,
+    drbd: values.drbd,
     turn: setImmediate,
     ...(history_file === undefined ? {} : { history: writeHistory(history_file) }),
     ...(values.trace ? { sink: (line: string) => console.log(line) } : {}),

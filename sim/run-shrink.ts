@@ -1,7 +1,7 @@
 /**
  * Reduces a failing seed of the cluster simulator to a scenario folder that breaks the same rule.
  *
- *   node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes] [--postcopy]
+ *   node sim/run-shrink.ts --seed S [--nodes N] [--minutes M] [--protection-changes] [--postcopy] [--drbd]
  *     [--shape FILE|-] [--budget T] [--out FOLDER]
  *
  * The options are those of the line that replays the seed. `--budget` is real time (default 10m); the best so far is
@@ -31,6 +31,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '10' },
     'protection-changes': { type: 'boolean', default: false },
     postcopy: { type: 'boolean', default: false },
+    drbd: { type: 'boolean', default: false },
     shape: { type: 'string' },
     budget: { type: 'string', default: '10m' },
     out: { type: 'string' },
@@ -54,6 +55,7 @@ async function record(seed: number): Promise<{ candidate: Candidate; broken: str
       minutes,
       protection_changes: values['protection-changes'],
       postcopy: values.postcopy || null,
+      drbd: values.drbd,
       turn: setImmediate,
       observe: (made) => {
         cluster = made;

@@ -34,6 +34,8 @@ export type Act =
     }
   /** No signal ends its guests for so long. */
   | { readonly do: 'block-kills'; readonly host: string; readonly ms: number }
+  /** Its writes to DRBD peers arrive only after so long, and its connections stay. */
+  | { readonly do: 'congest-drbd'; readonly host: string; readonly ms: number }
   | { readonly do: 'cut' | 'heal'; readonly ways: string }
   /** Times as long as usual: 1 is usual. */
   | { readonly do: 'slow-disk'; readonly host: string; readonly times: number }
@@ -259,6 +261,10 @@ export class Acts {
         cluster.note(host.name, `no signal ends a guest for ${act.ms} ms`);
         host.kernel?.blockKills(act.ms);
         return host.power;
+      case 'congest-drbd':
+        cluster.note(host.name, `DRBD's writes wait for ${act.ms} ms`);
+        cluster.drbd_net.congest(host.name, act.ms);
+        return true;
       case 'slow-disk':
         cluster.note(host.name, act.times === 1 ? 'disk as usual' : `disk ${act.times} times slower`);
         host.disk_slowness = act.times;

@@ -32,6 +32,7 @@ export const cluster_name = 'sim';
 export const master_ip = '10.9.9.9';
 export const file_dir = '/srv/file';
 export const shared_dir = '/shared';
+const templates = ['diskless', 'file', 'sharedfile', 'mirror'];
 /** Larger clusters than this join in batches. */
 const most_joined_singly = 12;
 const join_batch = 10;
@@ -52,6 +53,8 @@ export interface ClusterOptions {
   readonly candidate_pool_size: number;
   /** Guests that are migrated go on before all of their memory is there. */
   readonly postcopy?: boolean;
+  /** The template `drbd` is enabled. */
+  readonly drbd?: boolean;
 }
 
 /** As src/node/keeper/release.ts. */
@@ -163,6 +166,10 @@ export class SimCluster {
   /** {@link MirrorNet.failing} */
   get failing_copies(): MirrorNet['failing'] {
     return this.#world.mirrors.failing;
+  }
+
+  get drbd_net(): DrbdNet {
+    return this.#world.drbd;
   }
 
   /** {@link World.failing_starts} */
@@ -312,7 +319,7 @@ export class SimCluster {
       master_netdev: 'eth0',
       master_netmask: 16,
       enabled_hypervisors: ['fake'],
-      enabled_disk_templates: ['diskless', 'file', 'sharedfile', 'mirror'],
+      enabled_disk_templates: templates,
       file_storage_dir: file_dir,
       shared_file_storage_dir: shared_dir,
       nicparams: {},
@@ -328,6 +335,20 @@ export class SimCluster {
       30_000,
       () => this.leader()?.member.state.get('cluster', 'cluster') !== undefined,
     );
+    if (this.options.drbd) await this.#enableDrbd(first);
+  }
+
+  async #enableDrbd({ agent, member }: SimHost): Promise<void> {
+    const ops = [
+      { OP_ID: 'OP_CLUSTER_SET_PARAMS', drbd_enabled: true, vg_name: 'xenvg' },
+      { OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_disk_templates: [...templates, 'drbd'] },
+    ];
+    await this.done(
+      'the job that enables DRBD',
+      30_000,
+      agent!.call('submit', { request_id: 'enable-drbd', jobs: [{ ops }] }),
+    );
+    await this.until('DRBD to be enabled', 30_000, () => member!.state.list('jobs')[0]?.status === 'success');
   }
 
   /** A few one after the other, as an operator does; many in batches, as a script does. */

@@ -20,9 +20,15 @@ export class CopyFaults {
   /** For a while, all on one host that has any: its guests' own, and the second ones of others. */
   strike(knobs: Knobs): void {
     const { cluster, acts } = this.#scene;
-    const holders = cluster.hosts.filter(({ mirrors }) => mirrors.copies.size > 0);
+    const holders = cluster.hosts.filter(
+      ({ name, mirrors }) => mirrors.copies.size > 0 || cluster.drbd.hasVolumes(name),
+    );
     if (holders.length === 0 || !this.#hasRoom()) return;
     const host = knobs.pick(holders).name;
+    if (cluster.options.drbd && knobs.chance(0.5)) {
+      acts.perform({ do: 'congest-drbd', host, ms: knobs.integer(1_000, 40_000) });
+      return;
+    }
     acts.perform({ do: 'copy-errors', host, on: true, keeps: true });
     this.#scene.later(knobs.exponential(10_000, 60_000), { do: 'copy-errors', host, on: false });
     cluster.marks.hit('fault: copies fail');

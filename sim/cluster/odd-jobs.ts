@@ -2,6 +2,7 @@
  * What people do with a cluster now and then, beside their daily work (workload.ts): other disks, another operating system, other
  * leases, an hour without repairs, a node that is drained for a while. Draws of its own.
  */
+import { isReplicated } from '../../src/config/disk-templates.ts';
 import { Knobs } from '../kit/knobs.ts';
 import type { Act, Acts } from './acts.ts';
 import type { SimCluster } from './cluster.ts';
@@ -53,12 +54,17 @@ export class OddJobs {
     const host = knobs.pick(this.#cluster.hosts).name;
     const down = { OP_ID: 'OP_INSTANCE_SHUTDOWN', instance_name, timeout: knobs.integer(0, 20) };
     const up = { OP_ID: 'OP_INSTANCE_STARTUP', instance_name };
-    const disk_template = knobs.pick(['file', 'sharedfile', 'mirror']);
+    const disk_template = knobs.pick([
+      'file',
+      'sharedfile',
+      'mirror',
+      ...(this.#cluster.options.drbd ? ['drbd'] : []),
+    ]);
     const convert = {
       OP_ID: 'OP_INSTANCE_SET_PARAMS',
       instance_name,
       disk_template,
-      ...(disk_template === 'mirror' ? { remote_node: host } : {}),
+      ...(isReplicated(disk_template) ? { remote_node: host } : {}),
     };
     this.#submit(
       ...knobs.pick([

@@ -12,6 +12,9 @@ export class DrbdOracle implements DrbdObserver {
   readonly #cluster: SimCluster;
   readonly #hostOf: (name: string) => DrbdHost | undefined;
   readonly #acknowledged = new Map<string, Blocks>();
+  /** By disk: the host on which a guest has used it last. */
+  readonly #users = new Map<string, string>();
+  readonly #last_write_ms = new Map<string, number>();
   /** Volumes whose disk failed, until their next resync. DRBD continues without them before any agent can know. */
   readonly #failed = new WeakSet<Volume>();
 
@@ -36,6 +39,7 @@ export class DrbdOracle implements DrbdObserver {
 
   reads(device: Device): void {
     const { disk, host } = device;
+    this.#users.set(disk, host);
     const from = device.data === 'up-to-date' ? device : device.connection?.peerOf(device);
     if (from?.data !== 'up-to-date' || this.#inSync(disk) === null) return;
     const missing = this.#missing(disk, from.volume);
@@ -47,6 +51,7 @@ export class DrbdOracle implements DrbdObserver {
     const blocks = this.#acknowledged.get(disk) ?? emptyBlocks();
     blocks[blockOf(record)] = record;
     this.#acknowledged.set(disk, blocks);
+    this.#last_write_ms.set(disk, this.#cluster.time.now_ms);
     if (connection === null) this.#cluster.marks.hit('drbd wrote alone');
     for (const name of this.#inSync(disk) ?? []) {
       const volume = this.#hostOf(name)?.volumes.get(disk);
@@ -56,6 +61,14 @@ export class DrbdOracle implements DrbdObserver {
         `O2: ${host} acknowledges record ${record} of ${disk}, but ${name} is in sync in the log and lacks ${missing}`,
       );
     }
+  }
+
+  /** The keeper holds a guest although its writes are pending. That is safe only as long as this rule holds. */
+  replicates(from: Device, { disk, host }: Device, record: number): void {
+    if (this.#users.get(disk) === host)
+      this.#cluster.fail(
+        `O2: record ${record} of a former guest on ${from.host} reaches ${disk} on ${host}, where its successor has run`,
+      );
   }
 
   promoted(device: Device): void {
@@ -73,9 +86,10 @@ export class DrbdOracle implements DrbdObserver {
   resyncs(source: Device, { disk, host, volume }: Device): void {
     this.#cluster.note(host, `drbd resyncs ${disk} from ${source.host}`);
     this.#cluster.marks.hit('drbd resync');
-    this.#failed.delete(volume);
     const names = this.#inSync(disk);
-    if (names?.includes(host))
+    // The log keeps an owner's failed replica in the set until the instance has failed over.
+    const is_repair = this.#failed.delete(volume) && names?.includes(source.host);
+    if (names?.includes(host) && !is_repair)
       this.#cluster.fail(
         `O2: a resync from ${source.host} overwrites ${disk} on ${host}, but the log has ${names} in sync`,
       );
@@ -97,6 +111,22 @@ export class DrbdOracle implements DrbdObserver {
     this.#failed.add(volume);
   }
 
+  /** Whether a write was acknowledged in the last second. */
+  isWritten(disk: string): boolean {
+    return this.#cluster.time.now_ms - (this.#last_write_ms.get(disk) ?? Number.NEGATIVE_INFINITY) < 1_000;
+  }
+
+  hasVolumes(host: string): boolean {
+    return (this.#hostOf(host)?.volumes.size ?? 0) > 0;
+  }
+
+  /** On the hosts that have power. */
+  devicesOf(disk: string): readonly Device[] {
+    return this.#cluster.hosts.flatMap(
+      ({ name, power }) => (power && this.#hostOf(name)?.devices.get(disk)) || [],
+    );
+  }
+
   /** O8: both replicas are connected, equal and in sync, and only a guest's host is primary. null: it is so. */
   notConnected(state: StateView, disk: string): string | null {
     const { mirror, instance = '' } = state.get('disks', disk) ?? {};
@@ -111,6 +141,7 @@ export class DrbdOracle implements DrbdObserver {
       const connected = connection === 'connected' || names.length === 1;
       if (!connected || data !== 'up-to-date' || frozen || (role === 'primary') !== runs)
         return `${disk} is ${JSON.stringify(device.status)} on ${name}`;
+      if (runs && !this.isWritten(disk)) return `the guest on ${name} cannot write ${disk}`;
       if (device.link?.two_primaries) return `${name} still allows two primaries for ${disk}`;
       const missing = this.#missing(disk, device.volume);
       if (missing !== undefined) return `O2: ${name} lacks the acknowledged record ${missing} of ${disk}`;

@@ -34,6 +34,8 @@ export interface RunOptions {
   readonly protection_changes: boolean;
   /** Guests that are migrated go on before all of their memory is there; drawn when null. */
   readonly postcopy?: boolean | null;
+  /** Most replicated instances use DRBD. */
+  readonly drbd?: boolean;
   /** Lease, pool and first instances as of this cluster, instead of drawn ones. */
   readonly shape?: Shape | null;
   readonly turn: Turn;
@@ -103,6 +105,10 @@ function drawWatchdog(knobs: Knobs): Pick<HostHabits, 'watchdog_ms'> {
   return knobs.chance(0.3) ? { watchdog_ms: knobs.pick([2_000, 5_000, 15_000]) } : {};
 }
 
+function drawDrbdNetwork(seed: number): Pick<HostHabits, 'drbd_own_network'> {
+  return { drbd_own_network: new Knobs(seed ^ 0xd4bd).chance(0.25) };
+}
+
 function drawPool(knobs: Knobs, { shape }: RunOptions): number {
   const drawn = knobs.integer(3, 7);
   return shape?.candidate_pool_size ?? drawn;
@@ -129,8 +135,9 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     lease,
     candidate_pool_size: drawPool(knobs, options),
     delays: { least_ms: knobs.range(0.02, 1), mean_ms: knobs.range(0.05, 5) },
-    habits: drawHabits(knobs, options.seed),
+    habits: { ...drawHabits(knobs, options.seed), ...(options.drbd && drawDrbdNetwork(options.seed)) },
     postcopy: options.postcopy ?? drawPostcopy(options.seed),
+    drbd: options.drbd ?? false,
   });
   const ha = lease === 'scaled' ? scaled_ha : default_ha;
   const fault_knobs = drawFaults(knobs, ha.kill_ms, options.seed, calm);
@@ -165,7 +172,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     faults.healAll();
     return await converge(cluster, acts, trace);
   } catch (error) {
-    const same = `--seed ${formatSeed(options.seed)} --minutes ${options.minutes}${options.nodes === null ? '' : ` --nodes ${options.nodes}`}${options.protection_changes ? ' --protection-changes' : ''}${options.postcopy ? ' --postcopy' : ''}`;
+    const same = `--seed ${formatSeed(options.seed)} --minutes ${options.minutes}${options.nodes === null ? '' : ` --nodes ${options.nodes}`}${options.protection_changes ? ' --protection-changes' : ''}${options.postcopy ? ' --postcopy' : ''}${options.drbd ? ' --drbd' : ''}`;
     const replay = options.shape
       ? `node sim/run-swarm.ts --seed ${formatSeed(options.seed)} --hours ${options.minutes / 60} --shape FILE`
       : `node sim/run-cluster.ts ${same}\nshrink: node sim/run-shrink.ts ${same}`;

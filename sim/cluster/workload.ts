@@ -2,6 +2,7 @@
  * What people do with the cluster while things go wrong: jobs of every kind from clients on any host. A client that
  * does not know whether its job was taken asks again, elsewhere, under the same request id: it must get the same job.
  */
+import { isReplicated } from '../../src/config/disk-templates.ts';
 import { Knobs } from '../kit/knobs.ts';
 import type { Acts } from './acts.ts';
 import type { Calm } from './calm.ts';
@@ -91,6 +92,8 @@ export function drawWork(
 export const suspend_tag = 'ganeti:watcher:autorepair:suspend';
 const most_hosts_added = 2;
 const most_rescued = 3;
+/** Of the new instances, in a cluster with DRBD. */
+const drbd_share = 0.6;
 
 export class Workload {
   readonly #cluster: SimCluster;
@@ -271,7 +274,7 @@ export class Workload {
     const knobs = this.#wholesale;
     const node_name = knobs.pick(this.#cluster.hosts).name;
     const instances = this.#cluster.leader()?.member.state.list('instances') ?? [];
-    const mirrored = instances.filter(({ disk_template }) => disk_template === 'mirror');
+    const mirrored = instances.filter(({ disk_template }) => isReplicated(disk_template));
     const mode = knobs.pick(['primary-only', 'secondary-only', 'all']);
     const allow_restart = knobs.chance(0.5);
     const kinds: readonly Op[] = [
@@ -336,7 +339,9 @@ export class Workload {
 
   #create(instance_name: string): Op {
     const usual = this.#knobs.pick(['diskless', 'sharedfile', 'sharedfile', 'file']);
-    const disk_template = this.#mirrors.chance(this.#settings.mirrored) ? 'mirror' : usual;
+    const replicated = this.#mirrors.chance(this.#settings.mirrored) ? 'mirror' : usual;
+    const disk_template =
+      this.#cluster.options.drbd && this.#mirrors.chance(drbd_share) ? 'drbd' : replicated;
     const sizes = this.#settings.memory_mib;
     const memory_mib = sizes.length === 1 ? sizes[0] : this.#knobs.pick(sizes);
     const disks = disk_template === 'diskless' ? [] : [{ size: this.#knobs.integer(1, 64) }];

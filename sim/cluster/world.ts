@@ -70,6 +70,8 @@ export interface HostHabits {
   readonly oob_fails?: number;
   /** W of each host's hardware watchdog; absent: they have none. */
   readonly watchdog_ms?: number;
+  /** DRBD has a network of its own, which no cut affects. */
+  readonly drbd_own_network?: boolean;
 }
 
 export interface World {

@@ -2,6 +2,7 @@
 import { agent_mutants } from './agents.ts';
 import { ceph_mutants } from './ceph.ts';
 import { damage_mutants } from './damage.ts';
+import { drbd_mutants } from './drbd.ts';
 import { election_mutants } from './elections.ts';
 import { latecomer_mutants } from './latecomers.ts';
 import { membership_mutants } from './membership.ts';
@@ -24,6 +25,7 @@ export const mutants: readonly Mutant[] = [
   ...latecomer_mutants,
   ...mirror_mutants,
   ...ceph_mutants,
+  ...drbd_mutants,
   ...repair_mutants,
   ...watchdog_mutants,
 ];

@@ -7,6 +7,7 @@
  *   web lacks memory                                it goes on after a migration, and part of its memory still follows
  *   web is in sync                                  every copy of its mirrored disks counts
  *   web has a copy on n3                            of its mirrored disks, whether it counts or not
+ *   web writes | web has frozen writes | web has two primaries      of its first DRBD disk, as the hosts have it
  *   node n2 is member | lost | fenced | returning | drained | ailing | gone | vouched | disarmed      in the configuration
  *   node n2 is proven                               its label is `watchdog`, not `time only`
  *   n2 votes | n2 holds the address | n2 has power | n2 is in | n2 stands down
@@ -88,6 +89,7 @@ function meaning(cluster: SimCluster, words: string): Look | null {
       (name, what) => ofNode(cluster, name, what),
     ],
     [/^(\S+) is gone$/, (name) => inState(cluster, (state) => instanceOf(state, name) === undefined)],
+    [/^(\S+) (writes|has frozen writes|has two primaries)$/, (name, what) => ofDrbd(cluster, name, what)],
     [/^(\S+) votes$/, (name) => votes(cluster, name)],
     [/^(\S+) has power$/, (name) => ofHost(cluster, name, (host) => host.power)],
     [
@@ -144,6 +146,16 @@ function runsOn(cluster: SimCluster, name: string, where: readonly string[]): Lo
     const uuid = uuidOf(cluster, name);
     const on = uuid === undefined ? [] : [...cluster.oracles.hostsRunning(uuid)];
     return where.length === 0 ? on.length === 0 : on.length === 1 && where.includes(on[0]!);
+  };
+}
+
+function ofDrbd(cluster: SimCluster, name: string, what: string): Look {
+  return () => {
+    const disk = cluster.members().flatMap(({ member }) => instanceOf(member.state, name)?.disks ?? [])[0];
+    if (disk === undefined) return null;
+    if (what === 'writes') return cluster.drbd.isWritten(disk);
+    const primaries = cluster.drbd.devicesOf(disk).filter(({ role }) => role === 'primary');
+    return what === 'has two primaries' ? primaries.length === 2 : primaries.some(({ frozen }) => frozen);
   };
 }
 

@@ -121,7 +121,8 @@ class Player {
   async #setUp(acts: Acts): Promise<void> {
     const { cluster } = this;
     const instances = Object.entries(this.#scenario.instances);
-    for (const [name, node] of instances) acts.perform(createAct(name, node));
+    for (const [name, node] of instances)
+      acts.perform(createAct(name, node, cluster.options.drbd ? 'drbd' : 'mirror'));
     const up = instances.map(([name, node]) => `${name} runs on ${node.split(':')[0]}`);
     await this.#until(['all is well', ...up], setup_s);
     await cluster.run(Math.ceil(cluster.time.now_ms / 1000) * 1000 - cluster.time.now_ms);
@@ -242,13 +243,13 @@ class Player {
 }
 
 /** @param where its node, or two, with a colon between them, on which its disk is mirrored */
-function createAct(instance_name: string, where: string): Act {
+function createAct(instance_name: string, where: string, replicated: string): Act {
   const [pnode, snode] = where.split(':');
   const op = {
     OP_ID: 'OP_INSTANCE_CREATE',
     mode: 'create',
     instance_name,
-    disk_template: snode === undefined ? 'sharedfile' : 'mirror',
+    disk_template: snode === undefined ? 'sharedfile' : replicated,
     ...(snode === undefined ? {} : { snode, wait_for_sync: false }),
     disks: [{ size: 8 }],
     nics: [],

@@ -28,7 +28,11 @@ const act = z.discriminatedUnion('do', [
     host,
   }),
   z.strictObject({ do: z.enum(['isolate', 'rejoin']), host }),
-  z.strictObject({ do: z.enum(['freeze-agent', 'freeze-keeper', 'freeze-host', 'block-kills']), host, ms }),
+  z.strictObject({
+    do: z.enum(['freeze-agent', 'freeze-keeper', 'freeze-host', 'block-kills', 'congest-drbd']),
+    host,
+    ms,
+  }),
   z.strictObject({ do: z.enum(['cut', 'heal']), ways }),
   z.strictObject({ do: z.literal('slow-disk'), host, times: z.number().min(1) }),
   z.strictObject({
@@ -101,6 +105,8 @@ const cluster = z.strictObject({
   drift: chance.default(0),
   candidate_pool_size: z.number().int().min(1).default(7),
   postcopy: z.boolean().default(false),
+  /** DRBD is enabled, and instances on two nodes use it. */
+  drbd: z.boolean().default(false),
   delays: z
     .strictObject({ least_ms: z.number(), mean_ms: z.number() })
     .default({ least_ms: 0.1, mean_ms: 0.3 }),
@@ -117,6 +123,7 @@ const cluster = z.strictObject({
       migrations_fail: chance.default(0),
       oob_fails: chance.default(0),
       watchdog_ms: z.exactOptional(ms),
+      drbd_own_network: z.exactOptional(z.boolean()),
       raft_limits: z.exactOptional(
         z.strictObject({
           compaction: z.strictObject({ every_entries: count_of, keep_entries: count_of }),

@@ -248,7 +248,10 @@ export class SimKeeper {
                 if (guest.gone) resolve();
                 else if (!guest.stuck) keeper.after(2, look);
                 else if (keeper.now_ms() < until_ms) keeper.after(50, look);
-                else reject(new DriverError('timeout', `${name} has not ended`));
+                else
+                  reject(
+                    new DriverError('failed', `${name} still exists ${timeout_ms / 1000} s after SIGKILL`),
+                  );
               };
               look();
             }),
@@ -274,13 +277,16 @@ export class SimKeeper {
           const guest = kernel.guests.get(name);
           if (guest !== undefined) guest.paused_proven = proven;
         }),
-      hold: (name) =>
+      hold: (name, fenced_io) =>
         request(() => {
           const guest = kernel.guests.get(name);
           if (guest === undefined) throw new DriverError('failed', `${name} does not run`);
           guest.held = true;
-          guest.paused_proven = true;
           kernel.setFrozen(guest, true);
+          // A thread that waits for DRBD keeps its cgroup from reporting that it is frozen.
+          if (!fenced_io && this.#deps.world.drbd.stalls(guest))
+            throw new DriverError('failed', `${name} is not frozen`);
+          guest.paused_proven = true;
           this.#deps.world.marks.hit('keeper held a guest');
           this.#deps.world.watcher.harmed(kernel.host, guest.guest.name, 'paused');
         }),

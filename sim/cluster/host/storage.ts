@@ -17,8 +17,9 @@ import { accessPath } from '../../../src/drivers/storage/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { createSimRbd, type RbdDeps } from './ceph.ts';
-import { createSimDrbd, type DrbdDeps, isDrbd } from './drbd/driver.ts';
+import { createSimDrbd, isDrbd } from './drbd/driver.ts';
 import { device_prefix } from './drbd/net.ts';
+import type { DrbdDeps } from './drbd/replication.ts';
 import type { SimProcess } from './sim-process.ts';
 
 export const total_disk_mib = 1_000_000;

@@ -1,6 +1,6 @@
 /** The connection of two DRBD devices, and the resync that runs over it. Each side notices its loss by itself. */
 import type { Device, Surroundings } from './device.ts';
-import { type Outcome, shakeHands } from './handshake.ts';
+import { type Outcome, refused, shakeHands } from './handshake.ts';
 import { all_blocks, setBase } from './volume.ts';
 
 const most_partial_resync_ms = 1_500;
@@ -24,7 +24,7 @@ export class Connection {
 
   /** Connects both devices, or leaves both standalone. */
   static attempt(around: Surroundings, a: Device, b: Device): void {
-    const outcome = shakeHands(a, b);
+    const outcome = around.haveSameSecret(a, b) ? shakeHands(a, b) : refused('the secrets differ');
     if (outcome.kind === 'refused') {
       around.observer.refused(a, b, outcome.why);
       for (const end of [a, b]) end.disconnect();

@@ -18,6 +18,8 @@ import { all_blocks, beginGeneration, blockOf, just_created, type Volume } from 
 /** Is told what devices do, before it takes effect. */
 export interface DeviceObserver {
   promoted(device: Device): void;
+  /** A write of `from` reaches its peer's disk. */
+  replicates(from: Device, to: Device, record: number): void;
   resyncs(source: Device, target: Device): void;
   refused(a: Device, b: Device, why: string): void;
   froze(device: Device): void;
@@ -30,8 +32,11 @@ export interface Surroundings {
   readonly observer: DeviceObserver;
   reaches(from: string, to: string): boolean;
   diskFails(host: string): boolean;
+  /** How much longer than usual a write from this host takes to reach the peer. */
+  congestionMs(host: string): number;
   /** The device that this one's link leads to, if that one's link leads back. */
   findPeer(device: Device): Device | undefined;
+  haveSameSecret(a: Device, b: Device): boolean;
   /** Runs the fence-peer handler. true: it exited with 7. */
   runHandler(device: Device): Promise<boolean>;
   newId(): number;
@@ -46,8 +51,8 @@ interface Write {
 
 const tick_ms = 250;
 /** How long a silent peer is waited for. */
-const least_patience_ms = 1_500;
-const most_patience_ms = 3_500;
+const least_patience_ms = 3_000;
+const most_patience_ms = 6_000;
 /** At each tick. */
 const connect_chance = 0.3;
 
@@ -78,6 +83,7 @@ export class Device {
     this.volume = volume;
     this.crashed = volume.was_primary;
     if (this.crashed) volume.dirty |= volume.active;
+    this.attach();
     this.#tick();
   }
 
@@ -113,14 +119,16 @@ export class Device {
     if (this.volume.peer_outdated) this.#peerIsFenced();
   }
 
+  /** Discarding can only be chosen while it is standalone. */
   connect(link: ReplicaLink): void {
-    if (link.discard_local && this.role === 'primary')
-      throw new DriverError('failed', 'a primary cannot discard its data');
-    if (this.link !== null && this.link.peer_ip !== link.peer_ip) this.disconnect();
-    if (link.discard_peer && this.connection === null && this.volume.consistent) this.#beginGeneration();
     if (!link.two_primaries && this.role === 'primary' && this.#peer_role === 'primary')
       throw new DriverError('failed', 'both sides are primary');
-    this.link = this.connection === null ? link : { ...link, discard_local: false };
+    if (this.link !== null) {
+      this.link = { ...this.link, two_primaries: link.two_primaries };
+      return;
+    }
+    if (link.discard_peer && this.role === 'secondary' && this.volume.consistent) this.#beginGeneration();
+    this.link = link;
   }
 
   /** @returns whether the volumes were new */
@@ -148,9 +156,7 @@ export class Device {
     // DRBD asks the peer, and so finds out that it is gone.
     while (this.connection?.alive === false && this.kernel.on) await this.#around.time.sleep(tick_ms);
     const whole = this.data === 'up-to-date' || this.data === 'consistent';
-    // The driver asks even where DRBD would not, because the peer is known to be behind.
-    if (this.connection === null && whole && !(await this.#fencePeer()))
-      throw new DriverError('failed', 'the peer could not be fenced');
+    if (this.connection === null && whole && !this.#peerIsBehind()) await this.#fencePeer();
     const refusal = this.#promotionRefusal();
     if (refusal !== null) throw new DriverError('failed', refusal);
     this.#around.observer.promoted(this);
@@ -224,16 +230,17 @@ export class Device {
   #send(write: Write, connection: Connection): void {
     const { time, draws } = this.#around;
     const peer = connection.peerOf(this);
-    const travel = (arrive: () => void) =>
-      time.after(draws.range(0.2, 4), () => {
+    const travel = (extra_ms: number, arrive: () => void) =>
+      time.after(extra_ms + draws.range(0.2, 4), () => {
         if (this.#write !== write || this.connection !== connection) return;
         if (connection.alive) arrive();
         else write.state = 'unsent';
       });
     write.state = 'sent';
-    travel(() => {
+    travel(this.#around.congestionMs(this.host), () => {
+      this.#around.observer.replicates(this, peer, write.record);
       const stored = peer.#store(write.record);
-      travel(() => this.#complete(write, stored));
+      travel(0, () => this.#complete(write, stored));
     });
   }
 
@@ -336,13 +343,12 @@ export class Device {
     return this.#peer_data === 'outdated' || this.#peer_data === 'inconsistent';
   }
 
-  async #fencePeer(): Promise<boolean> {
+  async #fencePeer(): Promise<void> {
     const connections = this.#connections;
     const fenced = await this.#around.runHandler(this);
-    if (!fenced || connections !== this.#connections || this.#down || !this.kernel.on) return false;
+    if (!fenced || connections !== this.#connections || this.#down || !this.kernel.on) return;
     this.#peerIsFenced();
     this.resume();
-    return true;
   }
 
   #peerIsFenced(): void {

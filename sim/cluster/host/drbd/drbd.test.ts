@@ -23,7 +23,7 @@ class Pair {
   constructor() {
     const world = {
       ...{ time: this.time, fork: () => new Knobs(1) },
-      ...{ reaches: () => !this.cut, mirrors: { failing: this.failing } },
+      ...{ reaches: () => !this.cut, habits: {}, mirrors: { failing: this.failing } },
     };
     this.net = new DrbdNet(world, new Proxy({} as DrbdObserver, { get: () => () => undefined }));
   }
@@ -36,7 +36,7 @@ class Pair {
     const host = this.net.hosts.get(name)!;
     host.askAgent = async () => this.asked.push(name) > 0 && this.allows;
     if (!host.volumes.has('disk')) host.volumes.set('disk', newVolume(8));
-    this.net.addDevice(host, 'disk', host.volumes.get('disk')!).attach();
+    this.net.addDevice(host, 'disk', host.volumes.get('disk')!);
   }
 
   get a(): Device {
@@ -132,6 +132,7 @@ test('a crashed primary is the source although it discards, unless the peer coun
     pair.boot('a');
     await pair.settle();
     pair.connect('a', { discard_local: true });
+    pair.b.disconnect();
     pair.connect('b', { discard_peer });
     await pair.time.run(30_000, () => pair.a.connection !== null);
     assert.equal(pair.a.status.connection, discard_peer ? 'sync-target' : 'sync-source');

@@ -15,7 +15,7 @@ export type Outcome<T extends Side> =
   | { readonly kind: 'resync'; readonly source: T; readonly target: T; readonly full: boolean }
   | { readonly kind: 'refused'; readonly why: string };
 
-const refused = (why: string) => ({ kind: 'refused', why }) as const;
+export const refused = (why: string) => ({ kind: 'refused', why }) as const;
 
 export function shakeHands<T extends Side>(a: T, b: T): Outcome<T> {
   if (a.link?.two_primaries !== b.link?.two_primaries) return refused('only one side allows two primaries');

@@ -35,10 +35,11 @@ export interface DrbdHost {
 }
 
 export type DrbdWorld = Pick<World, 'time' | 'fork' | 'reaches'> & {
+  readonly habits: Pick<World['habits'], 'drbd_own_network'>;
   readonly mirrors: Pick<World['mirrors'], 'failing'>;
 };
 
-const handler_timeout_ms = 20_000;
+export const handler_timeout_ms = 20_000;
 
 const drbdDisks = ({ disks }: GuestSpec): readonly string[] =>
   disks.filter(({ path }) => path.startsWith(device_prefix)).map(({ uuid }) => uuid);
@@ -53,6 +54,8 @@ export class DrbdNet implements Surroundings {
   readonly #last_record = new Map<string, number>();
   /** The writes that each guest waits for, and what happens when one of them ends. */
   readonly #waiting = new WeakMap<SimGuest, { writes: number; next: (() => void) | null }>();
+  /** By host. */
+  readonly #congested_until_ms = new Map<string, number>();
   #draws: Knobs | null = null;
   #last_id = 0;
 
@@ -68,11 +71,21 @@ export class DrbdNet implements Surroundings {
     return this.#draws;
   }
 
-  readonly reaches = (from: string, to: string): boolean => this.#world.reaches(from, to);
+  readonly reaches = (from: string, to: string): boolean =>
+    this.#world.habits.drbd_own_network === true || this.#world.reaches(from, to);
   readonly newId = (): number => ++this.#last_id;
 
   diskFails(host: string): boolean {
     return this.#world.mirrors.failing.has(host);
+  }
+
+  /** Its writes wait in the network for so long. DRBD's pings have a socket of their own, so the connections stay. */
+  congest(host: string, duration_ms: number): void {
+    this.#congested_until_ms.set(host, this.time.now_ms + duration_ms);
+  }
+
+  congestionMs(host: string): number {
+    return Math.max(0, (this.#congested_until_ms.get(host) ?? 0) - this.time.now_ms);
   }
 
   booted(kernel: Kernel, ip: string): void {
@@ -90,8 +103,11 @@ export class DrbdNet implements Surroundings {
     const there = [...this.hosts.values()].find(({ ip }) => ip === device.link?.peer_ip);
     const peer = there?.devices.get(device.disk);
     if (peer === undefined || peer.link?.peer_ip !== device.link?.local_ip) return undefined;
-    const [own, other] = [this.addresses.get(device), this.addresses.get(peer)];
-    return own?.port === other?.port && own?.secret === other?.secret ? peer : undefined;
+    return this.addresses.get(device)?.port === this.addresses.get(peer)?.port ? peer : undefined;
+  }
+
+  haveSameSecret(a: Device, b: Device): boolean {
+    return this.addresses.get(a)?.secret === this.addresses.get(b)?.secret;
   }
 
   async runHandler({ host, disk, kernel }: Device): Promise<boolean> {
