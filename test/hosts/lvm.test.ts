@@ -9,7 +9,7 @@ const skip = await whyNoUmlHosts();
 const mib = 1 << 20;
 
 test('the storage contract holds on LVM', { skip }, async (t) => {
-  const host = (await withUmlHosts(t, 1))[0]!;
+  const host = (await withUmlHosts(t, 1, `${import.meta.dirname}/support/no-agent.sh`))[0]!;
   await ok(host.sh(`vgcreate contract ${host.disks.join(' ')}`));
   assert.match(await ok(host.sh(`node ${import.meta.dirname}/support/lvm-contract.ts`)), /pass [1-9]/);
 });

@@ -5,8 +5,8 @@ import type { Disk } from '../../config/model.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { verifyNodes } from '../../ops/opcodes/verify/verify-checks.ts';
 import { aCluster, aNode, sceneState } from '../../ops/testing/placement-state.ts';
-import { verifyReport } from './node.ts';
-import type { ActionWorld } from './types.ts';
+import { checkNode, verifyReport } from './node.ts';
+import type { ActionContext, ActionWorld } from './types.ts';
 
 const detached = (uuid: string, node: string | null): Disk => ({
   ...{ uuid, name: null, serial_no: 1, ctime: 0, mtime: 0, size: 1, instance: '', iv_name: '' },
@@ -64,4 +64,32 @@ test('a clock that is off, and versions that differ', async () => {
     'n2 runs version 1; the cluster has 1, 2',
     'witness runs version 2; the cluster has 1, 2',
   ]);
+});
+
+test('a node refuses new disks whose volumes it could not create with exactly their size', async () => {
+  const capabilities = () => ({ available: true });
+  const plain = {
+    capabilities,
+    info: () => ({ exists: false }),
+    fit: (_disks: unknown, round: boolean) => (round ? [32] : Promise.reject(new Error('not whole extents'))),
+  };
+  const fake = {
+    capabilities,
+    validate: () => undefined,
+    list: () => [],
+    resources: () => ({ free_memory_mib: 1 }),
+  };
+  const drivers = { storage: new Map([['plain', plain]]), hypervisors: new Map([['fake', fake]]) };
+  const new_disks = [{ template: 'plain', spec: { size: 16 } as DiskSpec }];
+  const needs = {
+    hypervisor: 'fake',
+    disk_template: 'plain',
+    os: '',
+    memory_mib: 0,
+    hvparams: {},
+    nics: [],
+    new_disks,
+  };
+  const { problems } = await checkNode({ drivers } as unknown as ActionWorld, needs, {} as ActionContext);
+  assert.deepEqual(problems, ['not whole extents']);
 });

@@ -67,6 +67,15 @@ describe('thin volumes', () => {
   holdsFor({ 'thin-pool': 'pool' }, 'thin/0');
 });
 
+test('a striped volume grows to exactly the size that it is given', async (t) => {
+  t.after(removeDisks);
+  const driver = driverWith({ stripes: 2 });
+  await driver.create(disk('a', 8));
+  for (const size of [12, 20]) await driver.grow(disk('a', size));
+  assert.equal((await driver.info(disk('a', 20))).size, 20);
+  assert.match(sh('lvs --noheadings -o stripes contract/a.disk0'), /^2\s+1\s+2$/);
+});
+
 test('exclusive volumes that are created together get different physical volumes', async (t) => {
   t.after(removeDisks);
   const driver = driverWith({ spindles: 1 }, true);
