@@ -21,6 +21,8 @@ export interface UmlHost {
   readonly name: string;
   /** Its address on the switch, on the bridge `br0`. */
   readonly address: string;
+  /** The network namespace of the switch, in which this machine has the address 10.99.0.254. */
+  readonly namespace: string;
   /** Empty block devices of 1 GiB each. */
   readonly disks: readonly string[];
   /** Its agent's socket, forwarded to this machine. */
@@ -196,6 +198,7 @@ export async function withUmlHosts(
     const host: UmlHost = {
       name: `h${n}`,
       address: `10.99.0.${n}`,
+      namespace,
       disks: ['/dev/ubdb', '/dev/ubdc'],
       socket: at('api.sock'),
       sh: (script) => shell(at('shell.sock'), script),
