@@ -41,6 +41,7 @@ const templates: readonly string[] = [
   'ext',
   'blockdev',
   'gluster',
+  'rbd',
 ];
 /** Mirrored disks are image files, too: Ganeti knows the owner's copy. */
 const templateThere = (ours: string): string =>
@@ -228,6 +229,8 @@ function instanceThere(
   notePrivate([instance.osparams_private ?? {}], about, notes);
   if (instance.disk_template === 'mirror')
     notes.add(about, 'its mirrored disks are exported as file disks, without the secondary replica');
+  if (instance.disk_template === 'rbd')
+    notes.add(about, 'Ganeti needs the pool of its images: gnt-cluster modify -D rbd:pool=POOL');
   if (instance.disk_template === 'drbd')
     notes.add(
       about,

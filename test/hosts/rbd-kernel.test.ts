@@ -13,12 +13,17 @@ test('a blocklist entry cuts off one kernel mapping, and no other', { skip }, as
   const dir = mkdtempSync('/var/tmp/skein-rbd-');
   t.after(() => rmSync(dir, { recursive: true }));
   const no_agent = join(dir, 'no-agent');
-  writeFileSync(no_agent, '#!/bin/sh\nmkdir /run/skein\nexec socat UNIX-LISTEN:/run/skein/api.sock -\n', { mode: 0o755 });
+  writeFileSync(no_agent, '#!/bin/sh\nmkdir /run/skein\nexec socat UNIX-LISTEN:/run/skein/api.sock -\n', {
+    mode: 0o755,
+  });
   const host = (await withUmlHosts(t, 1, no_agent))[0]!;
   const ceph = await withCeph(t, '10.99.0.254', host.namespace);
   for (const name of ['a', 'b']) await ceph.run('rbd', 'create', '--size', '8', name);
   // The host may have seen the directory while it was empty.
   await ceph.run('cp', '-r', '/etc/ceph', dir);
   await ok(host.sh(`mount --bind ${dir}/ceph /etc/ceph`));
-  assert.match(await ok(host.sh(`node ${import.meta.dirname}/support/rbd-kernel-checks.ts`)), /all checks passed/);
+  assert.match(
+    await ok(host.sh(`node ${import.meta.dirname}/support/rbd-kernel-checks.ts`)),
+    /all checks passed/,
+  );
 });

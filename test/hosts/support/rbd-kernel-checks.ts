@@ -17,7 +17,8 @@ const diskOf = (name: string): DiskSpec => ({
 });
 const run = (...argv: readonly string[]): string =>
   execFileSync('env', argv, { encoding: 'utf8', stdio: 'pipe', timeout: 120_000 });
-const write = (device: string) => run('dd', 'if=/dev/zero', `of=${device}`, 'bs=4k', 'count=1', 'oflag=direct', 'conv=nocreat');
+const write = (device: string) =>
+  run('dd', 'if=/dev/zero', `of=${device}`, 'bs=4k', 'count=1', 'oflag=direct', 'conv=nocreat');
 const map = async (disk: DiskSpec) => accessPath(await driver.activate(disk, 'exclusive'));
 
 const [evicted, spared] = [diskOf('a'), diskOf('b')];
