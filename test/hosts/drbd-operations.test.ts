@@ -1,5 +1,6 @@
 /** The operations on an instance with real DRBD disks, as an administrator uses them. The checksum must never change. */
 import assert from 'node:assert/strict';
+import { resolve } from 'node:path';
 import { test } from 'node:test';
 import { waitUntil } from '../cluster/support.ts';
 import { whyNoDrbd } from './support/drbd-cluster.ts';
@@ -83,6 +84,17 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
       assert.equal(await sumOn(h3), sum);
     }
     assert.equal(await volumesOn(h2), '');
+  });
+
+  await step('replace the primary', async () => {
+    const created = () => sh(h1, 'lvs --noheadings -o lv_uuid xenvg');
+    const before = await created();
+    await sh(
+      h1,
+      `ln -s ${resolve(import.meta.dirname, '../../bin/skein')} /run/gnt-instance; /run/gnt-instance replace-disks -p a`,
+    );
+    assert.notEqual(await created(), before);
+    assert.deepEqual([await field('pnode'), await field('status'), await sumOn(h1)], ['h1', 'running', sum]);
   });
 
   await step('conversion to plain and back', async () => {

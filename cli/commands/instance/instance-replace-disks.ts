@@ -1,9 +1,10 @@
 /** `skein instance replace-disks`, as gnt-instance's, and `verify-disks`: the secondary replicas of mirrored disks. */
+
 import type { Command } from 'commander';
 import { addExamples } from '../../runtime/examples.ts';
 import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
-import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
 interface ReplaceOptions extends SubmitOptions {
   readonly newSecondary?: string;
@@ -30,7 +31,7 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
         const ways = [newSecondary, onSecondary, iallocator, params?.mode].filter((way) => way !== undefined);
         if (ganeti && ways.length !== 1)
           throw usageError(
-            `expected exactly one of -s, -a, -n and -I, but got ${ways.length}`,
+            `expected exactly one of -p, -s, -a, -n and -I, but got ${ways.length}`,
             'one of these options',
           );
         if (ways.length > 1)
@@ -51,9 +52,15 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
           ganeti &&
           !options.dryRun &&
           op.mode !== 'replace_auto' &&
+          op.mode !== 'replace_on_primary' &&
           (await session.queryOne('instance', name)).admin_state === 'up';
         const wait = waits ? [{ OP_ID: 'OP_INSTANCE_AWAIT_SYNC', instance_name: name }] : [];
-        return submitJobs(session, [[op, ...wait]], { ...options, params: {} });
+        return submitJobs(
+          session,
+          [[op, ...wait]],
+          { ...options, params: {} },
+          op.mode === 'replace_on_primary' ? { left: childJobs } : {},
+        );
       }),
     );
   addSubmitOptions(addExamples(parent.command('verify-disks'), 'skein instance verify-disks web1'))

@@ -5,10 +5,6 @@ export const table_differences: readonly (readonly [pattern: RegExp, why: string
   [/^opcode OP_NODE_ADD \| refused/, 'a host joins by a token'],
   [/ hypervisor \| refuses "(chroot|lxc|xen-\w+)"/, 'there are no such hypervisors'],
   [/ (disk_template|storage_type) \| refuses "(blockdev|ext|gluster|plain|rbd|rados)"/, 'disks are files'],
-  [
-    / OP_INSTANCE_REPLACE_DISKS mode \| refuses "replace_on_primary"/,
-    'the own copy is what the other is made from',
-  ],
 
   // What Ganeti's tables let through, and is of no use.
   [/( storage_type|SET_PARAMS disk_template) \| refuses "diskless"/, 'no storage, and nothing to convert to'],

@@ -109,6 +109,27 @@ test('a restart on the same node leaves the secondary in sync', async () => {
   });
 });
 
+test('the primary replica is replaced only on DRBD, and only from a secondary that is in sync', async () => {
+  const world = createFakeWorld();
+  world.addInstance('files', { template: 'mirror' });
+  const uuid = world.addInstance('web', { template: 'drbd' });
+  world.apply({
+    type: 'mirror-alone',
+    time: 1,
+    uuid,
+    if_epoch: 1,
+    disks: [{ uuid: 'disk-web', if_epoch: 1 }],
+  });
+  const replace = (instance_name: string) => ({
+    OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
+    instance_name,
+    mode: 'replace_on_primary',
+  });
+  const [files, web] = await run(world, replace('files'), replace('web'));
+  assert.match(files!, /only real DRBD supports this/);
+  assert.match(web!, /secondary replica is not in sync/);
+});
+
 test('a new secondary takes the place of the old one, and users never see the secret', () => {
   const id = ['a', 'b', 11_000, 0, 1, 'secret'];
   assert.deepEqual(withReplicaOn(id, 'c', 'a'), ['a', 'c', 11_000, 0, 11_000, 'secret']);

@@ -25,10 +25,11 @@ import {
 import { policyOfMove } from '../move/instance-failover.ts';
 import { isReserved, moveReservation } from '../move/reservation-move.ts';
 import { lastingProblem } from './disk-problems.ts';
+import { replacePrimary } from './replace-primary.ts';
 
 const parse = parser({
   ...instance_ref,
-  mode: oneOf('replace_new_secondary', 'replace_on_secondary', 'replace_auto'),
+  mode: oneOf('replace_new_secondary', 'replace_on_secondary', 'replace_on_primary', 'replace_auto'),
   remote_node: nullable(name),
   remote_node_uuid: nullable(name),
   iallocator: nullable(built_in_allocator),
@@ -43,7 +44,7 @@ const remove_timeout_ms = 120_000;
 
 interface ReplaceParams {
   readonly instance: string;
-  readonly mode: 'replace_new_secondary' | 'replace_on_secondary' | 'replace_auto';
+  readonly mode: 'replace_new_secondary' | 'replace_on_secondary' | 'replace_on_primary' | 'replace_auto';
   /** null with `replace_new_secondary`: one is chosen. */
   readonly node: string | null;
   readonly ignore_ipolicy: boolean;
@@ -74,10 +75,6 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
   }),
   rights: { kind: 'instance', verb: 'move', params: ['mode', 'remote_node', 'disks', 'early_release'] },
   parse(input) {
-    if (input['mode'] === 'replace_on_primary')
-      throw wrongInput(
-        'invalid mode "replace_on_primary": the primary replica cannot be replaced in place; migrate the instance or fail it over, and then replace the secondary replica',
-      );
     const {
       instance_name,
       instance_uuid,
@@ -108,6 +105,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
   locks: (given, state) =>
     state.count('instances') === 0 ? [cluster_shared] : moveLocks(state, given.instance, given.node),
   async run(ctx: RunContext, given) {
+    if (given.mode === 'replace_on_primary') return replacePrimary(ctx, given.instance);
     if (given.mode === 'replace_auto') {
       const found = await ctx.learn('instance', () => {
         const instance = needInstance(ctx.state, given.instance);

@@ -3,7 +3,7 @@
  * one copy after the other, while the guest runs.
  */
 
-import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
+import { isLocal, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Instance, Node, NodeGroup, OpInput } from '../../../config/model.ts';
 import type { HowItMoves } from '../../../placement/model/cluster.ts';
 import { explainRefusals } from '../../../placement/placement-ask.ts';
@@ -77,7 +77,7 @@ export async function planChangeOfGroup(ctx: RunContext, given: ChangeGroupParam
   const from = needNode(state, instance.owner.node);
   const own = needGroup(state, from.group);
   const mirrored = isReplicated(instance.disk_template);
-  if (mirrored && instance.admin_state !== 'up' && !instance.forthcoming)
+  if (usesDiskGate(instance.disk_template) && instance.admin_state !== 'up' && !instance.forthcoming)
     throw new OpError(
       'OpPrereqError',
       `instance ${instance.name} is ${instance.admin_state}, and mirrored disks only sync while it runs; start it first: skein instance startup ${instance.name}`,
