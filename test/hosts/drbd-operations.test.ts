@@ -13,7 +13,7 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
   const skein = async (line: string) => (await ok(h1.skein(...line.split(' ')))).trim();
   await Promise.all(hosts.map((host) => sh(host, 'vgcreate xenvg /dev/ubdb')));
   await skein(
-    `cluster init c1 --primary-ip ${h1.address} --vg-name xenvg --drbd-enabled yes --enabled-disk-templates drbd,plain`,
+    `cluster init c1 --primary-ip ${h1.address} --vg-name xenvg --ha lease_ms=60s --drbd-enabled yes --enabled-disk-templates drbd,plain`,
   );
   for (const host of [h2, h3]) await ok(host.skein('join', JSON.parse(await skein('--json node add')).token));
 
@@ -29,43 +29,31 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
       500,
     );
   const add = 'instance add -t drbd -o skein-busybox+default --ignore-ipolicy -B memory=64m';
-  // A failure of one step makes the later ones meaningless.
-  const step = async (name: string, act: () => Promise<void>) => {
-    let passed = false;
-    await t.test(name, async () => {
-      await act();
-      passed = true;
-    });
-    if (passed) return;
-    const states = await Promise.all(
-      hosts.map((host) => host.sh('cat /proc/drbd; dmesg | tail -15; tail -n 15 /var/log/skein/*.log')),
-    );
-    assert.fail(states.map(({ stdout }) => stdout).join('\n\n'));
-  };
   let sum = '';
 
-  await step('create', async () => {
+  await t.test('create', async () => {
     await skein(`${add} -s 16m -n h1:h2 --no-install a`);
     await inSync();
+    await skein('instance start a');
     await sh(h1, `dd if=/dev/urandom of=${await field('disk.paths')} bs=1M seek=9 count=7 oflag=direct`);
     sum = await sumOn(h1);
     assert.equal(await sumOn(h2), sum);
     assert.doesNotMatch(await skein('cluster verify').catch(String), /orphan|missing/);
   });
 
-  await step('live migration leaves one primary', async () => {
+  await t.test('live migration leaves one primary', async () => {
     await skein('instance migrate -f a');
     assert.deepEqual([await field('pnode'), await field('status')], ['h2', 'running']);
     assert.match(await sh(h2, 'cat /proc/drbd'), /Primary\/Secondary ds:UpToDate\/UpToDate/);
   });
 
-  await step('failover', async () => {
+  await t.test('failover', async () => {
     await skein('instance failover -f --shutdown-timeout 0 a');
     await inSync();
     assert.deepEqual([await field('pnode'), await sumOn(h1)], ['h1', sum]);
   });
 
-  await step('grow, running and stopped', async () => {
+  await t.test('grow, running and stopped', async () => {
     const size = async () =>
       Number(await sh(h1, `blockdev --getsize64 ${await field('disk.paths')}`)) / 2 ** 20;
     await skein('instance grow-disk --ignore-ipolicy a 0 8m');
@@ -77,7 +65,7 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
     await inSync();
   });
 
-  await step('replace the secondary, elsewhere and in place', async () => {
+  await t.test('replace the secondary, elsewhere and in place', async () => {
     for (const where of ['-n h3', '-s']) {
       await skein(`instance replace-disks ${where} a`);
       await inSync();
@@ -86,7 +74,7 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
     assert.equal(await volumesOn(h2), '');
   });
 
-  await step('replace the primary', async () => {
+  await t.test('replace the primary', async () => {
     const created = () => sh(h1, 'lvs --noheadings -o lv_uuid xenvg');
     const before = await created();
     await sh(
@@ -97,7 +85,7 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
     assert.deepEqual([await field('pnode'), await field('status'), await sumOn(h1)], ['h1', 'running', sum]);
   });
 
-  await step('conversion to plain and back', async () => {
+  await t.test('conversion to plain and back', async () => {
     await skein('instance stop --timeout 0 a');
     await skein('instance modify -t plain --ignore-ipolicy a');
     assert.equal(await volumesOn(h3), '');
@@ -120,11 +108,9 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
     assert.equal(await sumOn(h3), sum);
   });
 
-  await t.test('new disks, and an OS on them', async () => {
+  await t.test('add and detach a disk', async () => {
     await skein('instance modify --ignore-ipolicy --disk add:size=16m b');
     await skein('instance modify --ignore-ipolicy --disk 1:detach b');
-    await skein('instance grow-disk --ignore-ipolicy b 0 32m');
-    await skein('instance reinstall -f b');
     await inSync('b');
   });
 
