@@ -30,6 +30,11 @@ export function drbdLogicalId({ nodes, port, minors, secret }: DrbdId): LogicalI
   return [...nodes, port, ...minors, secret];
 }
 
+export function drbdDevicePath(logical_id: LogicalId, node: string): string {
+  const { nodes, minors } = readDrbdId(logical_id);
+  return `/dev/drbd${minors[nodes.indexOf(node)]}`;
+}
+
 /** The same disk between `kept` and `node`. If `kept` is null, the first node stays. */
 export function withReplicaOn(logical_id: LogicalId, node: string, kept: string | null = null): LogicalId {
   const id = readDrbdId(logical_id);

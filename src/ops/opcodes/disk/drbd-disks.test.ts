@@ -130,6 +130,13 @@ test('the primary replica is replaced only on DRBD, and only from a secondary th
   assert.match(web!, /secondary replica is not in sync/);
 });
 
+test('activate-disks names the DRBD device, and not the volume below it', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'drbd', up: false });
+  await run(world, { OP_ID: 'OP_INSTANCE_ACTIVATE_DISKS', instance_name: 'web' });
+  assert.deepEqual(world.job(1).ops[0]!.result, [['n1', 'disk/0', '/dev/drbd11000']]);
+});
+
 test('a new secondary takes the place of the old one, and users never see the secret', () => {
   const id = ['a', 'b', 11_000, 0, 1, 'secret'];
   assert.deepEqual(withReplicaOn(id, 'c', 'a'), ['a', 'c', 11_000, 0, 11_000, 'secret']);

@@ -1,8 +1,10 @@
 /**
- * Ganeti's verbs for the disks of an instance that does not run. Only the volumes of storage providers are opened
+ * Ganeti's verbs for the disks of an instance that does not run. Only DRBD devices and the volumes of storage providers are opened
  * and closed; for the others, activation checks that they exist and reports their paths.
  */
 
+import { usesDrbd } from '../../../config/disk-templates.ts';
+import { drbdDevicePath } from '../../../config/drbd.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -56,7 +58,11 @@ export const instanceActivateDisks: Opcode<ActivateParams> = {
       if (!found.exists) problems.push(`disk ${index} is missing: ${found.path}`);
       else if (found.size_mib < size && !given.ignore_size)
         problems.push(`disk ${index} has ${found.size_mib} MiB, expected ${size}: ${found.path}`);
-      devices.push([facts.node_name, `disk/${index}`, found.path]);
+      // Whoever writes to the volume below a DRBD device makes its replicas differ.
+      const path = usesDrbd(facts.disk_template)
+        ? drbdDevicePath(spec.logical_id, facts.owner.node)
+        : found.path;
+      devices.push([facts.node_name, `disk/${index}`, path]);
     }
     if (problems.length > 0)
       throw new OpError('OpExecError', `instance ${facts.name}: ${problems.join('; ')}`);
