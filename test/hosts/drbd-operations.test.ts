@@ -34,14 +34,17 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
   await t.test('create', async () => {
     await skein(`${add} -s 16m -n h1:h2 --no-install a`);
     await inSync();
-    await skein('instance start a');
+    assert.match(await skein('instance activate-disks a'), /\/dev\/drbd\d+/);
     await sh(h1, `dd if=/dev/urandom of=${await field('disk.paths')} bs=1M seek=9 count=7 oflag=direct`);
     sum = await sumOn(h1);
     assert.equal(await sumOn(h2), sum);
+    await skein('instance deactivate-disks a');
+    assert.match(await sh(h1, 'cat /proc/drbd'), /Secondary\/Secondary/);
     assert.doesNotMatch(await skein('cluster verify').catch(String), /orphan|missing/);
   });
 
   await t.test('live migration leaves one primary', async () => {
+    await skein('instance start a');
     await skein('instance migrate -f a');
     assert.deepEqual([await field('pnode'), await field('status')], ['h2', 'running']);
     assert.match(await sh(h2, 'cat /proc/drbd'), /Primary\/Secondary ds:UpToDate\/UpToDate/);

@@ -1,6 +1,6 @@
 /** A provider may lock a volume to one node, so it is told when two nodes need it for a migration, and when that ends. */
 
-import { usesProviders } from '../../../config/disk-templates.ts';
+import { usesDrbd, usesProviders } from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { OpError } from '../../types.ts';
 import type { InstanceFacts } from '../common/lookup.ts';
@@ -36,6 +36,6 @@ export async function reopenVolumes(
   facts: InstanceFacts,
   use: 'exclusive' | 'none',
 ): Promise<void> {
-  if (usesProviders(facts.disk_template))
+  if (usesProviders(facts.disk_template) || usesDrbd(facts.disk_template))
     await ctx.step('reopen-volumes', facts.owner.node, 'disk.reopen', { instance: facts.uuid, use });
 }
