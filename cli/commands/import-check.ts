@@ -1,5 +1,5 @@
 /** Asks each imported instance's node whether QEMU accepts its command line, while the guest still runs under Ganeti. */
-import type { WaitingGuest } from '../../src/ganeti/planning.ts';
+import type { PendingGuest } from '../../src/ganeti/planning.ts';
 import type { Session } from '../runtime/session.ts';
 
 const timeout_ms = 60_000;
@@ -12,10 +12,10 @@ export interface CheckedGuests {
 }
 
 /** The nodes work in parallel, each on one instance at a time. */
-export async function checkGuests(session: Session, guests: readonly WaitingGuest[]): Promise<CheckedGuests> {
+export async function checkGuests(session: Session, guests: readonly PendingGuest[]): Promise<CheckedGuests> {
   const refused = new Set<string>();
   const lines: string[] = [];
-  const checkNode = async (on_node: readonly WaitingGuest[]): Promise<void> => {
+  const checkNode = async (on_node: readonly PendingGuest[]): Promise<void> => {
     for (const [at, { name, node }] of on_node.entries()) {
       try {
         const { problem, unchecked } = await session.call(

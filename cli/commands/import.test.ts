@@ -52,6 +52,27 @@ beforeEach(() => {
 const run = (...argv: readonly string[]) => runCli(agent.socket, argv, { cwd: agent.dir });
 const submitted = (): number => agent.requests.filter(({ method }) => method === 'submit').length;
 
+test('--in-place leaves a guest that Ganeti has not let go, and prints its steps', async () => {
+  const document = JSON.parse(readFileSync(file, 'utf8'));
+  Object.assign(document.cluster, { master_node: uuidOf('b0b0', 0), volume_group_name: 'xenvg' });
+  writeFileSync(file, JSON.stringify(document));
+  const one = ['import', 'ganeti', '--in-place', '--instance', 'vm1.example.com', 'config.data'];
+  const refused = await run(...one, '--yes');
+  assert.match(refused.err, /instance vm1.example.com is up in Ganeti, and must be offline/);
+  assert.deepEqual([refused.status, submitted()], [1, 0]);
+  const all = await run('import', 'ganeti', '--in-place', '--yes', 'config.data');
+  assert.match(all.out, /vm5.example.com: not imported: DRBD minor 0 on node/);
+  assert.match(all.err, /Taken over in place: 0. Guests still under Ganeti: 4/);
+  assert.deepEqual(
+    world.state.list('disks').map(({ dev_type }) => dev_type),
+    ['sharedfile', 'file'],
+  );
+  assert.equal((await run(...one, '--check')).status, 0);
+  const steps =
+    /--check .* &&\n +gnt-instance shutdown .* &&\n.*--offline .* &&\n.*--yes .* &&\n +skein instance startup vm1/;
+  assert.match((await run(...one, '--steps')).out, steps);
+});
+
 test('without --yes it only says what would be', async () => {
   const { status, out, err } = await run('import', 'ganeti', 'config.data');
   assert.equal(status, 0, err);

@@ -24,6 +24,7 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_INSTANCE_SHUTDOWN: (op) => (op.ignore_offline_nodes ? null : `stopped ${op.instance_name}`),
   OP_INSTANCE_REBOOT: (op) => `rebooted ${op.instance_name}`,
   OP_INSTANCE_REMOVE: (op) => `removed ${op.instance_name}`,
+  OP_INSTANCE_RELEASE: (op) => `released ${op.instance_name}; its volumes are kept`,
   OP_INSTANCE_RENAME: (op) => `renamed ${op.instance_name} to ${op.new_name}`,
   OP_INSTANCE_REINSTALL: (op) => `reinstalled ${op.instance_name}`,
   OP_INSTANCE_SET_PARAMS: (op) => `modified ${op.instance_name}`,

@@ -215,6 +215,15 @@ export const cluster_parameters = {
     flag: '--drbd-enabled <yes|no>',
     init: 'also',
   },
+  drbd_first_port: {
+    type: integer(11_000, 15_000),
+    default: 11_000,
+    optional: true,
+    level: 3,
+    title: 'DrbdFirstPort',
+    help: 'Lowest TCP port for new DRBD disks; the ports below it are left to Ganeti',
+    flag: '--drbd-first-port <port>',
+  },
   reserved_lvs: {
     type: structured,
     default: [],

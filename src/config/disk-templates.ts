@@ -94,7 +94,7 @@ export interface DiskTemplate {
   /** The name that Ganeti's clients use for it, if Ganeti does not have it. */
   readonly ganeti_name?: string;
   /** For volumes that are block devices: the path of one, as it is shown to users. */
-  devicePath?(logical_id: LogicalId): string;
+  devicePath?(logical_id: LogicalId, node?: string): string;
   /** Pure, and known before the volume exists, so that a rollback can name the volume. */
   logicalId(volume: NewVolume): LogicalId;
 }
@@ -165,7 +165,9 @@ const rows = {
     fixed_params: ['metavg', 'protocol'],
     uses_drbd: true,
     detaches_as: 'plain',
-    devicePath: ([, , , minor]: LogicalId) => `/dev/drbd${minor}`,
+    // A disk from Ganeti can have another minor on each node.
+    devicePath: ([, node_b, , minor_a, minor_b]: LogicalId, node?: string) =>
+      `/dev/drbd${node === node_b ? minor_b : minor_a}`,
     // It depends on the other disks of the cluster; see planDrbdDisk.
     logicalId: () => [],
   },
@@ -302,13 +304,18 @@ export function usesProviders(template: string): boolean {
   return templateOf(template).providers === true;
 }
 
+/** Whether Skein can use Ganeti's volumes of this template where they are. */
+export function isTakenInPlace(template: string): boolean {
+  return ['plain', 'drbd', 'rbd', 'ext', 'blockdev', 'gluster'].includes(template);
+}
+
 export function usesBlockDevices(template: string): boolean {
   return templateOf(template).devicePath !== undefined;
 }
 
 /** Where a volume is on its node, for messages and reports. To open it, ask its driver. */
-export function volumePath(template: string, logical_id: LogicalId): string {
-  return templateOf(template).devicePath?.(logical_id) ?? String(logical_id[1]);
+export function volumePath(template: string, logical_id: LogicalId, node?: string): string {
+  return templateOf(template).devicePath?.(logical_id, node) ?? String(logical_id[1]);
 }
 
 /** The template that a disk has after it is detached. If it differs, the disk is copied. */

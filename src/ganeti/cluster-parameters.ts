@@ -3,6 +3,7 @@
 import { sameData } from '../config/canonical.ts';
 import { cluster_parameter_list, clusterParameter } from '../config/cluster-parameters.ts';
 import { default_beparams, default_nicparams } from '../config/defaults.ts';
+import { isTakenInPlace } from '../config/disk-templates.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
 import { checkIPolicy, checkIPolicyParts, fillIPolicy } from '../config/ipolicy.ts';
 import type { Cluster, GroupIPolicy, IPolicy, Params } from '../config/model.ts';
@@ -22,6 +23,9 @@ import { takeState } from './static-state.ts';
 
 const about = 'the cluster';
 
+const templateAfter = (theirs: string, in_place: boolean): string | null =>
+  in_place && isTakenInPlace(theirs) ? theirs : templateHere(theirs);
+
 function differing(given: Params, present: Params): Params {
   return Object.fromEntries(Object.entries(given).filter(([key, value]) => value !== present[key]));
 }
@@ -30,13 +34,14 @@ function differing(given: Params, present: Params): Params {
 export function enabledToo(
   { instances, disks }: GanetiDocument,
   present: Cluster,
+  in_place = false,
 ): Partial<Pick<Cluster, 'enabled_hypervisors' | 'enabled_disk_templates'>> {
   const all = Object.values(instances);
   const used = all.map(({ hypervisor }) => hypervisor).filter((each) => hypervisor_names.includes(each));
   const kinds = all.flatMap((each) =>
     each.disks.length === 0 ? 'diskless' : each.disks.map((uuid) => disks[uuid]!.dev_type),
   );
-  const templates = kinds.flatMap((kind) => templateHere(kind) ?? []);
+  const templates = kinds.flatMap((kind) => templateAfter(kind, in_place) ?? []);
   const more = (before: readonly string[], needed: readonly string[]): readonly string[] => [
     ...new Set([...before, ...needed]),
   ];
@@ -55,6 +60,7 @@ export function clusterParameters(
   { cluster }: GanetiDocument,
   present: Cluster,
   notes: Notes,
+  in_place = false,
 ): { readonly [parameter: string]: unknown } {
   noteIdleSettings(cluster, notes);
   const sets: Record<string, unknown> = takeState(cluster, about, notes);
@@ -95,7 +101,7 @@ export function clusterParameters(
   const nic = takeNicParams(cluster.nicparams['default'] ?? {}, about, notes);
   put('nicparams', differing(nic, { ...default_nicparams, ...present.nicparams }));
   put('ndparams', differing(takeNdParams(cluster.ndparams, about, notes), present.ndparams));
-  put('ipolicy', takeIPolicy(cluster, present, notes));
+  put('ipolicy', takeIPolicy(cluster, present, notes, in_place));
   put(
     'hidden_os',
     cluster.hidden_os.map((os) => ['add', os]),
@@ -138,11 +144,12 @@ function takeIPolicy(
   { ipolicy, enabled_disk_templates }: GanetiDocument['cluster'],
   present: Cluster,
   notes: Notes,
+  in_place: boolean,
 ): Partial<IPolicy> {
   const { 'disk-templates': allowed, ...rest } = ipolicy as { readonly 'disk-templates'?: unknown };
   // One that allows whatever is enabled goes on doing so.
   const allows_all = Array.isArray(allowed) && enabled_disk_templates.every((each) => allowed.includes(each));
-  const taken = policyParts(allows_all ? rest : ipolicy, present, about, notes);
+  const taken = policyParts(allows_all ? rest : ipolicy, present, about, notes, in_place);
   const filled = fillIPolicy(present, null);
   const changed = Object.fromEntries(
     Object.entries(taken).filter(
@@ -158,12 +165,18 @@ function takeIPolicy(
 }
 
 /** A policy with what its disk templates become here, as far as those are enabled. */
-export function policyParts(given: object, present: Cluster, whose: string, notes: Notes): GroupIPolicy {
+export function policyParts(
+  given: object,
+  present: Cluster,
+  whose: string,
+  notes: Notes,
+  in_place = false,
+): GroupIPolicy {
   const { 'disk-templates': theirs, ...rest } = given as { readonly 'disk-templates'?: unknown };
   if (!Array.isArray(theirs)) return rest;
   // Disks of DRBD come as files, and are mirrored afterwards.
   const meant = theirs.flatMap((each) =>
-    typeof each === 'string' ? [templateHere(each), each === 'drbd' && 'mirror'] : [],
+    typeof each === 'string' ? [templateAfter(each, in_place), each === 'drbd' && !in_place && 'mirror'] : [],
   );
   const ours = present.enabled_disk_templates.filter((each) => meant.includes(each));
   if (ours.length === 0) {

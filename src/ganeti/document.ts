@@ -45,6 +45,9 @@ const disk = z.looseObject({
   mode: optional(z.enum(['rw', 'ro'])),
   name: optional(z.string()),
   logical_id: list(scalar),
+  // The import without --in-place reads none of these, and must not fail because of them.
+  params: set.catch({}),
+  spindles: optional(z.int().min(0)).catch(null),
   children: list(z.looseObject({ dev_type: z.string(), logical_id: list(scalar) })),
 });
 
@@ -119,6 +122,9 @@ const cluster = z.looseObject({
   ...states,
   cluster_name: z.string().min(1),
   master_ip: optional(z.string()),
+  master_node: optional(z.string()).catch(null),
+  volume_group_name: optional(z.string()).catch(null),
+  highest_used_port: optional(z.int()).catch(null),
   mac_prefix: z.string(),
   enabled_hypervisors: z.array(z.string()),
   enabled_disk_templates: z.array(z.string()),

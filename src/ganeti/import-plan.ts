@@ -11,13 +11,23 @@ import { counted } from '../text/quantities.ts';
 import { clusterParameters, enabledToo, settled } from './cluster-parameters.ts';
 import { default_extent_mib } from './disks.ts';
 import type { GanetiDocument, GanetiNode } from './document.ts';
+import { inPlaceSettings } from './in-place-cluster.ts';
+import { staysInPlace } from './in-place-disks.ts';
 import { addressesBack } from './networks.ts';
 import { createNotes, type Note } from './notes.ts';
 import { takeNdParams } from './parameters.ts';
 import { planFilters, type WaitingFilter } from './plan-filters.ts';
-import { planInstances } from './plan-instances.ts';
+import { inOrder, planInstances } from './plan-instances.ts';
 import { planNetworksAndGroups } from './plan-networks.ts';
-import { type Fate, former_suffix, type ImportStep, type Planning, type WaitingGuest } from './planning.ts';
+import { planTakeovers, type Takeovers } from './plan-takeovers.ts';
+import {
+  type Fate,
+  former_suffix,
+  type ImportStep,
+  type InPlace,
+  type Planning,
+  type WaitingGuest,
+} from './planning.ts';
 import { takeState } from './static-state.ts';
 import { createTrial, type Present } from './trial.ts';
 
@@ -25,6 +35,8 @@ export interface ImportPlan {
   readonly steps: readonly ImportStep[];
   readonly notes: readonly Note[];
   readonly guests: readonly WaitingGuest[];
+  /** Only for an import in place: the instances that its jobs take over, and those that Ganeti still has to let go. */
+  readonly takeovers?: Omit<Takeovers, 'fate'>;
   readonly filters: readonly WaitingFilter[];
   readonly fates: { readonly [kind in 'networks' | 'groups' | 'instances']: Fate };
   /** Names: theirs, and ours; null: no member yet. */
@@ -39,11 +51,13 @@ export function planImport(
   document: GanetiDocument,
   present: Present,
   extent_mib = default_extent_mib,
+  in_place?: InPlace,
 ): ImportPlan {
   const steps: ImportStep[] = [];
   const planning: Planning = {
     document,
     present,
+    ...(in_place && { in_place }),
     trial: createTrial(present),
     notes: createNotes(),
     members: membersOf(document, present.nodes),
@@ -51,10 +65,11 @@ export function planImport(
       if (ops.length > 0) steps.push({ title, ops });
     },
   };
+  if (in_place !== undefined) planStorage(planning);
   planCluster(planning);
   const { networks, groups } = planNetworksAndGroups(planning);
   planNodes(planning);
-  const { guests, instances } = planInstances(planning, extent_mib);
+  const { guests, instances, ...more } = planAllInstances(planning, extent_mib);
   planAddresses(planning);
   const filters = planFilters(planning);
   const known = new Set(Object.values(document.instances).flatMap(({ disks }) => disks));
@@ -69,6 +84,7 @@ export function planImport(
     steps,
     notes: planning.notes.list(),
     guests,
+    ...more,
     filters,
     fates: { networks, groups, instances },
     nodes: Object.values(document.nodes).map(({ uuid, name }) => [
@@ -85,7 +101,7 @@ export const shownPlan = (plan: ImportPlan): ImportPlan => ({
 });
 
 /** By name, or by address. */
-function membersOf({ nodes }: GanetiDocument, ours: readonly Node[]): ReadonlyMap<string, Node> {
+export function membersOf({ nodes }: GanetiDocument, ours: readonly Node[]): ReadonlyMap<string, Node> {
   const memberOf = ({ name, primary_ip }: GanetiNode): Node | undefined =>
     ours.find((node) => node.name === name) ?? ours.find((node) => node.primary_ip === primary_ip);
   return new Map(
@@ -96,8 +112,35 @@ function membersOf({ nodes }: GanetiDocument, ours: readonly Node[]): ReadonlyMa
   );
 }
 
-function planCluster({ document, present, trial, notes, step }: Planning): void {
-  const changes = enabledToo(document, present.cluster);
+function planAllInstances(
+  planning: Planning,
+  extent_mib: number,
+): Pick<ImportPlan, 'guests' | 'takeovers'> & { readonly instances: Fate } {
+  const { document, in_place } = planning;
+  const all = inOrder(document);
+  if (in_place === undefined) return planInstances(planning, all, extent_mib);
+  const { stay = [], move = [] } = Object.groupBy(all, (each) =>
+    staysInPlace(document, each) ? 'stay' : 'move',
+  );
+  const { guests, instances } = planInstances(planning, move, extent_mib);
+  const { fate, ...takeovers } = planTakeovers(planning, stay);
+  const sum = (key: keyof Fate): number => instances[key] + fate[key];
+  return {
+    guests,
+    takeovers,
+    instances: { taken: sum('taken'), there: sum('there'), left_out: sum('left_out') },
+  };
+}
+
+function planStorage({ document, present, trial, notes, step }: Planning): void {
+  const changes = inPlaceSettings(document, present.cluster, notes);
+  if (Object.keys(changes).length === 0) return;
+  trial.set({ type: 'cluster-set', time: 0, changes }, 'its disk templates cannot be enabled');
+  step("set up the disk templates of Ganeti's volumes", [{ OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes }]);
+}
+
+function planCluster({ document, present, in_place, trial, notes, step }: Planning): void {
+  const changes = enabledToo(document, trial.present().cluster, in_place !== undefined);
   if (Object.keys(changes).length > 0) {
     trial.set({ type: 'cluster-set', time: 0, changes });
     step('enable the hypervisors and disk templates that the instances use', [
@@ -106,7 +149,7 @@ function planCluster({ document, present, trial, notes, step }: Planning): void 
   }
   // Once a group of theirs is here, these are whoever's who changed them since.
   if (present.groups.some(({ uuid }) => Object.hasOwn(document.nodegroups, uuid))) return;
-  const parameters = clusterParameters(document, trial.present().cluster, notes);
+  const parameters = clusterParameters(document, trial.present().cluster, notes, in_place !== undefined);
   trial.set({ type: 'cluster-set', time: 0, changes: settled(trial.present().cluster, parameters) });
   // Forced: Ganeti's defaults often name a kernel or a bridge that no host has and no guest uses.
   if (Object.keys(parameters).length > 0)

@@ -1,4 +1,5 @@
 /** Instances, in pieces of a bounded size, and what is to be done by hand for their guests. */
+import { isTakenInPlace } from '../config/disk-templates.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
 import type { Node, Params } from '../config/model.ts';
 import { type TakenDisks, takeDisks } from './disks.ts';
@@ -14,6 +15,7 @@ const most_chars = 256 * 1024;
 
 export function planInstances(
   planning: Planning,
+  all: readonly GanetiInstance[],
   extent_mib: number,
 ): { readonly guests: readonly WaitingGuest[]; readonly instances: Fate } {
   const { document, present, members, trial, notes, step } = planning;
@@ -26,7 +28,7 @@ export function planInstances(
   const wanted: InstanceAddition[] = [];
   const hidden = new Map<string, Params>();
   const waiting: (WaitingGuest & { readonly uuid: string })[] = [];
-  for (const given of inOrder(document)) {
+  for (const given of all) {
     const node = members.get(given.primary_node ?? '');
     const disks = takeDisks(document, given, present.cluster, extent_mib);
     const here = ours.get(given.uuid);
@@ -48,6 +50,7 @@ export function planInstances(
     // A reservation has no guest, and takes none.
     if (given.forthcoming || here?.forthcoming) continue;
     const started = here !== undefined && (here.admin_state === 'up' || here.owner.epoch > 1);
+    if (here !== undefined && isTakenInPlace(here.disk_template)) continue;
     if (started || node === undefined || typeof disks === 'string') continue;
     const { uuid, name, admin_state } = given;
     const { bring, was_mirrored } = disks;
@@ -68,7 +71,7 @@ export function planInstances(
     const secrets = theirs.length === 0 ? {} : { osparams_private: Object.fromEntries(theirs) };
     step(`${objects.length} instances`, [{ OP_ID: 'OP_CLUSTER_IMPORT', objects, ...secrets }]);
   }
-  const there = Object.keys(document.instances).filter((uuid) => ours.has(uuid)).length;
+  const there = all.filter(({ uuid }) => ours.has(uuid)).length;
   return {
     guests: waiting.filter(({ uuid }) => !leftOut.has(uuid)).map(({ uuid: _, ...guest }) => guest),
     instances: { taken: additions.length, there, left_out: leftOut.size },
@@ -76,7 +79,7 @@ export function planInstances(
 }
 
 /** Node by node, so that a piece is about few of them. */
-function inOrder({ instances, nodes }: GanetiDocument): readonly GanetiInstance[] {
+export function inOrder({ instances, nodes }: GanetiDocument): readonly GanetiInstance[] {
   const keyOf = ({ primary_node, name }: GanetiInstance): string =>
     `${nodes[primary_node ?? '']?.name ?? ''} ${name}`;
   return Object.values(instances)
@@ -86,7 +89,7 @@ function inOrder({ instances, nodes }: GanetiDocument): readonly GanetiInstance[
 }
 
 /** @returns why not, in words */
-function additionOf(
+export function additionOf(
   { document, notes }: Planning,
   given: GanetiInstance,
   node: Node | undefined,

@@ -4,6 +4,7 @@ import type { NodeGroup } from '../config/model.ts';
 import { counted } from '../text/quantities.ts';
 import { policyParts } from './cluster-parameters.ts';
 import { DocumentError, type GanetiGroup } from './document.ts';
+import { inPlaceDiskParams } from './in-place-cluster.ts';
 import { takeNetwork } from './networks.ts';
 import type { Notes } from './notes.ts';
 import { takeNdParams, takeNicParams } from './parameters.ts';
@@ -12,7 +13,7 @@ import { takeState } from './static-state.ts';
 import { kept } from './take-instance.ts';
 import type { Addition, Trial } from './trial.ts';
 
-export function planNetworksAndGroups({ document, present, trial, notes, step }: Planning): {
+export function planNetworksAndGroups({ document, present, in_place, trial, notes, step }: Planning): {
   readonly networks: Fate;
   readonly groups: Fate;
 } {
@@ -54,7 +55,7 @@ export function planNetworksAndGroups({ document, present, trial, notes, step }:
         { OP_ID: 'OP_GROUP_RENAME', group_name: former.uuid, new_name },
       ]);
     }
-    const group = takeGroup(given, trial, notes);
+    const group = takeGroup(given, trial, notes, in_place !== undefined);
     const add = { type: 'group-add', group, kept: kept(given) } as const;
     const wrong = trial.add(add);
     if (wrong === null) objects.push(add);
@@ -79,9 +80,10 @@ function takeGroup(
   given: GanetiGroup,
   trial: Trial,
   notes: Notes,
+  in_place: boolean,
 ): Omit<NodeGroup, 'serial_no' | 'ctime' | 'mtime'> {
   const about = `node group ${given.name}`;
-  if (Object.values(given.diskparams).some((set) => Object.keys(set).length > 0))
+  if (!in_place && Object.values(given.diskparams).some((set) => Object.keys(set).length > 0))
     notes.add(about, 'its disk parameters are not imported: Skein has different disk templates');
   const here = new Set(trial.present().networks.map(({ uuid }) => uuid));
   const networks = Object.entries(given.networks)
@@ -90,7 +92,7 @@ function takeGroup(
       uuid,
       { mode: 'bridged', link: '', vlan: '', ...takeNicParams(nicparams, about, notes) },
     ]);
-  const ipolicy = policyParts(given.ipolicy, trial.present().cluster, about, notes);
+  const ipolicy = policyParts(given.ipolicy, trial.present().cluster, about, notes, in_place);
   const { hv_state, disk_state } = takeState(given, about, notes);
   return {
     uuid: given.uuid,
@@ -98,7 +100,7 @@ function takeGroup(
     name: given.name,
     alloc_policy: given.alloc_policy,
     ndparams: takeNdParams(given.ndparams, about, notes),
-    diskparams: {},
+    diskparams: in_place ? inPlaceDiskParams(given.diskparams) : {},
     ...(hv_state && { hv_state_static: hv_state }),
     ...(disk_state && { disk_state_static: disk_state }),
     ...(Object.keys(ipolicy).length === 0 ? {} : { ipolicy }),

@@ -24,6 +24,14 @@ export interface WaitingGuest {
   readonly was_mirrored: boolean;
 }
 
+/** An instance whose disks stay where they are, and that this cluster does not have yet. */
+export type PendingGuest = Pick<WaitingGuest, 'name' | 'node' | 'admin_state'>;
+
+export interface InPlace {
+  /** The names of the only instances to take over now. */
+  readonly only?: readonly string[];
+}
+
 /** Of each kind of object. */
 export interface Fate {
   readonly taken: number;
@@ -34,6 +42,8 @@ export interface Fate {
 export interface Planning {
   readonly document: GanetiDocument;
   readonly present: Present;
+  /** Absent: all disks become image files. */
+  readonly in_place?: InPlace;
   readonly trial: Trial;
   readonly notes: Notes;
   /** Our nodes by the UUIDs of theirs. */

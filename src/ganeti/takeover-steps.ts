@@ -5,7 +5,7 @@
 
 import { oneLine, shellWord } from '../text/escape.ts';
 import type { Bringing } from './disks.ts';
-import type { WaitingGuest } from './planning.ts';
+import type { PendingGuest, WaitingGuest } from './planning.ts';
 
 /** A word for a POSIX shell. */
 export const quoted = shellWord;
@@ -22,6 +22,28 @@ export function takeoverSteps(guests: readonly WaitingGuest[]): readonly string[
     const room = room_mib === 0 ? '' : `; up to ${Math.ceil(room_mib / 1024)} GiB are copied`;
     return [`# ==== ${oneLine(node)}: ${here.length} guests${room}`, '', ...here.flatMap(stepsOf)];
   });
+}
+
+/** Where Ganeti's master keeps its live configuration. */
+export const ganeti_config_path = '/var/lib/ganeti/config.data';
+
+/** For guests whose disks stay where they are. A command runs only if the ones before it have succeeded. */
+export function inPlaceSteps(guests: readonly PendingGuest[]): readonly string[] {
+  if (guests.length === 0) return [];
+  const stepsFor = ({ node, admin_state, ...guest }: PendingGuest): readonly string[] => {
+    const name = quoted(oneLine(guest.name));
+    const commands = [
+      `skein import ganeti --in-place --check --instance ${name} ${ganeti_config_path}`,
+      // The shutdown also deactivates the disks of an instance that is down.
+      ...(admin_state === 'offline'
+        ? []
+        : [`gnt-instance shutdown ${name}`, `gnt-instance modify --offline --ignore-ipolicy ${name}`]),
+      `skein import ganeti --in-place --yes --instance ${name} ${ganeti_config_path}`,
+      ...(admin_state === 'up' ? [`skein instance startup ${name}`] : []),
+    ];
+    return [`# -- ${name} on ${oneLine(node)}, ${admin_state} in Ganeti`, commands.join(' &&\n  '), ''];
+  };
+  return ["# ==== In place: run these commands on Ganeti's master", '', ...guests.flatMap(stepsFor)];
 }
 
 function stepsOf(guest: WaitingGuest): readonly string[] {

@@ -1,3 +1,4 @@
+import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { Params } from '../config/model.ts';
 import type { LogicalId } from '../config/value-types.ts';
@@ -5,6 +6,7 @@ import type { StorageProblem } from '../drivers/health/types.ts';
 import type { HookReport } from '../drivers/hooks/types.ts';
 import type { OobCommand, OobPayload } from '../drivers/power/types.ts';
 import type { LvmFinding, LvmReport } from '../drivers/storage/lvm/types.ts';
+import type { FoundVolume } from '../drivers/storage/takeover/types.ts';
 
 export interface PlacedDisk {
   readonly template: string;
@@ -36,6 +38,34 @@ export interface NodeVerbs {
   'disk.adopt': { args: { disk: PlacedDisk; volume: LogicalId }; result: null };
   /** Undoes `disk.adopt`. It never deletes anything. */
   'disk.give-back': { args: { disk: PlacedDisk; volume: LogicalId }; result: null };
+  /** What Ganeti's configuration on this host says about an instance, and which node Ganeti's master is. */
+  'takeover.record': {
+    args: { instance: string };
+    result: {
+      master: string;
+      record: {
+        admin_state: string;
+        disks_active: boolean;
+        version: string;
+        secrets: Readonly<Record<string, string>>;
+      } | null;
+    };
+  };
+  /** Whether this host could start an instance that the configuration does not have. It touches no disk or guest. */
+  'takeover.dry-start': {
+    args: Pick<Extract<Command, { type: 'instance-add' }>, 'instance' | 'disks'>;
+    result: { problem: string | null; unchecked: readonly string[] };
+  };
+  /** Fails if this host runs the guest, or has one of its disks open. */
+  'takeover.check': { args: { instance: string; disks: readonly PlacedDisk[] }; result: null };
+  'takeover.measure': {
+    args: { disks: readonly PlacedDisk[] };
+    result: readonly FoundVolume[];
+  };
+  /** Zeroes what the data volumes of DRBD disks have beyond their devices. */
+  'takeover.clear-ends': { args: { disks: readonly PlacedDisk[] }; result: null };
+  /** Deactivates disks that the configuration no longer has, and takes their DRBD devices down. */
+  'takeover.release': { args: { disks: readonly PlacedDisk[] }; result: true };
   /** Grows a volume to the size in `disk` before the configuration has that size. */
   'disk.extend': { args: { instance: string; disk: PlacedDisk }; result: null };
   /** Opens the disks of an instance of this node for another use, or closes them. On any other node it does nothing. */

@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { parseDocument } from '../../src/ganeti/document.ts';
 import { planImport } from '../../src/ganeti/import-plan.ts';
 import { presentIn } from '../../src/ganeti/testing/document.ts';
+import type { InstanceAddition } from '../../src/ganeti/trial.ts';
 import { createFakeWorld } from '../../src/ops/testing/fake-world.ts';
 import { sampleFolder, samples_missing } from './htools-peer.ts';
 
@@ -43,6 +44,26 @@ test('the sample of 2.16: all of it has its place, or is named', { skip }, () =>
       ['instance1.example.com', ['/dev/xenvg/5c390722-6a7a-4bb4-9cef-98d896a8e6b1.disk0_data']],
       ['instance3.example.com', ['/dev/xenvg/b27a576a-13f7-4f07-885c-63fcad4fdfcc.disk0']],
       ['instance2.example.com', ['/dev/xenvg/3e559cd7-1024-4294-a923-a9fd13182b2f.disk0']],
+    ],
+  );
+});
+
+test('the sample of 2.16: its volumes can stay where they are', { skip }, () => {
+  const document = JSON.parse(sample('2.16').replaceAll(/"node(\d)\.example\.com"/g, '"n$1"'));
+  for (const instance of Object.values<object>(document.instances))
+    Object.assign(instance, { hypervisor: 'kvm', admin_state: 'offline' });
+  const present = presentIn(createFakeWorld(3).state);
+  const { steps, fates, notes } = planImport(parseDocument(JSON.stringify(document)), present, undefined, {});
+  assert.deepEqual(fates.instances, { taken: 3, there: 0, left_out: 0 }, JSON.stringify(notes));
+  const disks = steps.flatMap(({ ops }) =>
+    ops.flatMap((op) => (op['object'] as InstanceAddition | undefined)?.disks ?? []),
+  );
+  assert.deepEqual(
+    disks.map(({ dev_type, logical_id, params }) => [dev_type, params?.['volume'] ?? logical_id[1]]),
+    [
+      ['drbd', '5c390722-6a7a-4bb4-9cef-98d896a8e6b1.disk0'],
+      ['plain', 'b27a576a-13f7-4f07-885c-63fcad4fdfcc.disk0'],
+      ['plain', '3e559cd7-1024-4294-a923-a9fd13182b2f.disk0'],
     ],
   );
 });

@@ -16,6 +16,7 @@ const subjects: Readonly<Record<string, readonly ClusterParameterName[]>> = {
     'shared_file_storage_dir',
     'volume_group_name',
     'drbd_enabled',
+    'drbd_first_port',
     'reserved_lvs',
     'diskparams',
   ],

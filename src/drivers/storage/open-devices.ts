@@ -9,10 +9,20 @@ const timeout_ms = 30_000;
  * are read and not followed, so a hanging file system does not matter.
  * @param node the device's path without symbolic links
  */
-export async function isOpenInProcess(node: string): Promise<boolean> {
+export function isOpenInProcess(node: string): Promise<boolean> {
+  return hasOpenLink(literal(node));
+}
+
+/** Like {@link isOpenInProcess}, for a file of a file system that may be mounted anywhere. */
+export function isOpenBelow(relative_path: string): Promise<boolean> {
+  return hasOpenLink(`*/${literal(relative_path)}`);
+}
+
+const literal = (path: string): string => path.replace(/[*?[\\]/g, '\\$&');
+
+async function hasOpenLink(pattern: string): Promise<boolean> {
   const processes = ['/proc', '-mindepth', '1', '-maxdepth', '3', '-regextype', 'posix-extended'];
   const descriptors = ['!', '-regex', '/proc/[0-9]+(/fd(/[0-9]+)?)?', '-prune', '-o'];
-  const pattern = node.replace(/[*?[\\]/g, '\\$&');
   const argv = ['find', ...processes, ...descriptors, '-lname', pattern, '-print', '-quit'];
   // It reports a failure whenever a process exits during the search.
   const { stdout } = await runCommand(argv, { timeout_ms, allow_failure: true });

@@ -8,7 +8,7 @@ import type { Mesh } from '../mesh/mesh-types.ts';
 import type { DryStart } from '../mesh/methods.ts';
 
 interface Host {
-  readonly state: StateView;
+  readonly state: Pick<StateView, 'get'>;
   readonly drivers: Drivers;
 }
 

@@ -53,6 +53,14 @@ import { extendVolume, reopenDisks } from './provider-disks.ts';
 import { runRestricted } from './restricted.ts';
 import { createRunningActs } from './running-acts.ts';
 import {
+  checkUnused,
+  clearVolumeEnds,
+  dryStartPlanned,
+  measureVolumes,
+  readGanetiRecord,
+  releaseVolumes,
+} from './takeover.ts';
+import {
   checkExport,
   closeImport,
   listenForImport,
@@ -84,6 +92,12 @@ const actions: Actions = {
   'backup.describe': describeBackup,
   'backup.restore': restoreBackup,
   'backup.remove': removeBackup,
+  'takeover.dry-start': dryStartPlanned,
+  'takeover.record': readGanetiRecord,
+  'takeover.check': checkUnused,
+  'takeover.measure': measureVolumes,
+  'takeover.clear-ends': clearVolumeEnds,
+  'takeover.release': releaseVolumes,
   'transfer.prepare': prepareExport,
   'transfer.check': checkExport,
   'transfer.send': sendExport,

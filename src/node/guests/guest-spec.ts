@@ -16,7 +16,10 @@ import { exclusiveCpus } from '../../placement/rules/rule-tags.ts';
 export type FilledParams = Record<string, string | number | boolean | null>;
 
 /** The instance's disks in order; throws when the configuration contradicts itself. */
-export function diskSpecs(state: StateView, instance: Pick<Instance, 'name' | 'disks'>): readonly DiskSpec[] {
+export function diskSpecs(
+  state: Pick<StateView, 'get'>,
+  instance: Pick<Instance, 'name' | 'disks'>,
+): readonly DiskSpec[] {
   return instance.disks.map((uuid, index) => {
     const disk = state.get('disks', uuid);
     if (!disk) throw new Error(`instance ${instance.name} refers to disk ${uuid}, which does not exist`);
@@ -36,7 +39,7 @@ export function limitsOfDisk(
 
 /** NICs as they are on `node`, by whose group it is decided how they reach their networks. */
 export function nicSpecs(
-  state: StateView,
+  state: Pick<StateView, 'get'>,
   instance: Pick<Instance, 'nics'>,
   node: string,
 ): readonly NicSpec[] {
@@ -68,7 +71,7 @@ function networkOf(all: Network): NicNetwork {
  * @param mirrors of mirrored disks, by uuid: where their replicas are written to
  */
 export function guestSpec(
-  state: StateView,
+  state: Pick<StateView, 'get'>,
   instance: Instance,
   hvparams: FilledParams,
   disk_paths: readonly string[],

@@ -12,6 +12,7 @@ import type { NetworkDriver } from '../../drivers/network/types.ts';
 import type { OsDriver } from '../../drivers/os/types.ts';
 import type { PowerDriver } from '../../drivers/power/types.ts';
 import type { ProcessKeeper } from '../../drivers/process/types.ts';
+import type { Takeover } from '../../drivers/storage/takeover/types.ts';
 import type { StorageDriver } from '../../drivers/storage/types.ts';
 import type { TransferDriver } from '../../drivers/transfer/types.ts';
 import { DriverError } from '../../drivers/types.ts';
@@ -19,6 +20,8 @@ import { DriverError } from '../../drivers/types.ts';
 export interface Drivers {
   readonly hypervisors: ReadonlyMap<string, HypervisorDriver>;
   readonly storage: ReadonlyMap<string, StorageDriver>;
+  /** Absent in simulations. */
+  readonly takeover?: Takeover;
   /** By NIC mode. Taps are made by the hypervisor's driver. */
   readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check'>>;
   readonly mirror: MirrorDriver;

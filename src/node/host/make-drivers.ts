@@ -20,6 +20,7 @@ import { default_os_paths } from '../../drivers/os/os-definition.ts';
 import { createOsDriver } from '../../drivers/os/os-driver.ts';
 import { createPowerDriver } from '../../drivers/power/power-driver.ts';
 import { createStorageDrivers } from '../../drivers/storage/registry.ts';
+import { createTakeover } from '../../drivers/storage/takeover/takeover.ts';
 import { createTransferDriver } from '../../drivers/transfer/transfer-driver.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { ssconfDir } from '../hooks/ssconf-files.ts';
@@ -83,6 +84,10 @@ export function createDrivers(
   return {
     hypervisors,
     storage,
+    takeover: createTakeover(
+      storageHost(() => state && { state, node_uuid }),
+      storage,
+    ),
     network,
     backup: createBackupDriver(join(options.data_dir, 'export')),
     transfer: createTransferDriver(join(options.data_dir, 'transfer')),

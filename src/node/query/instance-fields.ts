@@ -240,8 +240,8 @@ const skeins_own: readonly Field<InstanceRow>[] = [
   field('addresses', 'Addresses', 'other', 'All IP addresses of the instance', ({ instance }) =>
     instance.nics.flatMap(addressesOf),
   ),
-  field('disk.paths', 'Disk_paths', 'other', 'Path of each disk on the primary node', ({ disks }) =>
-    disks.map(({ dev_type, logical_id }) => volumePath(dev_type, logical_id)),
+  field('disk.paths', 'Disk_paths', 'other', 'Path of each disk on the primary node', ({ instance, disks }) =>
+    disks.map(({ dev_type, logical_id }) => volumePath(dev_type, logical_id, instance.primary_node)),
   ),
   field(
     'mirror',

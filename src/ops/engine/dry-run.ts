@@ -35,6 +35,9 @@ const looks: ReadonlySet<string> = new Set([
   'lvm.report',
   'disk.inspect',
   'backup.describe',
+  'takeover.dry-start',
+  'takeover.record',
+  'takeover.check',
   'transfer.check',
 ]);
 

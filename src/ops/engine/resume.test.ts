@@ -15,6 +15,7 @@ import {
   type ProposalFate,
 } from '../testing/fake-world.ts';
 import { ended, lead, settle } from '../testing/harness.ts';
+import { takeover_scenarios } from '../testing/takeover-scenarios.ts';
 import { type JobEngine, NodeCallError } from '../types.ts';
 import type { RunContext } from './op-context.ts';
 
@@ -99,6 +100,7 @@ const sendAway: OpInput = {
 /** One representative job of every opcode that does anything. */
 const scenarios: readonly Scenario[] = [
   ...drbd_scenarios,
+  ...takeover_scenarios,
   {
     name: 'create',
     op: create,

@@ -50,11 +50,13 @@ import { instanceMultiAlloc } from './instance/instance-multi-alloc.ts';
 import { instanceQueryData } from './instance/instance-query-data.ts';
 import { instanceReboot } from './instance/instance-reboot.ts';
 import { instanceReinstall } from './instance/instance-reinstall.ts';
+import { instanceRelease } from './instance/instance-release.ts';
 import { instanceRemove } from './instance/instance-remove.ts';
 import { instanceRename } from './instance/instance-rename.ts';
 import { instanceSetParams } from './instance/instance-set-params.ts';
 import { instanceShutdown } from './instance/instance-shutdown.ts';
 import { instanceStartup } from './instance/instance-startup.ts';
+import { instanceTakeOver } from './instance/instance-take-over.ts';
 import { instanceChangeGroup } from './move/instance-change-group.ts';
 import { instanceFailover } from './move/instance-failover.ts';
 import { instanceMigrate } from './move/instance-migrate.ts';
@@ -107,6 +109,8 @@ const all: readonly Opcode<unknown>[] = [
   clusterVerifyGroup,
   clusterUpgrade,
   diskRemove,
+  instanceTakeOver,
+  instanceRelease,
   fenceTest,
   groupAdd,
   groupAssignNodes,

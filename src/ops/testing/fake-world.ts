@@ -57,6 +57,10 @@ export interface FakeNode {
   /** uuid -> epoch: copies that wait for their state, and guests whose state was sent. */
   readonly copies: Map<string, number>;
   readonly sent: Map<string, number>;
+  /** The disks whose volumes Skein did not create, or has released. */
+  readonly foreign_volumes: Set<string>;
+  /** What differs from an instance that Ganeti has offline. */
+  ganeti?: object;
   /** Calls acted upon, by key: a second call with the same key gets the first one's result. */
   readonly done: Map<string, unknown>;
 }
@@ -188,6 +192,37 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         if (node.disks.delete(from)) node.disks.add(to);
         return null;
       }
+      case 'takeover.record': {
+        const secrets = { 'their-disk': 'secret' };
+        return {
+          master: 'master',
+          record: {
+            admin_state: 'offline',
+            disks_active: false,
+            version: 'version',
+            secrets,
+            ...node.ganeti,
+          },
+        };
+      }
+      case 'takeover.dry-start':
+        return { problem: null, unchecked: [] };
+      case 'takeover.check':
+      case 'takeover.clear-ends':
+        return null;
+      case 'takeover.measure':
+        return (args as unknown as NodeVerbs['takeover.measure']['args']).disks.map(({ spec }) => {
+          if (!node.foreign_volumes.has(spec.uuid))
+            throw new NodeCallError('failed', `no volume for ${spec.uuid}`);
+          return {
+            size_mib: 68,
+            replica: { device_mib: 65, current: 'a', bitmap: '0', history: [], up_to_date: true },
+          };
+        });
+      case 'takeover.release':
+        for (const { spec } of (args as unknown as NodeVerbs['takeover.release']['args']).disks)
+          if (node.disks.delete(spec.uuid)) node.foreign_volumes.add(spec.uuid);
+        return true;
       case 'disk.extend':
       case 'disk.reopen':
         return null;
@@ -740,6 +775,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       backups: new Map(),
       copies: new Map(),
       sent: new Map(),
+      foreign_volumes: new Set(),
       done: new Map(),
     });
 
@@ -879,7 +915,9 @@ export function leftovers(world: FakeWorld): readonly string[] {
     for (const guest of node.sent.keys()) found.push(`${guest} stands still on ${uuid}`);
     for (const disk of node.disks) if (!disks.has(disk)) found.push(`disk ${disk} is left on ${uuid}`);
   }
-  const present = new Set([...world.nodes.values()].flatMap((node) => [...node.disks]));
+  const present = new Set(
+    [...world.nodes.values()].flatMap((node) => [...node.disks, ...node.foreign_volumes]),
+  );
   for (const disk of disks)
     if (!present.has(disk)) found.push(`disk ${disk} is in the configuration and nowhere else`);
   return found;

@@ -7,8 +7,9 @@ import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { withBlockDevice } from '../block-device.ts';
 import { createLogicalVolumeDriver } from '../lvm/logical-volumes.ts';
+import { createLvm } from '../lvm/lvm-command.ts';
 import type { ReplicatedDisk } from '../replication.ts';
-import type { DiskSpec, StorageDriver, StorageHost } from '../types.ts';
+import type { DiskSpec, StorageDriver, StorageHost, VolumeInfo } from '../types.ts';
 import { createVolumeIo, withFencedWrites } from '../volume-io.ts';
 import { isTooSmall } from './device.ts';
 import { drbdmeta, loadModule } from './drbd-command.ts';
@@ -23,6 +24,7 @@ function metadataSize(size_mib: number): number {
 
 export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDriver {
   const lvm = createLogicalVolumeDriver(() => host.cluster()?.volume_group_name ?? '');
+  const lvm_commands = createLvm();
   const turns = createTurns();
   const replication = createReplication(host, run_dir, async (disk) => {
     for (const part of ['data', 'meta'] as const) await lvm.activate(volume(disk, part), 'exclusive');
@@ -38,6 +40,20 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
       logical_id: volumeOf(disk, part),
       params: { stripes: paramsOf(host, disk)[`${part}-stripes`] ?? 1 },
     };
+  }
+
+  /** A disk from Ganeti can end within an extent. Its device has the size of the disk, so the guest never sees the rest. */
+  async function inWholeExtents(data: DiskSpec): Promise<DiskSpec> {
+    const [group] = await lvm_commands.report('vgs', String(data.logical_id[0]), ['vg_extent_size']);
+    const extent_mib = Math.max(1, Number(group!.vg_extent_size) / 2 ** 20);
+    return { ...data, size: Math.ceil(data.size / extent_mib) * extent_mib };
+  }
+
+  async function info(disk: DiskSpec): Promise<VolumeInfo> {
+    const found = await lvm.info(volume(disk, 'data'));
+    if (found.size <= disk.size || (await replication.status(disk)) === null) return found;
+    const is_larger = !(await isTooSmall({ ...replicaOf(host, disk), size: disk.size + 1 }));
+    return is_larger ? found : { ...found, size: disk.size };
   }
 
   /**
@@ -111,14 +127,16 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
     replication,
     pools: () => lvm.pools(),
     list: () => lvm.list(),
-    info: async (disk) => lvm.info(volume(disk, 'data')),
-    create: (disk) => create(disk, false, (data) => lvm.create(data)),
+    info,
+    create: (disk) => create(disk, false, async (data) => lvm.create(await inWholeExtents(data))),
     copy: (disk, source, options) => create(disk, true, (data) => lvm.copy(data, source, options)),
     grow: (disk) => turns.take(disk.uuid, () => grow(disk)),
 
     async fit(disks, round) {
       const volumes = (['data', 'meta'] as const).flatMap((part) => disks.map((disk) => volume(disk, part)));
-      return (await lvm.fit(volumes, round)).slice(0, disks.length);
+      if (round) return (await lvm.fit(volumes, true)).slice(0, disks.length);
+      await lvm.fit(await Promise.all(volumes.map(inWholeExtents)), false);
+      return disks.map(({ size }) => size);
     },
 
     async tag(disk) {

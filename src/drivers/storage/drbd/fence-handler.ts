@@ -16,6 +16,8 @@ import { readIfPresent } from './proc-status.ts';
 export interface FenceHandler extends Pick<Replication, 'onPeerLost'> {
   /** The UUID of the disk that has this minor; '' if Skein does not use it. */
   ownerOf(minor: number): Promise<string>;
+  /** The minor that this disk has; null if it has none. */
+  minorOf(disk_uuid: string): Promise<number | null>;
   /** Directs the minor's events to this agent. */
   claim(minor: number, disk_uuid: string): Promise<void>;
   release(minor: number): Promise<void>;
@@ -31,6 +33,9 @@ const max_helper_bytes = 79;
 const answer_timeout_ms = 20_000;
 
 const claimPath = (minor: number): string => join(state_dir, `minor-${minor}`);
+
+const ownerOf = async (minor: number): Promise<string> =>
+  (await readIfPresent(claimPath(minor))).split('\n')[0] ?? '';
 
 let files_written = 0;
 
@@ -97,7 +102,12 @@ export function createFenceHandler(run_dir: string): FenceHandler {
   return {
     listen,
     mayWriteAlone,
-    ownerOf: async (minor) => (await readIfPresent(claimPath(minor))).split('\n')[0] ?? '',
+    ownerOf,
+    async minorOf(disk_uuid) {
+      const used = (await readIfPresent('/proc/drbd')).matchAll(/^ *(\d+): cs:/gm);
+      for (const [, minor] of used) if ((await ownerOf(Number(minor))) === disk_uuid) return Number(minor);
+      return null;
+    },
     async claim(minor, disk_uuid) {
       await mkdir(state_dir, { recursive: true, mode: 0o700 });
       await listen();

@@ -8,6 +8,7 @@ import type { StateView } from '../../../config/api.ts';
 import { Refused } from '../../../config/apply/refused.ts';
 import { checkCommand } from '../../../config/command-schemas.ts';
 import type { Command } from '../../../config/commands.ts';
+import { isTakenInPlace } from '../../../config/disk-templates.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { isObject, listOf, nullable, type Param, paramsByName, parser, wrongInput } from '../../params.ts';
@@ -20,15 +21,15 @@ import { osParamTexts } from '../instance/os-check.ts';
 
 export const most_objects = 500;
 
-type Addition = Extract<Command, { type: 'network-add' | 'group-add' | 'instance-add' }>;
+export type Addition = Extract<Command, { type: 'network-add' | 'group-add' | 'instance-add' }>;
 
-const object: Param<Record<string, unknown>> = {
+export const added_object: Param<Record<string, unknown>> = {
   expected: 'a command that adds a network, a group or an instance, without its time and boot',
   required: true,
   read: (value) => (isObject(value) ? value : undefined),
 };
 const parse = parser({
-  objects: listOf(object, most_objects),
+  objects: listOf(added_object, most_objects),
   /** By uuid of their instances, which have them sealed: what is private is in parameters of this name only. */
   osparams_private: nullable(paramsByName),
 });
@@ -51,7 +52,10 @@ export const clusterImport: Opcode<ImportParams> = {
   version: 1,
   parse(input) {
     const { objects, osparams_private } = parse(input);
-    return { objects: withPrivate(objects.map(readAddition), osparams_private ?? {}) };
+    const additions = objects.map((each, at) => readAddition(each, `OP_CLUSTER_IMPORT: object ${at}`));
+    if (additions.some((each) => each.type === 'instance-add' && isTakenInPlace(each.instance.disk_template)))
+      throw wrongInput('OP_CLUSTER_IMPORT cannot take volumes over in place; use OP_INSTANCE_TAKE_OVER');
+    return { objects: withPrivate(additions, osparams_private ?? {}) };
   },
   summary: (given) => summary('OP_CLUSTER_IMPORT', `${given.objects.length} objects`),
   locks: ({ objects }) => [
@@ -84,8 +88,7 @@ export const clusterImport: Opcode<ImportParams> = {
   },
 };
 
-function readAddition(given: Record<string, unknown>, at: number): Addition {
-  const what = `OP_CLUSTER_IMPORT: object ${at}`;
+export function readAddition(given: Record<string, unknown>, what: string): Addition {
   const type = given.type;
   if (type !== 'network-add' && type !== 'group-add' && type !== 'instance-add')
     throw wrongInput(
@@ -110,7 +113,7 @@ function readAddition(given: Record<string, unknown>, at: number): Addition {
   }
 }
 
-function withPrivate(objects: readonly Addition[], sets: ParamSets): readonly Addition[] {
+export function withPrivate(objects: readonly Addition[], sets: ParamSets): readonly Addition[] {
   const left = new Map(Object.entries(sets));
   const all = objects.map((each) => {
     if (each.type !== 'instance-add') return each;
@@ -131,7 +134,7 @@ function withPrivate(objects: readonly Addition[], sets: ParamSets): readonly Ad
   return all;
 }
 
-function planOf(state: StateView, objects: readonly Addition[]): Plan {
+export function planOf(state: StateView, objects: readonly Addition[]): Plan {
   const cluster = clusterOf(state);
   const missing: number[] = [];
   const boots: Record<string, number> = {};

@@ -2,6 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { drbd_ports, drbdLogicalId } from '../../../config/drbd.ts';
+import { cluster_key } from '../../../config/keys.ts';
 import type { Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
@@ -12,16 +13,18 @@ const port_count = drbd_ports.last - drbd_ports.first + 1;
 const last_offsets = new WeakMap<StateView, number>();
 
 function freePort(state: StateView, seed: number): number {
+  const first = state.get('cluster', cluster_key)?.drbd_first_port ?? drbd_ports.first;
   const start = last_offsets.get(state) ?? seed;
   for (let step = 1; step <= port_count; step += 1) {
     const offset = (start + step) % port_count;
+    if (drbd_ports.first + offset < first) continue;
     if (state.find('disks', `claim port ${drbd_ports.first + offset}`).length > 0) continue;
     last_offsets.set(state, offset);
     return drbd_ports.first + offset;
   }
   throw new OpError(
     'OpPrereqError',
-    `all DRBD ports from ${drbd_ports.first} to ${drbd_ports.last} are in use`,
+    `all DRBD ports from ${first} to ${drbd_ports.last} are in use`,
     'insufficient_resources',
   );
 }

@@ -118,5 +118,5 @@ function diskStatus(
   const left_bytes = owner?.mirrors?.find(({ disk }) => disk === uuid)?.left_bytes;
   const behind = degraded && mirror?.in_sync.includes(node) === false && left_bytes !== undefined;
   const percent = behind ? Math.max(0, 100 * (1 - left_bytes / (size * bytes_per_mib))) : null;
-  return [volumePath(dev_type, logical_id), null, null, percent, null, degraded, disk_is_well];
+  return [volumePath(dev_type, logical_id, node), null, null, percent, null, degraded, disk_is_well];
 }

@@ -1,0 +1,66 @@
+/** The cluster parameters that disks need if they stay where they are. Pure. */
+import { clusterParameter } from '../config/cluster-parameters.ts';
+import { isTakenInPlace, templateOf } from '../config/disk-templates.ts';
+import { drbd_ports } from '../config/drbd.ts';
+import type { Cluster, Params } from '../config/model.ts';
+import { fillDiskParams } from '../config/params.ts';
+import type { GanetiDocument } from './document.ts';
+import { knownDiskParams } from './in-place-disks.ts';
+import type { Notes } from './notes.ts';
+
+/** For the disks and consoles that Ganeti creates while both clusters run. */
+const spare_ports = 500;
+
+type ParamSets = Readonly<Record<string, Params>>;
+
+/** The sets of the templates that are taken over, without what Skein does not have. */
+export function inPlaceDiskParams(sets: ParamSets): ParamSets {
+  const known = Object.entries(sets)
+    .filter(([template]) => isTakenInPlace(template))
+    .map(([template, set]) => [template, knownDiskParams(template, set)] as const);
+  return Object.fromEntries(known.filter(([, set]) => Object.keys(set).length > 0));
+}
+
+/**
+ * Ganeti hands out ports in ascending order, and reuses freed ones. The minors of Skein's new disks equal their ports, so
+ * they never meet Ganeti's, which count from 0.
+ */
+function firstFreePort({ cluster, disks }: GanetiDocument, present: Cluster): Partial<Cluster> {
+  const ports = Object.values(disks).flatMap((disk) =>
+    disk.dev_type === 'drbd' ? Number(disk.logical_id[2]) || [] : [],
+  );
+  const highest = ports.reduce((a, b) => Math.max(a, b), cluster.highest_used_port ?? 0);
+  if (highest < clusterParameter(present, 'drbd_first_port')) return {};
+  const spare = Math.min(spare_ports, Math.floor((drbd_ports.last - highest) / 2));
+  return { drbd_first_port: Math.min(highest + spare, drbd_ports.last) + 1 };
+}
+
+/** The changes that enable the templates of Ganeti's disks. A template that is enabled already keeps its parameters. */
+export function inPlaceSettings(document: GanetiDocument, present: Cluster, notes: Notes): Partial<Cluster> {
+  const used = new Set(
+    Object.values(document.disks)
+      .map(({ dev_type }) => dev_type)
+      .filter(isTakenInPlace),
+  );
+  // A detached DRBD disk is a plain one.
+  if (used.has('drbd')) used.add('plain');
+  const added = [...used].filter((template) => !present.enabled_disk_templates.includes(template));
+  const sets = Object.entries(inPlaceDiskParams(document.cluster.diskparams)).flatMap(([template, set]) => {
+    const before = fillDiskParams(present, undefined, template);
+    const changed = Object.entries(set).filter(([key, value]) => value !== before[key]);
+    if (!added.includes(template) || changed.length === 0) return [];
+    return [[template, { ...present.diskparams[template], ...Object.fromEntries(changed) }] as const];
+  });
+  const needs_group =
+    !present.volume_group_name && added.some((each) => templateOf(each).pool === 'volume-group');
+  const needs_drbd = used.has('drbd') && !present.drbd_enabled;
+  if (needs_drbd)
+    notes.add('the cluster', 'the template name drbd will mean real DRBD, and no longer mirror');
+  return {
+    ...(added.length > 0 && { enabled_disk_templates: [...present.enabled_disk_templates, ...added] }),
+    ...(needs_group && { volume_group_name: document.cluster.volume_group_name ?? '' }),
+    ...(needs_drbd && { drbd_enabled: true }),
+    ...(sets.length > 0 && { diskparams: { ...present.diskparams, ...Object.fromEntries(sets) } }),
+    ...((used.has('drbd') || present.drbd_enabled) && firstFreePort(document, present)),
+  };
+}

@@ -1,0 +1,50 @@
+/** Compares an instance with what Ganeti still records of it, before it is given back. Pure. */
+import { isShared } from '../config/disk-templates.ts';
+import type { Disk, Instance } from '../config/model.ts';
+import type { GanetiDocument } from './document.ts';
+import { membersOf } from './import-plan.ts';
+import { keepDisks } from './in-place-disks.ts';
+import type { Present } from './trial.ts';
+
+type Placed = Pick<Disk, 'uuid' | 'dev_type' | 'size' | 'logical_id' | 'params'>;
+
+const volumesOf = (disks: readonly Placed[]): string =>
+  JSON.stringify(
+    disks.map(({ uuid, dev_type, logical_id, params }) => [
+      uuid,
+      dev_type,
+      dev_type === 'drbd' ? params?.['volume'] : logical_id,
+    ]),
+  );
+
+/** What has changed since the takeover, so that Ganeti might not start the instance or would use outdated data. */
+export function wayBackProblems(
+  document: GanetiDocument,
+  present: Present,
+  instance: Instance,
+): readonly string[] {
+  const given = document.instances[instance.uuid];
+  if (given === undefined) return ['Ganeti does not have it'];
+  const members = membersOf(document, present.nodes);
+  const theirs = keepDisks(document, given, members, present);
+  if (typeof theirs === 'string') return [`in Ganeti, ${theirs}`];
+  const ours = instance.disks.map((uuid) => present.disks.find((disk) => disk.uuid === uuid)!);
+  if (volumesOf(ours) !== volumesOf(theirs.disks))
+    return ['its disks are no longer the ones that Ganeti knows'];
+  const primary = members.get(given.primary_node!)!;
+  const problems =
+    isShared(instance.disk_template) || primary.uuid === instance.primary_node
+      ? []
+      : [`its primary node in Ganeti is ${primary.name}; move it back first`];
+  for (const [at, { dev_type, size, logical_id }] of ours.entries()) {
+    // Ganeti shows a guest all of any other volume, whatever size it has recorded.
+    if (dev_type !== 'drbd') continue;
+    const was = theirs.disks[at]!;
+    if (size !== was.size) problems.push(`disk ${at} has ${size} MiB, but ${was.size} MiB in Ganeti`);
+    if (logical_id.slice(0, 2).some((node) => !was.logical_id.slice(0, 2).includes(node)))
+      problems.push(
+        `disk ${at} has a replica on another node than in Ganeti; move it back with replace-disks`,
+      );
+  }
+  return problems;
+}
