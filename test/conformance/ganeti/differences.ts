@@ -357,6 +357,11 @@ export const differences: readonly Difference[] = [
     differs: ['job.opresult[].code: null, ours "wrong_state"'],
   },
   {
+    why: 'every refusal has a code',
+    asked: ['POST /2/instances {"name":"new3","disk_template":"gluster","disks":[{"size":64}]}'],
+    differs: ['job.opresult[].code: null, ours "wrong_input"'],
+  },
+  {
     why: 'the node is reported like any other change',
     asked: ['PUT /2/instances/web3/modify {"pnode":"n1"}'],
     differs: ['job.opresult[]: 0 items, ours 1'],

@@ -72,7 +72,7 @@ const parse = parser({
     ...nullable(oneOf(...convertible)),
     expected: `one of ${convertible.join(', ')} (conversion from or to diskless is not supported)`,
   },
-  ext_params: nullable(params),
+  ext_params: optional(nullable(params), {}),
   file_driver,
   file_storage_dir: nullable(sub_directory),
   pnode: nullable(name),
