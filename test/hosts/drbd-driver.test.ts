@@ -268,3 +268,9 @@ test('the DRBD driver', { skip: await whyNoDrbd() }, async (t) => {
     assert.deepEqual(await both((side) => side.sh(left)), ['previous-helper', 'previous-helper']);
   });
 });
+
+test('the storage contract holds on DRBD', { skip: await whyNoDrbd() }, async (t) => {
+  const host = (await withUmlHosts(t, 1, join(import.meta.dirname, 'support/drbd-server.ts')))[0]!;
+  await ok(host.sh(`vgcreate near ${host.disks[0]}; vgcreate far ${host.disks[1]}`));
+  assert.match(await ok(host.sh(`node ${import.meta.dirname}/support/drbd-contract.ts`)), /pass [1-9]/);
+});

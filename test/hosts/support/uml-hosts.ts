@@ -9,6 +9,7 @@ import * as fs from 'node:fs';
 import { connect } from 'node:net';
 import { availableParallelism, tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
 import { shellWord } from '../../../src/text/escape.ts';
 import { type CleanUp, type CliResult, waitUntil } from '../../cluster/support.ts';
@@ -29,6 +30,8 @@ export interface UmlHost {
   readonly socket: string;
   /** Runs a shell script in the host. Both of its outputs are in `stdout`. */
   sh(script: string): Promise<CliResult>;
+  /** Passes on each line of a command's output, until the host is powered off. */
+  follow(command: string, onLine: (line: string) => void): void;
   /** Runs `skein` on this machine against the host's agent, which is much faster than running it inside. */
   skein(...args: readonly string[]): Promise<CliResult>;
   /** Resolves when the agent answers. */
@@ -202,6 +205,13 @@ export async function withUmlHosts(
       disks: ['/dev/ubdb', '/dev/ubdc'],
       socket: at('api.sock'),
       sh: (script) => shell(at('shell.sock'), script),
+      follow(command, onLine) {
+        const connection = connect(at('shell.sock')).unref();
+        connection.write(`exec ${command}\n`);
+        createInterface(connection)
+          .on('line', onLine)
+          .on('error', () => connection.destroy());
+      },
       skein: (...args) =>
         new Promise((done) => {
           const argv = ['--socket', host.socket, ...args];

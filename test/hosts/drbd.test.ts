@@ -1,0 +1,74 @@
+/** The disk template drbd on three hosts with real agents, as an administrator uses it. The steps build on each other. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DrbdCluster, guest, whyNoDrbd } from './support/drbd-cluster.ts';
+import { ok, type UmlHost } from './support/uml-hosts.ts';
+
+test('an instance on DRBD', { skip: await whyNoDrbd() }, async (t) => {
+  const cluster = await DrbdCluster.start(t);
+  const [h1, h2, h3] = cluster.hosts as [UmlHost, UmlHost, UmlHost];
+  let failed = false;
+  const step = (name: string, run: () => Promise<unknown>) =>
+    t.test(name, { skip: failed }, async () => {
+      await run().catch(async (error: unknown) => {
+        failed = true;
+        console.log(await cluster.describe());
+        throw error;
+      });
+    });
+
+  await step('it is created in sync', async () => {
+    await cluster.addGuest('h2:h3');
+    await cluster.checkAll();
+  });
+
+  await step('it migrates there and back without a restart', async () => {
+    for (const target of [h3, h2]) {
+      await cluster.skein(`instance migrate -f ${guest}`);
+      await cluster.writesOn(target);
+    }
+    await cluster.checkAll();
+    assert.equal(cluster.boots, 1);
+  });
+
+  await step('it goes on alone while its secondary node is cut off', async () => {
+    h3.setLink(false);
+    await cluster
+      .reports(/behind on h3/)
+      .then(() => cluster.writesOn(h2))
+      .finally(() => h3.setLink(true));
+    await cluster.checkAll();
+    assert.equal(cluster.boots, 1);
+  });
+
+  await step('it survives a loss of quorum that outlasts the lease', async () => {
+    for (const host of [h2, h3]) host.setLink(false);
+    // The failover timeout is about 20 s, and nothing is to happen meanwhile.
+    await sleep(30_000);
+    assert.match(await ok(h2.sh('cat /proc/drbd')), /ro:Primary.* s-----/);
+    for (const host of [h2, h3]) host.setLink(true);
+    await cluster.checkAll();
+    assert.equal(cluster.boots, 1);
+  });
+
+  await step('it fails over after a power loss, and the old host catches up', async () => {
+    await h2.powerOff();
+    await cluster.writesOn(h3).finally(() => cluster.powerOn(h2));
+    await cluster.checkAll();
+  });
+
+  await step('it grows while it runs', async () => {
+    await cluster.skein(`instance grow-disk --ignore-ipolicy ${guest} 0 8m`);
+    for (const host of [h2, h3])
+      assert.equal(Number(await ok(host.sh('cat /sys/block/drbd*/size'))), 140 * 2048);
+  });
+
+  await step('its secondary replica moves to another node', async () => {
+    await cluster.skein(`instance replace-disks -n h1 ${guest}`);
+    await cluster.checkAll();
+    assert.equal((await cluster.place()).secondary, h1);
+  });
+
+  await step('its removal leaves nothing behind', () => cluster.removeGuest());
+});
