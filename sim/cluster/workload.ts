@@ -345,6 +345,8 @@ export class Workload {
     const sizes = this.#settings.memory_mib;
     const memory_mib = sizes.length === 1 ? sizes[0] : this.#knobs.pick(sizes);
     const disks = disk_template === 'diskless' ? [] : [{ size: this.#knobs.integer(1, 64) }];
+    // Each DRBD disk loses and regains its peer by itself.
+    if (disk_template === 'drbd' && this.#mirrors.chance(0.25)) disks.push({ size: 8 });
     return {
       OP_ID: 'OP_INSTANCE_CREATE',
       mode: 'create',

@@ -164,7 +164,9 @@ export class SimKeeper {
     const pause = (ms: number) => new Promise<void>((resolve) => void proc.after(ms, resolve));
     const left = [...kernel.guests.values()];
     for (const guest of left) this.#kill(guest);
-    while (left.some((guest) => !guest.gone)) await pause(2);
+    // The real keeper stops waiting for a guest with frozen writes, and does not release it.
+    const give_up_ms = proc.now_ms() + 20_000;
+    while (left.some(({ gone, stuck }) => !gone && (!stuck || proc.now_ms() < give_up_ms))) await pause(2);
     const guarded = left.filter(({ spec }) => spec.protected).map(({ spec }) => spec.tag);
     if (guarded.length === 0 || this.#node === '') return;
     const release = this.#release(guarded);

@@ -71,7 +71,8 @@ const cases: readonly (readonly [string, Changes, string])[] = [
   ],
   ['the owner’s volume is missing', { status: null, is_missing: true }, 'record-failed'],
   ['a volume that is not created yet', { ...alone, status: null, is_missing: true }, 'up'],
-  ['a failed secondary that the log counts', { ...secondary, data: 'detached' }, 'wait'],
+  ['a failed secondary that the log counts', { ...secondary, data: 'detached' }, 'record-alone'],
+  ['a secondary that sees the owner’s volume fail', { ...secondary, peer_data: 'detached' }, 'record-failed'],
   ['a failed secondary that is out of sync', { ...secondary, in_sync: false, data: 'detached' }, 'reattach'],
 
   ['a secondary in sync keeps its data', { ...secondary, ...apart }, 'connect'],

@@ -15,6 +15,8 @@ export interface ReplicaRecord {
   readonly peer: 'in-sync' | 'out-of-sync' | 'none';
   /** The owner's replica is recorded as failed. */
   readonly owner_failed: boolean;
+  /** The cluster was recovered while that was so, and an operator has to choose one of the replicas. */
+  readonly contested?: boolean;
 }
 
 export interface ReplicaView {
@@ -69,7 +71,7 @@ export function decide(view: ReplicaView): Step {
   const { record, status } = view;
   const owns = record.part === 'owner';
   // These entries are conditional on the epochs, so an outdated record does no harm.
-  const urgent = owns && status !== null ? reportLoss(record, status) : null;
+  const urgent = status && (owns ? reportLoss(record, status) : reportFailedVolume(record, status));
   if (urgent !== null) return urgent;
   if (!view.is_current) return wait('this node has no lease');
   if (status === null) {
@@ -97,6 +99,13 @@ function reportLoss(record: ReplicaRecord, status: ReplicationStatus): Step | nu
     ? status.peer_data === 'detached' || status.peer_data === 'inconsistent'
     : status.role === 'primary';
   return peer_counts && is_lost ? { kind: 'record-alone' } : null;
+}
+
+/** The owner reports these too, but may be lost before it does. The next guest would then start without the writes since. */
+function reportFailedVolume(record: ReplicaRecord, status: ReplicationStatus): Step | null {
+  if (!record.in_sync || record.owner_failed) return null;
+  if (status.data === 'detached') return { kind: 'record-alone' };
+  return status.peer_data === 'detached' ? { kind: 'record-failed' } : null;
 }
 
 function stepDown(record: ReplicaRecord, status: ReplicationStatus): Step | null {
@@ -147,6 +156,9 @@ function linkStep({ record, link, knows_peer }: ReplicaView, status: Replication
     return { kind: 'disconnect' };
   if (record.peer === 'none') return null;
   const connected = isConnected(status);
+  // A new connection would overwrite the replica that may be the only good one.
+  if (record.contested && !connected)
+    return status.connection === 'standalone' ? null : { kind: 'disconnect' };
   const wanted: LinkOptions = {
     // DRBD refuses to drop the option while both sides are primary.
     two_primaries: record.migrating || (status.role === 'primary' && status.peer_role === 'primary'),

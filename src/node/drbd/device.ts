@@ -123,8 +123,8 @@ export class DrbdDevice {
     if (replica?.record.part !== 'owner' || replica.record.peer !== 'out-of-sync' || status === null)
       return null;
     const left = { disk: this.#uuid, left_bytes: status.out_of_sync_bytes };
-    if (!isConnected(status)) return { ...left, problem: 'DRBD is not connected' };
-    if (status.peer_data !== 'detached') return left;
+    if (!this.#peerHasFailed(replica, status))
+      return isConnected(status) ? left : { ...left, problem: 'DRBD is not connected' };
     const { env, state } = this.#deps;
     const patience_ms = copyPatienceMs(state.get('cluster', 'cluster')?.ha ?? default_ha);
     const { since } = replica.mirror;
@@ -185,11 +185,17 @@ export class DrbdDevice {
     return is_answering ? { kind: 'wait', reason: 'its writes are frozen' } : step;
   }
 
-  #note({ mirror }: LocalReplica, status: ReplicationStatus | null): void {
+  #note(replica: LocalReplica, status: ReplicationStatus | null): void {
+    const { since, in_sync } = replica.mirror;
     this.#status = status;
-    if (status?.peer_data === 'detached')
-      this.#failing = failedAgain(this.#failing, mirror.since, this.#deps.env.now_ms());
-    else if (mirror.in_sync.length > 1) this.#failing = null;
+    if (status !== null && this.#peerHasFailed(replica, status))
+      this.#failing = failedAgain(this.#failing, since, this.#deps.env.now_ms());
+    else if (in_sync.length > 1) this.#failing = null;
+  }
+
+  /** A peer that cannot attach its failed volume again stays down, so it does not connect either. */
+  #peerHasFailed({ mirror }: LocalReplica, status: ReplicationStatus): boolean {
+    return isConnected(status) ? status.peer_data === 'detached' : this.#failing?.pair === mirror.since;
   }
 
   /** A step that has to be repeated, because it failed or did not last, is repeated less and less often. */

@@ -36,6 +36,7 @@ function localReplica(
     in_sync: mirror.in_sync.includes(node_uuid),
     peer: peer_node === null ? 'none' : mirror.in_sync.includes(peer_node) ? 'in-sync' : 'out-of-sync',
     owner_failed: mirror.own_failed === true,
+    contested: mirror.own_failed === true && mirror.doubted === true,
   };
   return { spec, mirror, instance, record, peer_node };
 }
