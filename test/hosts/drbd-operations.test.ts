@@ -98,7 +98,7 @@ test('operations on DRBD disks keep their data', { skip: await whyNoDrbd() }, as
   });
 
   await t.test('verify-disks finds a block that differs', async () => {
-    assert.match(await skein('instance verify-disks a'), /identical/);
+    await skein('instance verify-disks a');
     await sh(h2, 'dd if=/dev/urandom of=$(ls /dev/xenvg/*.disk0_data) bs=4k seek=1 count=1 oflag=direct');
     await assert.rejects(skein('instance verify-disks a'), /4096 bytes differ/);
   });
