@@ -162,3 +162,14 @@ test('invalid disk parameters are refused', () => {
   ])
     assert.throws(() => checkDrbdParams(wrong), /drbd disk parameter .* expected/);
 });
+
+test('the disk of a running guest does not grow while its replicas are out of sync', async () => {
+  const world = createFakeWorld();
+  enableDrbd(world);
+  assert.deepEqual(await run(world, create('web')), ['success']);
+  const [before] = world.state.list('disks');
+  assert.equal(before!.mirror!.in_sync.length, 1);
+  const grow = { OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name: 'web', disk: 0, amount: 8 };
+  assert.match((await run(world, grow))[0]!, /cannot grow while its replicas are out of sync/);
+  assert.equal(world.state.get('disks', before!.uuid)!.size, 128);
+});

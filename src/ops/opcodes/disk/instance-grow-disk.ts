@@ -4,7 +4,13 @@
  */
 
 import { dirname } from 'node:path';
-import { templateOf, templatesWhere, usesNodeSpace, usesProviders } from '../../../config/disk-templates.ts';
+import {
+  templateOf,
+  templatesWhere,
+  usesDrbd,
+  usesNodeSpace,
+  usesProviders,
+} from '../../../config/disk-templates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser, wrongInput } from '../../params.ts';
@@ -111,9 +117,15 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
       `disk ${given.disk} of instance ${name} is ${before} MiB and cannot shrink to ${size} MiB`,
       'wrong_state',
     );
-  const second = state
-    .get('disks', found.spec.uuid)
-    ?.mirror?.nodes.filter((node) => node !== facts.owner.node);
+  const mirror = state.get('disks', found.spec.uuid)?.mirror;
+  // DRBD would refuse only after the new size is recorded.
+  if (usesDrbd(disk_template) && facts.admin_state === 'up' && mirror?.in_sync.length === 1)
+    throw new OpError(
+      'OpPrereqError',
+      `disk ${given.disk} of instance ${name} cannot grow while its replicas are out of sync; wait for the resync, or stop the instance`,
+      'wrong_state',
+    );
+  const second = mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
   if (usesNodeSpace(disk_template) && !hasWholeExtents(disk_template))
     checkFreeSpace(ctx, nodes, size - before);
