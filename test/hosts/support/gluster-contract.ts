@@ -9,7 +9,8 @@ import { templateOf } from '../../../src/config/disk-templates.ts';
 import type { Cluster, Params } from '../../../src/config/model.ts';
 import { createGlusterDriver } from '../../../src/drivers/storage/gluster/gluster-files.ts';
 import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
-import type { DiskSpec } from '../../../src/drivers/storage/types.ts';
+import { accessPath, type DiskSpec } from '../../../src/drivers/storage/types.ts';
+import { createUriIo } from '../../../src/drivers/storage/uri/uri-io.ts';
 
 const [host = ''] = process.argv.slice(2);
 const driver = createGlusterDriver({
@@ -54,4 +55,22 @@ test('a volume that cannot be mounted is refused', async () => {
   await assert.rejects(driver.checkNew!(newDisk({ volume: 'gv1' })), /cannot mount Gluster volume gv1/);
   await assert.rejects(driver.create(newDisk({ port: 9 })), /cannot mount Gluster volume gv0/);
   await assert.rejects(driver.create(newDisk({ volume: '../x' })), /invalid Gluster volume/);
+});
+
+test('with access=userspace, QEMU reaches the same data by the URI', async () => {
+  const disk = newDisk({ access: 'userspace' });
+  await driver.create(disk);
+  await driver.write(disk, 0, Buffer.from('agent'));
+  await driver.sync(disk);
+  const access = await driver.activate(disk, 'exclusive');
+  assert.equal(access.kind, 'uri');
+  const qemu = createUriIo(() => accessPath(access));
+  try {
+    assert.equal(Buffer.from(await qemu.read(disk, 0, 5)).toString(), 'agent');
+    await qemu.write(disk, 0, Buffer.from('guest'));
+    await qemu.sync(disk);
+  } finally {
+    await qemu.close(disk);
+  }
+  assert.equal(Buffer.from(await driver.read(disk, 0, 5)).toString(), 'guest');
 });
