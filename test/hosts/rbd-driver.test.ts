@@ -9,6 +9,7 @@ import { templateOf } from '../../src/config/disk-templates.ts';
 import type { Cluster, Params } from '../../src/config/model.ts';
 import { runCommand } from '../../src/drivers/process/run-command.ts';
 import { createRbdDriver } from '../../src/drivers/storage/rbd/rbd-driver.ts';
+import { createTakeover } from '../../src/drivers/storage/takeover/takeover.ts';
 import { storageContract } from '../../src/drivers/storage/testing/contract.ts';
 import { accessPath, type DiskSpec, type StorageDriver } from '../../src/drivers/storage/types.ts';
 import { withDiskFiles } from '../../src/drivers/storage/uri/uri-files.ts';
@@ -56,6 +57,19 @@ async function openedDisk(t: TestContext, driver: StorageDriver) {
 
 function fencingTests(ceph: Ceph): void {
   const entries = async () => Object.keys(await ceph.blocklist());
+
+  test('an image is not taken over while a client has it open', async (t) => {
+    const driver = driverOf('n1');
+    const host = { cluster: () => cluster, nodeUuid: () => 'n2', diskParams: () => ({ 'user-id': ceph_user }) };
+    const takeover = createTakeover(host, new Map([['rbd', driver]]));
+    const { disk, child } = await openedDisk(t, driver);
+    await assert.rejects(takeover.needUnused('rbd', disk), /is in use by/);
+    child.stdin.end();
+    await once(child, 'exit');
+    await takeover.needUnused('rbd', disk);
+    assert.deepEqual(await takeover.measure('rbd', { ...disk, size: 4 }), { size_mib: 8 });
+    await driver.remove(disk);
+  });
 
   test('an evicted client cannot write, and its entry outlasts the next client', async (t) => {
     const { disk, child, ask } = await openedDisk(t, driverOf('n1'));

@@ -136,10 +136,10 @@ export async function giveBack(hosts: Hosts): Promise<void> {
     );
   const written = await writeData(hosts);
   await inSync();
-  await skein(h1, 'instance failover --force --shutdown-timeout 0 replicated');
+  await skein(h1, 'instance failover --force --ignore-ipolicy --shutdown-timeout 0 replicated');
   await fails(h1, release('replicated'), /its primary node in Ganeti is h2/);
   await inSync();
-  await skein(h1, 'instance failover --force --shutdown-timeout 0 replicated');
+  await skein(h1, 'instance failover --force --ignore-ipolicy --shutdown-timeout 0 replicated');
   await inSync();
 
   for (const name of ['local', 'replicated']) await succeeds(h1, release(name));
