@@ -60,7 +60,11 @@ function fencingTests(ceph: Ceph): void {
 
   test('an image is not taken over while a client has it open', async (t) => {
     const driver = driverOf('n1');
-    const host = { cluster: () => cluster, nodeUuid: () => 'n2', diskParams: () => ({ 'user-id': ceph_user }) };
+    const host = {
+      cluster: () => cluster,
+      nodeUuid: () => 'n2',
+      diskParams: () => ({ 'user-id': ceph_user }),
+    };
     const takeover = createTakeover(host, new Map([['rbd', driver]]));
     const { disk, child } = await openedDisk(t, driver);
     await assert.rejects(takeover.needUnused('rbd', disk), /is in use by/);

@@ -2,6 +2,8 @@
  * The storage contract on real DRBD. drbd-driver.test.ts runs it in a host that has the empty volume groups `near` and `far`.
  * The contract knows one node, so this file acts as the agent and as the peer, which is another minor in the same kernel.
  */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import type { Cluster } from '../../../src/config/model.ts';
 import { createDrbdDriver } from '../../../src/drivers/storage/drbd/drbd.ts';
 import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
@@ -69,4 +71,15 @@ storageContract('drbd', async (t) => {
     created.clear();
   });
   return { cluster, driver };
+});
+
+test('a disk from Ganeti may end within an extent, and its replaced replica is removed', async () => {
+  const disk = spec({ uuid: 'theirs', instance_name: 'web', index: 0, size: 6, mode: 'rw', logical_id: [] });
+  const imported = { ...disk, logical_id: disk.logical_id.with(3, 0) };
+  assert.deepEqual(await real.fit!([imported], false), [6]);
+  await real.create(imported);
+  await real.replication!.up(imported);
+  assert.equal((await real.info(imported)).size, 6);
+  await real.remove(disk);
+  assert.equal((await real.info(disk)).exists, false);
 });

@@ -50,8 +50,10 @@ export function createDrbdDriver(host: StorageHost, run_dir: string): StorageDri
   }
 
   async function info(disk: DiskSpec): Promise<VolumeInfo> {
-    const found = await lvm.info(volume(disk, 'data'));
-    if (found.size <= disk.size || (await replication.status(disk)) === null) return found;
+    const data = volume(disk, 'data');
+    const found = await lvm.info(data);
+    if (found.size <= disk.size || found.size > (await inWholeExtents(data)).size) return found;
+    if ((await replication.status(disk)) === null) return found;
     const is_larger = !(await isTooSmall({ ...replicaOf(host, disk), size: disk.size + 1 }));
     return is_larger ? found : { ...found, size: disk.size };
   }

@@ -132,7 +132,8 @@ export function createReplication(
     invalidate: (disk) => whileUp(disk, invalidate),
     async down(disk) {
       // A replaced replica of a disk from Ganeti has a minor that the logical_id no longer names.
-      const minor = await handler.minorOf(disk.uuid);
+      const is_named = (await statusOf(findReplica(host, disk))) !== null;
+      const minor = is_named ? null : await handler.minorOf(disk.uuid);
       const logical_id = minor === null ? disk.logical_id : disk.logical_id.with(3, minor).with(4, minor);
       await ifUp({ ...disk, logical_id }, async (replica, status) => {
         await demote(replica, status);

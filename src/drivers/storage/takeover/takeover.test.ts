@@ -9,7 +9,13 @@ import { test } from 'node:test';
 import { templateOf } from '../../../config/disk-templates.ts';
 import { createAdoptedDeviceDriver } from '../blockdev/adopted-devices.ts';
 import { createExternalStorageDriver } from '../ext/external-storage.ts';
-import { attachLoopDevice, loopDevicesIn, loopDirectory, tracedProvider, whyNoLoopDevices } from '../testing/loop-devices.ts';
+import {
+  attachLoopDevice,
+  loopDevicesIn,
+  loopDirectory,
+  tracedProvider,
+  whyNoLoopDevices,
+} from '../testing/loop-devices.ts';
 import type { DiskSpec } from '../types.ts';
 import { parseMetadata } from './drbd-volumes.ts';
 import { createTakeover } from './takeover.ts';
@@ -51,7 +57,10 @@ test('a block device that is open is refused, and one that this node lacks is no
   const directory = loopDirectory(t);
   await symlink(attachLoopDevice(join(directory, 'image'), Buffer.alloc(9 << 20)), join(directory, 'lun'));
   const here = createTakeover(host, new Map([['blockdev', createAdoptedDeviceDriver(directory)]]));
-  const [disk, missing] = [diskAt('manual', join(directory, 'lun')), diskAt('manual', join(directory, 'other'))];
+  const [disk, missing] = [
+    diskAt('manual', join(directory, 'lun')),
+    diskAt('manual', join(directory, 'other')),
+  ];
   const device = await open(join(directory, 'lun'), 'r');
   await assert.rejects(here.needUnused('blockdev', disk), /is in use/).finally(() => device.close());
   for (const each of [disk, missing]) await here.needUnused('blockdev', each);
@@ -64,7 +73,11 @@ test("a provider's volume is measured, and is not left attached", { skip }, asyn
   const { volumes } = tracedProvider(directory);
   await writeFile(join(volumes, 'a.ext.disk0'), Buffer.alloc(9 << 20));
   const directories = { data: directory, run: directory, providers: [join(directory, 'providers')] };
-  const driver = createExternalStorageDriver({ ...host, diskParams: () => templateOf('ext').params!, directories });
+  const driver = createExternalStorageDriver({
+    ...host,
+    diskParams: () => templateOf('ext').params!,
+    directories,
+  });
   const here = createTakeover(host, new Map([['ext', driver]]));
   assert.deepEqual(await here.measure('ext', diskAt('traced', 'a.ext.disk0')), { size_mib: 9 });
   assert.deepEqual(loopDevicesIn(directory), []);
