@@ -1,6 +1,6 @@
 /** What Ganeti's `info` commands tell of an object, under the words that scripts look for. Pure. */
 
-import { poolOf } from '../../src/config/disk-templates.ts';
+import { poolOf, templateOf } from '../../src/config/disk-templates.ts';
 import { formatSize } from '../options/sizes.ts';
 import { formatTime, type Row } from '../output/fields.ts';
 import { pythonText } from './job-lines.ts';
@@ -16,7 +16,10 @@ function logicalIdText(template: string, path: string): string {
   if (template === 'rbd') return `['rbd', '${path}']`;
   if (template === 'ext') return `['${path.replace(':', "', '")}']`;
   if (template === 'blockdev') return `['manual', '${path}']`;
-  return poolOf(template)?.storage_type === 'lvm-vg' ? path.replace(/^\/dev\//, '') : `['loop', '${path}']`;
+  const on_lvm = templateOf(template).on_lvm !== undefined && path.startsWith('/dev/');
+  return on_lvm || poolOf(template)?.storage_type === 'lvm-vg'
+    ? path.replace(/^\/dev\//, '')
+    : `['loop', '${path}']`;
 }
 
 /** Ganeti prints parameters in the order of their names, at every level. */

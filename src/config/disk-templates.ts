@@ -89,6 +89,8 @@ export interface DiskTemplate {
   readonly disk_gate?: true;
   /** DRBD writes both replicas. The template exists only where the cluster parameter `drbd_enabled` is set. */
   readonly uses_drbd?: true;
+  /** With the parameter `storage=lvm`, its volumes are like those of this template. See {@link volumeTemplate}. */
+  readonly on_lvm?: string;
   /** A detached disk is kept as a copy with this template. Absent: it is kept as it is. */
   readonly detaches_as?: string;
   /** The name that Ganeti's clients use for it, if Ganeti does not have it. */
@@ -130,6 +132,7 @@ const rows = {
     // The resync rate is in KiB/s; 0 means no limit.
     params: { 'resync-rate': 61_440 },
     disk_gate: true,
+    on_lvm: 'plain',
     detaches_as: 'file',
     ganeti_name: 'drbd',
     logicalId: imageFileId,
@@ -313,9 +316,21 @@ export function usesBlockDevices(template: string): boolean {
   return templateOf(template).devicePath !== undefined;
 }
 
+/** The template whose pool, path and driver a disk's volumes have. It differs for a disk with `storage=lvm`, whose id has no path. */
+export function volumeTemplate(template: string, logical_id: LogicalId): string {
+  return String(logical_id[1]).startsWith('/') ? template : (templateOf(template).on_lvm ?? template);
+}
+
+/** The parameter that chooses between files and logical volumes, if the template has it. Like the I/O limits, it has no stored default. */
+export function storageParam(template: string): Params {
+  return templateOf(template).on_lvm === undefined ? {} : { storage: 'file' };
+}
+
 /** Where a volume is on its node, for messages and reports. To open it, ask its driver. */
 export function volumePath(template: string, logical_id: LogicalId, node?: string): string {
-  return templateOf(template).devicePath?.(logical_id, node) ?? String(logical_id[1]);
+  return (
+    templateOf(volumeTemplate(template, logical_id)).devicePath?.(logical_id, node) ?? String(logical_id[1])
+  );
 }
 
 /** The template that a disk has after it is detached. If it differs, the disk is copied. */

@@ -7,7 +7,7 @@ import { countOf, parseRange, prefixRange, type Range } from '../config/addresse
 import { ganetiParameters } from '../config/cluster-parameters.ts';
 import { default_ndparams } from '../config/defaults.ts';
 import { isLimitName } from '../config/disk-limits.ts';
-import { templateOf } from '../config/disk-templates.ts';
+import { templateOf, volumeTemplate } from '../config/disk-templates.ts';
 import { fillIPolicy } from '../config/ipolicy.ts';
 import type {
   Disk,
@@ -228,7 +228,7 @@ function instanceThere(
   const about = `instance ${instance.name}`;
   notePrivate([instance.osparams_private ?? {}], about, notes);
   if (instance.disk_template === 'mirror')
-    notes.add(about, 'its mirrored disks are exported as file disks, without the secondary replica');
+    notes.add(about, 'its mirrored disks are exported as file or plain disks, without the secondary replica');
   if (instance.disk_template === 'rbd')
     notes.add(about, 'Ganeti needs the pool of its images: gnt-cluster modify -D rbd:pool=POOL');
   if (instance.disk_template === 'drbd')
@@ -285,7 +285,7 @@ function diskThere({ instances }: Present, disk: Disk): object {
   return {
     ...aged(disk),
     ...(instance?.forthcoming && { forthcoming: true }),
-    dev_type: templateThere(disk.dev_type),
+    dev_type: templateThere(volumeTemplate(disk.dev_type, disk.logical_id)),
     size: disk.size,
     mode: disk.mode,
     // DRBD's metadata is in a volume of its own, so the data volume is a plain disk.

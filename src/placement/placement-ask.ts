@@ -48,7 +48,10 @@ export interface PlacementView {
 export type Admission = 'off' | 'warn' | 'refuse';
 
 /** An instance that is on no node yet. */
-export type WantedInstance = Omit<PlacementInstance, 'primary' | 'secondary'>;
+export type WantedInstance = Omit<PlacementInstance, 'primary' | 'secondary'> & {
+  /** The parameter `storage` of its disks, if they have their own. It selects the pool whose space the view shows. */
+  readonly storage?: string;
+};
 
 /** A place for a new instance. */
 export interface AllocateAsk {

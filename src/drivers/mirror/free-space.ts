@@ -16,7 +16,8 @@ export async function checkFreeSpace(path: string): Promise<void> {
   await access(path, constants.W_OK).catch((error: Error) => {
     throw new DriverError('failed', `"${path}" cannot be written: ${error.message}`);
   });
-  const { size, blocks } = await stat(path);
+  const { size, blocks, is_block_device } = await stat(path);
+  if (is_block_device) return;
   const { bavail, bsize } = await statfs(path);
   const [missing, free] = [size - 512 * blocks, bavail * bsize];
   if (free < Math.min(missing, least_bytes))

@@ -3,11 +3,11 @@
  * A restarted gate knows nothing, so the caller repeats whatever `status` no longer shows. The fencing epochs are kept
  * on disk (promises.ts), and are always recorded before the gate acts on them.
  */
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { findProgram } from '../process/program-path.ts';
 import { createTurns } from '../process/turns.ts';
-import { filesFor } from '../storage/storage-files.ts';
 import { type Capabilities, DriverError } from '../types.ts';
 import { checkFreeSpace } from './free-space.ts';
 import type { Fields, GateClient } from './gate-client.ts';
@@ -15,6 +15,7 @@ import { gateKey } from './gate-key.ts';
 import { createGateProcess, type GateOptions, gateDisks, gateEntry } from './gate-process.ts';
 import { openPromises } from './promises.ts';
 import { type ExportOptions, endExport, exportFor } from './replica-exports.ts';
+import { replicaBytes } from './replica-volume.ts';
 import { checkSocketPath } from './socket-path.ts';
 import type { MirrorDriver, MirrorPeer, MirrorStatus } from './types.ts';
 
@@ -108,7 +109,7 @@ export function createMirrorDriver(options: MirrorDriverOptions): MirrorDriver {
             'invalid',
             `disk ${spec.disk}: the replica is fenced up to epoch ${closed_epoch}: expected a higher epoch, not ${spec.epoch}`,
           );
-        const { size } = await filesFor(spec.path).stat(spec.path);
+        const size = await replicaBytes(spec.path);
         if (size !== spec.size_bytes)
           throw new DriverError('invalid', `${spec.path} has ${size} bytes, expected ${spec.size_bytes}`);
         if (failed) await checkFreeSpace(spec.path);

@@ -2,6 +2,7 @@
  * One qemu-storage-daemon, run by the keeper, for each replica that another host writes. Every export gets a socket path
  * that was never used before: a new path tells the gate that no request of the previous export can still reach the disk.
  */
+
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,6 +12,7 @@ import type { ProcessKeeper } from '../process/types.ts';
 import { DriverError } from '../types.ts';
 import type { GateClient } from './gate-client.ts';
 import { gateEntry } from './gate-process.ts';
+import { isDevice } from './replica-volume.ts';
 import { settleCopy } from './settle.ts';
 import { checkSocketPath } from './socket-path.ts';
 import type { MirrorSpec } from './types.ts';
@@ -40,7 +42,8 @@ async function startExport(options: ExportOptions, spec: MirrorSpec): Promise<st
   const socket = checkSocketPath(join(run_dir, `e-${options.uniqueName()}`));
   // Copied zeros take no space, as in the primary replica. What the guest discards is not passed on.
   const sparse = { discard: 'unmap' };
-  const file = { driver: 'file', 'node-name': 'file', filename: spec.path, locking: 'off', ...sparse };
+  const driver = (await isDevice(spec.path)) ? 'host_device' : 'file';
+  const file = { driver, 'node-name': 'file', filename: spec.path, locking: 'off', ...sparse };
   const raw = { driver: 'raw', 'node-name': 'disk', file: 'file', ...sparse };
   await keeper.spawn({
     name: exportName(spec.disk),

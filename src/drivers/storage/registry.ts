@@ -5,7 +5,8 @@ import { createAdoptedDeviceDriver } from './blockdev/adopted-devices.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createDrbdDriver } from './drbd/drbd.ts';
 import { createExternalStorageDriver } from './ext/external-storage.ts';
-import { createImageFileDriver } from './file/image-file.ts';
+import { createImageFileDriver, type ImageFileOptions } from './file/image-file.ts';
+import { filesOrVolumes } from './files-or-volumes.ts';
 import { createGlusterDriver } from './gluster/gluster-files.ts';
 import { createVolumeAdoption } from './lvm/adoption.ts';
 import { createLogicalVolumeDriver } from './lvm/logical-volumes.ts';
@@ -16,17 +17,8 @@ const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string)
   diskless: createDisklessDriver,
   file: (host) => imageFiles('file', host),
   sharedfile: (host) => imageFiles('sharedfile', host),
-  mirror: (host) => imageFiles('mirror', host),
-  plain: (host) => ({
-    ...createLogicalVolumeDriver(
-      () => host.cluster()?.volume_group_name ?? '',
-      () => ({
-        params: host.diskParams('plain'),
-        exclusive: host.nodeParams?.()['exclusive_storage'] === true,
-      }),
-    ),
-    adoption: createVolumeAdoption(),
-  }),
+  mirror: (host) => filesOrVolumes('mirror', directoryOf('mirror', host), logicalVolumes('mirror', host)),
+  plain: (host) => ({ ...logicalVolumes('plain', host), adoption: createVolumeAdoption() }),
   ext: createExternalStorageDriver,
   blockdev: () => createAdoptedDeviceDriver(),
   gluster: createGlusterDriver,
@@ -34,14 +26,28 @@ const storage_drivers: Record<TemplateName, (host: StorageHost, run_dir: string)
   rbd: createRbdDriver,
 };
 
-function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {
-  return createImageFileDriver(template, {
+function directoryOf(template: TemplateName, host: StorageHost): ImageFileOptions {
+  return {
     allowedDirs() {
       const cluster = host.cluster();
       const directory = cluster === undefined ? '' : poolLocation(cluster, template);
       return directory === '' ? [] : [directory];
     },
-  });
+  };
+}
+
+function imageFiles(template: TemplateName, host: StorageHost): StorageDriver {
+  return createImageFileDriver(template, directoryOf(template, host));
+}
+
+function logicalVolumes(template: TemplateName, host: StorageHost): StorageDriver {
+  return createLogicalVolumeDriver(
+    () => host.cluster()?.volume_group_name ?? '',
+    () => ({
+      params: host.diskParams(template),
+      exclusive: host.nodeParams?.()['exclusive_storage'] === true,
+    }),
+  );
 }
 
 /** One driver for each template, by the template's name. */

@@ -4,7 +4,7 @@
  */
 
 import type { StateView } from '../../config/api.ts';
-import { poolOf, usesDrbd } from '../../config/disk-templates.ts';
+import { poolOf, usesDrbd, volumeTemplate } from '../../config/disk-templates.ts';
 import { readDrbdId } from '../../config/drbd.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Network, Nic, Node, NodeGroup } from '../../config/model.ts';
@@ -113,7 +113,8 @@ function diskEnvironment(
   at: number,
 ): Environment {
   const [place, id] = logical_id;
-  const place_name = poolOf(dev_type)?.storage_type === 'lvm-vg' ? 'VG' : 'DRIVER';
+  const place_name =
+    poolOf(volumeTemplate(dev_type, logical_id))?.storage_type === 'lvm-vg' ? 'VG' : 'DRIVER';
   return named(`INSTANCE_DISK${at}_`, {
     ...(name === null ? {} : { NAME: name }),
     ...(usesDrbd(dev_type)

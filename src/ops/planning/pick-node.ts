@@ -2,6 +2,7 @@
  * The opcodes' one door to placement: a node for a new instance, a target for a failover, and whether an instance may be
  * where somebody wants it.
  */
+
 import { clusterParameter } from '../../config/cluster-parameters.ts';
 import { isReplicated } from '../../config/disk-templates.ts';
 import { nodesInSync } from '../../config/ha/protected.ts';
@@ -22,6 +23,7 @@ import { awaitNodeReports, needHeard } from './await-node-reports.ts';
 import type { Choice, ChosenInstance, NewChoice } from './choices.ts';
 import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn } from './policy-check.ts';
+import type { SizedDisk } from './pool-space.ts';
 
 /** A node, and what the job's log has to say of it; '' if nothing. */
 export interface Picked {
@@ -400,9 +402,9 @@ export async function pickSecond(
   ctx: RunContext,
   instance: Instance,
   taken: readonly string[],
+  disks: readonly SizedDisk[] = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []),
 ): Promise<Node> {
   const { state, ports } = ctx;
-  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   const row = wantedInstance(clusterOf(state), instance, disks, 'running');
   const answer = await ports.placement.choose(
     {

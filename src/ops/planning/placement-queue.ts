@@ -16,7 +16,7 @@ import { type LiveNode, OpError } from '../types.ts';
 import { type Choice, plan_step, recordedChoices } from './choices.ts';
 import { createScope } from './placement-scope.ts';
 import { createPlacementViewer } from './placement-view.ts';
-import { mainLocalTemplate, reportsFor } from './pool-space.ts';
+import { mainLocalTemplate, reportsFor, reportsForInstance } from './pool-space.ts';
 import { withoutFullPools } from './shared-pools.ts';
 
 /** Searches; changes nothing. */
@@ -83,7 +83,10 @@ export function createPlacementQueue({ state, engine, live }: PlacementQueueDeps
       const about = subjectOf(ask);
       const others = choices().filter((choice) => choice.kind !== 'move' || choice.instance !== about);
       const only = decidingNodes(state, ask);
-      const reports = reportsFor(live, templateOfAsk(state, ask));
+      const reports = reportsForInstance(state, live, {
+        ...(ask.type === 'relocate' ? { uuid: ask.instance } : ask.instance),
+        template: templateOfAsk(state, ask),
+      });
       // A viewer of its own: the other one and the engine keep their rows of the whole cluster.
       if (only) answer = answerAsk(createPlacementViewer(state).view(reports, others, only), ask);
       else answer = await engine.answer(viewer.parts(reports, others, scopeOf(ask, others)), ask);

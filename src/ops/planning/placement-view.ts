@@ -30,7 +30,7 @@ import type { LiveNode } from '../types.ts';
 import { canMigrate } from './can-migrate.ts';
 import type { Choice, ChosenInstance, MakingChoice, NewChoice } from './choices.ts';
 import { instancePolicy } from './placement-policy.ts';
-import { reportedSizeOf, type SizedDisk, spindlesOf } from './pool-space.ts';
+import { reportedSizeOf, type SizedDisk, spindlesOf, storageOf } from './pool-space.ts';
 
 type Live = (node_uuid: string) => LiveNode | undefined;
 
@@ -385,6 +385,7 @@ export function wantedInstance(
     memory_mib: maxmem,
     disk_mib: reportedSizeOf(cluster, disks),
     disks: disks.map((disk) => ({ size_mib: disk.size, spindles: spindlesOf(disk) })),
+    ...storageOf(disks[0]?.params),
     vcpus,
     status,
     auto_balance,

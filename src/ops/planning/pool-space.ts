@@ -1,6 +1,8 @@
 /** The space that a node has reported for the disks of a template. */
-import { templateOf, usesNodeSpace } from '../../config/disk-templates.ts';
-import type { Cluster, Disk } from '../../config/model.ts';
+import type { StateView } from '../../config/api.ts';
+import { templateOf, usesNodeSpace, volumeTemplate } from '../../config/disk-templates.ts';
+import type { Cluster, Disk, Params } from '../../config/model.ts';
+import { paramsOfDisk } from '../../config/params.ts';
 import type { DiskSpace, LiveNode } from '../types.ts';
 
 export type SizedDisk = Pick<Disk, 'size' | 'params'>;
@@ -25,6 +27,32 @@ export function reportedSizeOf(
 /** How many physical volumes a disk takes where storage is exclusive; null if it does not say. */
 export function spindlesOf({ params }: Pick<Disk, 'params'>): number | null {
   return params?.['spindles'] === undefined ? null : Number(params['spindles']);
+}
+
+export function storageOf({ storage }: Params = {}): { readonly storage?: string } {
+  return storage === undefined ? {} : { storage: String(storage) };
+}
+
+/** Like {@link reportsFor}, for an instance that exists or is to be created, and whose template may have its disks in either of two pools. */
+export function reportsForInstance(
+  state: Pick<StateView, 'get'>,
+  live: (node_uuid: string) => LiveNode | undefined,
+  {
+    uuid,
+    template,
+    storage,
+  }: { readonly uuid: string; readonly template: string; readonly storage?: string | undefined },
+): (node_uuid: string) => LiveNode | undefined {
+  if (templateOf(template).on_lvm === undefined) return reportsFor(live, template);
+  const first = state.get('disks', state.get('instances', uuid)?.disks[0] ?? '');
+  const usesLvm = (node_uuid: string): boolean =>
+    first?.dev_type === template
+      ? volumeTemplate(template, first.logical_id) !== template
+      : (storage ?? paramsOfDisk(state, { dev_type: template }, node_uuid)['storage']) === 'lvm';
+  return (node_uuid) => {
+    const report = live(node_uuid);
+    return report && usesLvm(node_uuid) ? { ...report, ...report.volume_group } : report;
+  };
 }
 
 /** The template whose pool counts where no instance is concerned; '' if no enabled one takes space on nodes. */

@@ -18,11 +18,17 @@ export interface ContractRig {
 const mib = 1 << 20;
 const copying = { may_share: false, signal: new AbortController().signal, progress: () => undefined };
 
-/** @param has_data false for a driver that keeps only sizes, as the simulator's does */
+/**
+ * @param has_data false for a driver that keeps only sizes, as the simulator's does
+ * @param volumes the template whose kind of volume the disks have
+ */
 export function storageContract(
   template: TemplateName,
   setUp: (t: TestContext) => Promise<ContractRig>,
-  { has_data = true } = {},
+  {
+    has_data = true,
+    volumes = template,
+  }: { readonly has_data?: boolean; readonly volumes?: TemplateName } = {},
 ): void {
   function promise(
     name: string,
@@ -30,10 +36,10 @@ export function storageContract(
   ): void {
     test(name, async (t) => {
       const { driver, cluster, params } = await setUp(t);
-      const location = poolLocation(cluster, template);
+      const location = poolLocation(cluster, volumes);
       const newDisk = (index: number): DiskSpec => {
         const named = { uuid: randomUUID(), instance_name: 'web1', ...(params && { params }) };
-        const logical_id = templateOf(template).logicalId({ ...named, location, sub_directory: null });
+        const logical_id = templateOf(volumes).logicalId({ ...named, location, sub_directory: null });
         return { ...named, index, size: 8, mode: 'rw', logical_id };
       };
       await check(driver, newDisk(0), newDisk(1), location);
@@ -43,7 +49,7 @@ export function storageContract(
   describe(`storage contract: ${template}`, () => {
     promise('it is available and reports its pool', async (driver, _disk, _other, location) => {
       assert.equal((await driver.capabilities()).available, true);
-      const { pool } = templateOf(template);
+      const { pool } = templateOf(volumes);
       if (pool === null) return;
       const usage = (await driver.pools()).find((each) => each.location === location);
       assert.equal(usage?.pool, pool);

@@ -5,7 +5,7 @@ import { detachedInTheWay } from '../../../config/apply/apply-detached.ts';
 import { sameData } from '../../../config/canonical.ts';
 import { cluster_parameter_list, clusterParameter } from '../../../config/cluster-parameters.ts';
 import type { Command } from '../../../config/commands.ts';
-import { poolOf, template_names, templatesWhere } from '../../../config/disk-templates.ts';
+import { poolOf, template_names, templatesWhere, volumeTemplate } from '../../../config/disk-templates.ts';
 import { shrinking } from '../../../config/ha/failover-timeout.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { least_domain_secret_chars } from '../../../config/limits.ts';
@@ -179,6 +179,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       for (const field of ['file_storage_dir', 'shared_file_storage_dir', 'volume_group_name'] as const)
         if (given[field] !== null) needNoDisksIn(ctx.state, field, given[field]);
       if (given.enabled_disk_templates !== null) needNoDetachedBut(ctx.state, given.enabled_disk_templates);
+      if (given.enabled_disk_templates !== null) needNoVolumesBut(ctx.state, given.enabled_disk_templates);
       const ref = given.instance_communication_network;
       const instance_communication_network = ctx.state.get('networks', ref ?? '')?.name ?? ref;
       const wanted = changesOf(clusterOf(ctx.state), { ...given, instance_communication_network });
@@ -318,9 +319,9 @@ function needNoDisksIn(
   const held = state
     .list('disks')
     .filter(
-      ({ dev_type, logical_id: [, path], params }) =>
-        types.includes(dev_type) &&
-        (is_group ? (params?.['vg'] || now) === now : String(path).startsWith(`${now}/`)),
+      ({ dev_type, logical_id, params }) =>
+        types.includes(volumeTemplate(dev_type, logical_id)) &&
+        (is_group ? (params?.['vg'] || now) === now : String(logical_id[1]).startsWith(`${now}/`)),
     )
     .map(({ instance, uuid }) => state.get('instances', instance)?.name ?? `detached disk ${uuid}`);
   if (held.length === 0) return;
@@ -342,6 +343,19 @@ function needNoDetachedBut(state: StateView, enabled: readonly string[]): void {
     `disk template ${disk.dev_type} cannot be disabled: the cluster has ${detachedInTheWay(disk)}`,
     'wrong_state',
   );
+}
+
+/** Nodes report on the volume group only while its own template is enabled. */
+function needNoVolumesBut(state: StateView, enabled: readonly string[]): void {
+  for (const { dev_type, logical_id, instance } of state.list('disks')) {
+    const volumes = volumeTemplate(dev_type, logical_id);
+    if (volumes === dev_type || enabled.includes(volumes)) continue;
+    throw new OpError(
+      'OpPrereqError',
+      `disk template ${volumes} cannot be disabled: instance ${state.get('instances', instance)?.name} has disks with storage=lvm`,
+      'wrong_state',
+    );
+  }
 }
 
 /** What is there already, or not any more, is no error, as in Ganeti. */

@@ -14,6 +14,7 @@ import { isLimitName, isLimitValue, largest_limit, no_limits } from '../../../co
 import {
   type DrbdSetting,
   fromGanetiTemplate,
+  storageParam,
   templateOf,
   toGanetiTemplate,
   usesDrbd,
@@ -213,7 +214,11 @@ const most_resync_kib_s = 100 * 1024 * 1024;
 export function checkDiskParams(template: string, given: Params): Params {
   const model = default_diskparams[template];
   const known = Object.entries(given).filter(([key]) => model !== undefined || isLimitName(key));
-  const checked = checkLike(`${template} disk`, { ...model, ...no_limits }, Object.fromEntries(known));
+  const checked = checkLike(
+    `${template} disk`,
+    { ...model, ...storageParam(template), ...no_limits },
+    Object.fromEntries(known),
+  );
   checkDiskRanges(`${template} disk`, template, checked);
   if (usesDrbd(template)) checkDrbdParams(checked);
   return { ...given, ...checked };
@@ -247,6 +252,9 @@ export function checkDiskRanges(what: string, template: string, checked: Params)
       `${what} parameter resync-rate is ${rate}: expected 0 (unlimited) to ${most_resync_kib_s} KiB/s`,
     );
   checkVolumeParams(what, checked);
+  const { storage = 'default' } = checked;
+  if (!['file', 'lvm', 'default'].includes(String(storage)))
+    throw wrongInput(`${what} parameter storage is ${shorten(storage)}: expected file or lvm`);
   for (const [key, value] of Object.entries(checked))
     if (isLimitName(key) && value !== 'default' && !isLimitValue(value))
       throw wrongInput(

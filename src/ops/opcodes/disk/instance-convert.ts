@@ -20,6 +20,7 @@ import {
 } from '../../planning/pick-node.ts';
 import { wantedInstance } from '../../planning/placement-view.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
+import type { SizedDisk } from '../../planning/pool-space.ts';
 import { OpError } from '../../types.ts';
 import {
   clusterOf,
@@ -34,7 +35,7 @@ import {
 import { checkHvConflicts } from '../common/param-check.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
-import { makeNewDisks, type NewDisk, placed, planNewDisks } from './new-disks.ts';
+import { makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from './new-disks.ts';
 import { fitNewDisks, needRecordedSizes } from './whole-volumes.ts';
 
 /** What disks are converted from and to: as in Ganeti not `diskless`, which has none. */
@@ -121,9 +122,12 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   const changed = { ...instance, disk_template };
   checkHvConflicts(clusterOf(state), changed);
   const ignored = checkPolicy(state, instance, changed, given.ignore_ipolicy);
-  const second = isReplicated(disk_template) ? await secondFor(ctx, changed, wanted) : null;
+  const sized = requestsLike(state, instance, disk_template, given.params).map(
+    ({ size_mib, params = {} }) => ({ size: size_mib, params }),
+  );
+  const second = isReplicated(disk_template) ? await secondFor(ctx, changed, sized, wanted) : null;
   const was_movable = !isLocal(facts.disk_template);
-  const warning = was_movable && second === null ? '' : await admit(ctx, changed, second);
+  const warning = was_movable && second === null ? '' : await admit(ctx, changed, sized, second);
   const disks = planNewDisks(
     ctx,
     instance,
@@ -143,9 +147,14 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
   };
 }
 
-async function secondFor(ctx: RunContext, instance: Instance, wanted: string | null): Promise<Node> {
+async function secondFor(
+  ctx: RunContext,
+  instance: Instance,
+  disks: readonly SizedDisk[],
+  wanted: string | null,
+): Promise<Node> {
   const { node } = instance.owner;
-  if (wanted === null) return await pickSecond(ctx, instance, [node]);
+  if (wanted === null) return await pickSecond(ctx, instance, [node], disks);
   const named = needUsableNode(needNode(ctx.state, wanted));
   if (named.uuid !== node) return named;
   throw new OpError(
@@ -174,10 +183,14 @@ function checkPolicy(
  * When it runs again, it is one of those that others have to make room for. Answers what there is to say of that; throws where the
  * second node cannot take it, or the cluster's parameter `admission` says so.
  */
-async function admit(ctx: RunContext, changed: Instance, second: Node | null): Promise<string> {
+async function admit(
+  ctx: RunContext,
+  changed: Instance,
+  disks: readonly SizedDisk[],
+  second: Node | null,
+): Promise<string> {
   const { state, ports } = ctx;
   const cluster = clusterOf(state);
-  const disks = changed.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   const instance = wantedInstance(cluster, changed, disks, 'running');
   const where = { node: changed.owner.node, ...(second === null ? {} : { second: second.uuid }) };
   const ask = { type: 'admit', instance, ...where, ...admissionOf(cluster) } as const;

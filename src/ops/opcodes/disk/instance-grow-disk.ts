@@ -127,7 +127,7 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
     );
   const second = mirror?.nodes.filter((node) => node !== facts.owner.node);
   const nodes = facts.forthcoming ? [] : [...(second ?? []), facts.owner.node];
-  if (usesNodeSpace(disk_template) && !hasWholeExtents(disk_template))
+  if (usesNodeSpace(disk_template) && !hasWholeExtents(disk_template, found.spec))
     checkFreeSpace(ctx, nodes, size - before);
   if (!facts.forthcoming)
     checkSharedPool(ctx.ports.live(facts.owner.node), disk_template, found.spec, size - before);

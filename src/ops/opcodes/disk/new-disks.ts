@@ -4,6 +4,7 @@
  * instance has when the job is over.
  */
 
+import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Disk, Instance, Params } from '../../../config/model.ts';
@@ -12,11 +13,27 @@ import type { RunContext } from '../../engine/op-context.ts';
 import type { PlacedDisk } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, needNode } from '../common/lookup.ts';
-import { planDisks } from '../instance/instance-spec.ts';
+import { type DiskRequest, planDisks } from '../instance/instance-spec.ts';
 import { carriedParams } from './own-params.ts';
 import { diskHomeOf } from './sub-directory.ts';
 
 export type NewDisk = Extract<Command, { type: 'instance-disks' }>['disks'][number];
+
+/** Requests for disks like those of the instance. @param params for each, on top of those that it takes over */
+export function requestsLike(
+  state: StateView,
+  instance: Instance,
+  template: string,
+  params: Params,
+): readonly DiskRequest[] {
+  const disks = instance.disks.flatMap((uuid): Disk | readonly Disk[] => state.get('disks', uuid) ?? []);
+  return disks.map((disk) => ({
+    size_mib: disk.size,
+    mode: disk.mode,
+    name: disk.name,
+    params: { ...carriedParams(disk, template), ...params },
+  }));
+}
 
 /**
  * Plans disks with the sizes, names and parameters of the instance's own. For use inside `learn`.
@@ -32,19 +49,13 @@ export function planNewDisks(
   sub_directory: string | null = null,
   params: Params = {},
 ): readonly NewDisk[] {
-  const disks = instance.disks.flatMap((uuid): Disk | readonly Disk[] => ctx.state.get('disks', uuid) ?? []);
-  if (usesDiskGate(template) && disks.some(({ mode }) => mode === 'ro'))
+  const requests = requestsLike(ctx.state, instance, template, params);
+  if (usesDiskGate(template) && requests.some(({ mode }) => mode === 'ro'))
     throw new OpError(
       'OpPrereqError',
       `instance ${instance.name} has a read-only disk (mode ro), which disk template ${template} does not support`,
       'wrong_state',
     );
-  const requests = disks.map((disk) => ({
-    size_mib: disk.size,
-    mode: disk.mode,
-    name: disk.name,
-    params: { ...carriedParams(disk, template), ...params },
-  }));
   const nodes = second === null ? null : [node, second];
   const home = { ...diskHomeOf(ctx.state, instance), ...(sub_directory !== null && { sub_directory }) };
   return planDisks(ctx.state, node, template, home, requests, nodes, () => ctx.draw.uuid());

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { limitsOfDisk } from '../../../node/guests/guest-spec.ts';
 import { mirroredDisks, resyncRate } from '../../../node/mirror/disks.ts';
+import { reportsForInstance } from '../../planning/pool-space.ts';
 import { createFakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 
@@ -91,4 +92,57 @@ test('parameters survive detach and attach, a backup, and a conversion as far as
   };
   const said = await run({ OP_ID: 'OP_INSTANCE_CREATE', disks: [], nics: [], ...restore });
   assert.deepEqual(params('copy'), [undefined, { 'total-iops': 9 }], said);
+});
+
+test('mirrored disks are on files or on logical volumes, and placement counts that pool', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'mirror', up: false });
+  const { live } = world.ports();
+  const volume_group = { total_disk_mib: 2_000, free_disk_mib: 2_000 };
+  const report = { ...live(node_uuid(1))!, free_disk_mib: 9_000, volume_group };
+  const freeFor = (uuid: string, storage?: string) =>
+    reportsForInstance(world.state, () => report, { uuid, template: 'mirror', storage })(node_uuid(1))
+      ?.free_disk_mib;
+  lead(world, 1);
+  const run = async (op: Parameters<typeof runOp>[1]) => String(await runOp(world, op));
+  const cluster = (more: object) => run({ OP_ID: 'OP_CLUSTER_SET_PARAMS', ...more });
+  const create = (instance_name: string, ...disks: object[]) =>
+    run({
+      OP_ID: 'OP_INSTANCE_CREATE',
+      mode: 'create',
+      instance_name,
+      disk_template: 'mirror',
+      disks,
+      nics: [],
+      no_install: true,
+      start: false,
+      wait_for_sync: false,
+    });
+  const change = (instance_name: string, ...disks: unknown[]) =>
+    run({ OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, disks, wait_for_sync: false });
+  const places = (name: string) =>
+    world.state
+      .list('instances')
+      .find((each) => each.name === name)
+      ?.disks.map((uuid) => world.state.get('disks', uuid)?.logical_id[0]);
+
+  assert.match(await cluster({ diskparams: { mirror: { storage: 'zfs' } } }), /expected file or lvm/);
+  assert.match(await create('a', { size: 128, storage: 'lvm' }), /needs the disk template plain/);
+  await cluster({
+    vg_name: 'xenvg',
+    enabled_disk_templates: ['mirror', 'plain'],
+    diskparams: { mirror: { storage: 'lvm' } },
+  });
+  assert.deepEqual([freeFor('new'), freeFor('new', 'file'), freeFor('inst-web')], [2_000, 9_000, 9_000]);
+  await create('a', { size: 128 });
+  await create('b', { size: 4_000, storage: 'file' });
+  await change('web', ['add', { size: 128 }]);
+  assert.deepEqual(['a', 'b', 'web'].map(places), [['xenvg'], ['loop'], ['loop', 'loop']]);
+  assert.match(await change('a', ['add', { size: 128, storage: 'file' }]), /must have the same value/);
+  assert.match(await change('a', ['modify', 0, { storage: 'default' }]), /storage cannot be changed/);
+  assert.match(
+    await cluster({ enabled_disk_templates: ['mirror'] }),
+    /instance a has disks with storage=lvm/,
+  );
+  assert.match(await cluster({ vg_name: 'other' }), /have disks in xenvg: a/);
 });

@@ -1,7 +1,7 @@
 /** The parameters that a disk stores itself. They override those of its node group and of the cluster. */
 
 import { isLimitName, no_limits, setsLimits } from '../../../config/disk-limits.ts';
-import { templateOf, usesDrbd } from '../../../config/disk-templates.ts';
+import { storageParam, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
 import type { Cluster, Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
@@ -11,7 +11,7 @@ import { checkDrbdParams } from './drbd-disks.ts';
 /** With an example of each, which gives its type. */
 function allowedFor(template: string): Params {
   const { params, own_params } = templateOf(template);
-  return { ...params, ...own_params, ...no_limits };
+  return { ...params, ...own_params, ...storageParam(template), ...no_limits };
 }
 
 /** The fields of a disk request other than `standard`. Ganeti's clients send null for those that are not set. */
@@ -58,7 +58,7 @@ export const appliesAtOnce = (key: string): boolean => isLimitName(key) || key =
 /** Whether the parameter was used to create the volume, or says where it is. */
 function isFixed(template: string, key: string): boolean {
   const { fixed_params = [], own_params = {} } = templateOf(template);
-  return fixed_params.includes(key) || Object.hasOwn(own_params, key);
+  return fixed_params.includes(key) || Object.hasOwn({ ...own_params, ...storageParam(template) }, key);
 }
 
 /** The parameters of a disk after a change, in which `default` removes one. */

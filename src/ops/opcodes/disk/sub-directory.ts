@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { poolLocation } from '../../../config/disk-templates.ts';
-import type { Instance } from '../../../config/model.ts';
+import type { Disk, Instance } from '../../../config/model.ts';
 import { name, type Param } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 
@@ -16,6 +16,8 @@ export const sub_directory: Param<string> = {
 /** What says where an instance's new disks go. */
 export interface DiskHome extends Pick<Instance, 'uuid' | 'name'> {
   readonly sub_directory: string | null;
+  /** Absent for a new instance. */
+  readonly first?: Disk;
 }
 
 /** Further disks go where its first one is. */
@@ -25,5 +27,10 @@ export function diskHomeOf(state: StateView, instance: Instance): DiskHome {
   const base = poolLocation(cluster, first?.dev_type ?? instance.disk_template);
   const path = String(first?.logical_id[1]);
   const parts = path.startsWith(`${base}/`) ? path.slice(base.length + 1).split('/') : [];
-  return { uuid: instance.uuid, name: instance.name, sub_directory: parts.length === 3 ? parts[0]! : null };
+  return {
+    uuid: instance.uuid,
+    name: instance.name,
+    sub_directory: parts.length === 3 ? parts[0]! : null,
+    ...(first && { first }),
+  };
 }

@@ -1,6 +1,6 @@
 /** A guest uses all of a block device, but a copy takes only the recorded size of its disk. */
 
-import { templateOf, usesBlockDevices } from '../../../config/disk-templates.ts';
+import { templateOf, usesBlockDevices, volumeTemplate } from '../../../config/disk-templates.ts';
 import type { Disk } from '../../../config/model.ts';
 import { volumeSpec } from '../../../config/volume.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -11,7 +11,8 @@ import { cannotTake } from '../move/target-check.ts';
 
 type Planned = Pick<Disk, 'uuid' | 'dev_type' | 'size' | 'mode' | 'logical_id' | 'params'>;
 
-export const hasWholeExtents = (template: string): boolean => templateOf(template).pool === 'volume-group';
+export const hasWholeExtents = (template: string, { logical_id }: Pick<Disk, 'logical_id'>): boolean =>
+  templateOf(volumeTemplate(template, logical_id)).pool === 'volume-group';
 
 /** Rounds up the sizes of new disks to what `node` will allocate, so that the recorded size is the volume's. Refuses disks that do not fit. */
 export async function fitNewDisks<D extends Planned>(
@@ -20,7 +21,7 @@ export async function fitNewDisks<D extends Planned>(
   instance: string,
   disks: readonly D[],
 ): Promise<readonly D[]> {
-  if (disks[0] === undefined || !hasWholeExtents(disks[0].dev_type)) return disks;
+  if (disks[0] === undefined || !hasWholeExtents(disks[0].dev_type, disks[0])) return disks;
   const placed = disks.map((disk, index) => ({
     template: disk.dev_type,
     spec: volumeSpec(disk, instance, index),
@@ -40,7 +41,7 @@ export async function fitGrownDisk(
 ): Promise<number> {
   const { size: wanted, index, instance_name } = disk.spec;
   let size = wanted;
-  if (!hasWholeExtents(disk.template)) return size;
+  if (!hasWholeExtents(disk.template, disk.spec)) return size;
   for (const [at, node] of nodes.entries()) {
     // The last node is the primary one. A secondary node that is down grows its replica later.
     const options = { tolerate_lost: at < nodes.length - 1 };
@@ -65,7 +66,10 @@ async function logRounding(ctx: RunContext, wanted: number, size: number): Promi
 
 /** Call it before disks are copied. Refuses if a volume was extended by hand, because the copy would lose its end. */
 export async function needRecordedSizes(ctx: RunContext, facts: InstanceFacts): Promise<void> {
-  if (!usesBlockDevices(facts.disk_template) || facts.forthcoming) return;
+  const on_devices = facts.disks.some(({ template, spec }) =>
+    usesBlockDevices(volumeTemplate(template, spec.logical_id)),
+  );
+  if (!on_devices || facts.forthcoming) return;
   for (const { spec } of facts.disks) {
     const found = await ctx.step(`size-${spec.index}`, facts.owner.node, 'disk.info', { disk: spec.uuid });
     if (found.size_mib <= spec.size) continue;

@@ -209,7 +209,9 @@ function changeDisks(
   };
   const planCopy = (template: string, from: NewDisk): NewDisk => {
     const { size, mode, name } = from;
-    const copy = plan(template, { size_mib: size, mode, name, params: carriedParams(from, template) });
+    // An attached disk is stored like the instance's other disks.
+    const { storage: _former, ...params } = carriedParams(from, template);
+    const copy = plan(template, { size_mib: size, mode, name, params });
     sources[copy.uuid] = placed(instance.name, [from])[0]!;
     return copy;
   };

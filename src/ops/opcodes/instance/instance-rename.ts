@@ -66,7 +66,7 @@ export const instanceRename: Opcode<RenameParams> = {
       ctx.step('clear', owner.node, 'instance.cleanup', former),
     );
     for (const { template, spec } of facts.disks)
-      if (hasWholeExtents(template) || usesProviders(template))
+      if (hasWholeExtents(template, spec) || usesProviders(template))
         await orWarn(ctx, `the volume of disk ${spec.index} still has the old name in its tag`, () =>
           ctx.step(`tag-${spec.index}`, owner.node, 'disk.tag', { disk: spec.uuid }),
         );

@@ -13,6 +13,7 @@ import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 import { checkNicParams, sizeMib } from '../common/param-check.ts';
+import { chooseVolumes } from '../disk/disk-storage.ts';
 import { planDrbdDisk } from '../disk/drbd-disks.ts';
 import { checkOwnParams, needLevelForParams, paramsToStore, readOwnParams } from '../disk/own-params.ts';
 import type { DiskHome } from '../disk/sub-directory.ts';
@@ -194,8 +195,10 @@ export function planDisks(
   if (requests.length === 0) return [];
   const cluster = clusterOf(state);
   const inherited = fillDiskParams(cluster, groupOfNode(state, primary_node) ?? undefined, template);
-  const location = poolLocation(cluster, template);
-  const field = poolOf(template)?.setting;
+  const own = requests.map(({ params }, index) => checkOwnParams(`disk ${index}`, template, params));
+  const volumes = chooseVolumes(cluster, template, inherited, own, instance.first);
+  const location = poolLocation(cluster, volumes);
+  const field = poolOf(volumes)?.setting;
   if (field !== undefined && location === '') {
     throw wrongInput(
       `the cluster has no ${field}; set it: skein cluster modify --${field.replaceAll('_', '-')} DIR`,
@@ -211,7 +214,7 @@ export function planDisks(
       );
     const params = paramsToStore(
       template,
-      checkOwnParams(`disk ${index}`, template, request.params),
+      { ...own[index], ...(volumes !== template && { storage: 'lvm' }) },
       inherited,
     );
     needLevelForParams(cluster, params);
@@ -223,7 +226,7 @@ export function planDisks(
       dev_type: template,
       size: request.size_mib,
       mode: request.mode,
-      logical_id: templateOf(template).logicalId({
+      logical_id: templateOf(volumes).logicalId({
         ...home,
         uuid: id,
         index,

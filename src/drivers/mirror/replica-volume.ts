@@ -1,0 +1,11 @@
+/** A replica is an image file or a block device. */
+import { deviceBytes } from '../storage/blockdev/device-size.ts';
+import { filesFor } from '../storage/storage-files.ts';
+
+export const isDevice = async (path: string): Promise<boolean> =>
+  (await filesFor(path).stat(path)).is_block_device;
+
+export async function replicaBytes(path: string): Promise<number> {
+  const { size, is_block_device } = await filesFor(path).stat(path);
+  return is_block_device ? await deviceBytes(path) : size;
+}

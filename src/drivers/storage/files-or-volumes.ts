@@ -1,0 +1,40 @@
+/** The driver of a template whose disks are either image files or logical volumes. A disk's `logical_id` says which. */
+
+import { type TemplateName, volumePath, volumeTemplate } from '../../config/disk-templates.ts';
+import { withBlockDevice } from './block-device.ts';
+import { createImageFileDriver, type ImageFileOptions, withImageFile } from './file/image-file.ts';
+import { imagePath } from './file/image-path.ts';
+import type { DiskSpec, StorageDriver } from './types.ts';
+import { createVolumeIo, type WithVolume, withFencedWrites } from './volume-io.ts';
+
+/** The pools, the listing and the capabilities are those of the files. Another template reports on the volume group. */
+export function filesOrVolumes(
+  template: TemplateName,
+  options: ImageFileOptions,
+  volumes: StorageDriver,
+): StorageDriver {
+  const files = createImageFileDriver(template, options);
+  const isVolume = ({ logical_id }: DiskSpec): boolean => volumeTemplate(template, logical_id) !== template;
+  const of = (disk: DiskSpec): StorageDriver => (isVolume(disk) ? volumes : files);
+  const withImage: WithVolume = async (disk, flags, use) =>
+    await withImageFile(imagePath(disk, options.allowedDirs(), `${template} storage directory`), flags, use);
+  const withDevice = withBlockDevice(({ logical_id }) => volumePath(template, logical_id));
+  const withVolume: WithVolume = (disk, ...rest) => (isVolume(disk) ? withDevice : withImage)(disk, ...rest);
+  const driver: StorageDriver = {
+    ...createVolumeIo(withVolume),
+    capabilities: () => files.capabilities(),
+    pools: () => files.pools(),
+    list: () => files.list(),
+    info: (disk) => of(disk).info(disk),
+    create: (disk) => of(disk).create(disk),
+    copy: (disk, ...rest) => of(disk).copy(disk, ...rest),
+    grow: (disk) => of(disk).grow(disk),
+    remove: (disk) => of(disk).remove(disk),
+    activate: (disk, use) => of(disk).activate(disk, use),
+    deactivate: (disk) => of(disk).deactivate(disk),
+    fit: async (disks, round) =>
+      (await (disks[0] && of(disks[0]).fit?.(disks, round))) ?? disks.map(({ size }) => size),
+    tag: async (disk) => await of(disk).tag?.(disk),
+  };
+  return withFencedWrites(driver, withVolume);
+}
