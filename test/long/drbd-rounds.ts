@@ -63,6 +63,8 @@ const inMigration =
   async (cluster, place) => {
     const [, leader = ''] = /^(\S+) .*leader/m.exec(await cluster.skein('node list -o name,flags')) ?? [];
     const host = victim === 'leader' ? cluster.host(leader) : place[victim];
+    // A node that has only just returned may not be accepted as a target yet.
+    await cluster.until(() => cluster.skein(`instance migrate -f --dry-run ${guest}`), 'a usable target');
     await cluster.skein(`instance migrate -f --submit ${guest}`);
     const both = `timeout 60 sh -c 'until grep -q Primary/Primary /proc/drbd; do sleep 0.05; done'`;
     if ((await place.primary.sh(both)).code !== 0) throw new Error('the two sides were never both primary');
@@ -112,6 +114,7 @@ try {
   const cluster = await DrbdCluster.start({ after: (each) => void clean_ups.push(each) });
   await run(cluster, Number(values.first), Number(values.rounds)).catch(async (error: unknown) => {
     console.log(await cluster.describe());
+    console.log((await cluster.via.skein('job', 'list', '-o', 'id,status,summary,opresult')).stdout);
     throw error;
   });
 } finally {
