@@ -63,8 +63,6 @@ const inMigration =
   async (cluster, place) => {
     const [, leader = ''] = /^(\S+) .*leader/m.exec(await cluster.skein('node list -o name,flags')) ?? [];
     const host = victim === 'leader' ? cluster.host(leader) : place[victim];
-    // A node that has only just returned may not be accepted as a target yet.
-    await cluster.until(() => cluster.skein(`instance migrate -f --dry-run ${guest}`), 'a usable target');
     await cluster.skein(`instance migrate -f --submit ${guest}`);
     const both = `timeout 60 sh -c 'until grep -q Primary/Primary /proc/drbd; do sleep 0.05; done'`;
     if ((await place.primary.sh(both)).code !== 0) throw new Error('the two sides were never both primary');
@@ -93,6 +91,7 @@ async function run(cluster: DrbdCluster, first: number, count: number): Promise<
   await cluster.checkAll();
   for (let number = first; number < first + count; number += 1) {
     const [name, round] = rounds[(number - 1) % rounds.length]!;
+    await cluster.allHealthy();
     console.log(`round ${number}: ${name}`);
     console.log(`  ${await round(cluster, await cluster.place())}`);
     await cluster.checkAll();

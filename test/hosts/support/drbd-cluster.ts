@@ -103,6 +103,15 @@ export class DrbdCluster {
     return waitUntil(() => condition().catch(() => false as T), what, patience_ms, 1_000);
   }
 
+  /** A node that has just returned takes no instance for a minute, not even in a failover. */
+  async allHealthy(): Promise<void> {
+    const healthy = async () => {
+      const states = (await this.skein('node list --no-headers -o health')).split('\n');
+      return states.every((state) => state.trim() === 'member');
+    };
+    await waitUntil(() => healthy().catch(() => false), 'all nodes to be healthy', 2 * patience_ms, 2_000);
+  }
+
   async reports(mirror: RegExp, name = guest): Promise<void> {
     const matches = async () => mirror.test(await this.skein(`instance list --no-headers -o mirror ${name}`));
     await this.until(matches, `the secondary replica to be ${mirror}`);
