@@ -69,6 +69,8 @@ test('mirrored disks on logical volumes', { skip: await whyNoUmlHosts() }, async
   await skein('instance replace-disks -n h1 a');
   await inSync();
   assert.equal(await tail(h1), await tail(h3));
+  await h2.powerOn();
+  await until('h2 to remove its old replica', async () => (await volumesOn(h2)) === '');
   await skein('instance remove -f --shutdown-timeout 0 a');
   assert.deepEqual([await volumesOn(h1), await volumesOn(h3)], ['', '']);
 });
