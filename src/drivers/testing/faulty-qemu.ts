@@ -6,13 +6,13 @@ import { requireProgram } from '../process/program-path.ts';
 /** A `kvm_path`: QEMU with something before each image that answers errors. */
 export async function faultyQemu(dir: string, errors: readonly object[]): Promise<string> {
   const path = join(dir, 'qemu');
-  const head = '{"driver":"file","node-name":"file';
-  const faulty = `"driver":"blkdebug","inject-error":${JSON.stringify(errors)},"image":{"driver":"file",`;
+  const head = '{"node-name":"file';
+  const faulty = `"driver":"blkdebug","inject-error":${JSON.stringify(errors)},"image":{`;
   const script = `#!/bin/sh
 left=$#
 while [ $left -gt 0 ]; do
   word=$1; shift; left=$((left - 1))
-  case $word in '${head}'*) rest=\${word#*,}; word="{\${rest%%,*},"'${faulty}'"\${rest#*,}}" ;; esac
+  case $word in '${head}'*) word="\${word%%,*},"'${faulty}'"\${word#*,}}" ;; esac
   set -- "$@" "$word"
 done
 exec '${await requireProgram('qemu-system-x86_64')}' "$@"

@@ -1234,7 +1234,7 @@ test('every opcode that can run has a scenario', () => {
 });
 
 test('a create that fails at any step is undone, also by a leader that takes over in the undo', async () => {
-  const points = await countPoints(scenarios[0]!);
+  const points = await countPoints(scenarios.find(({ op }) => op === create)!);
   for (let at = 0; at < points.calls; at++) {
     const failing: Hooks['call'] = (call) => {
       if (!call.key.undo && call.key.step === failing_step)
