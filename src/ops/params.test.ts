@@ -43,6 +43,7 @@ const bad: readonly [id: string, params: Record<string, unknown>, message: RegEx
     /invalid osparams_secret \(value not shown\): expected an object/,
   ],
   ['OP_INSTANCE_CREATE', { ...create, disks: [{ size: -1 }] }, /disk 0: invalid size -1: expected a size/],
+  ['OP_INSTANCE_CREATE', { ...create, disks: [{ size: 1, color: 'red' }] }, /disk 0: unknown field "color"/],
   [
     'OP_INSTANCE_CREATE',
     { ...create, disks: [{ size: 1, color: ['red'] }] },

@@ -1,7 +1,7 @@
 /** The parameters that a disk stores itself. They override those of its node group and of the cluster. */
 
 import { isLimitName, no_limits, setsLimits } from '../../../config/disk-limits.ts';
-import { storageParam, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
+import { storageParam, template_names, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
 import type { Cluster, Disk, Params } from '../../../config/model.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
@@ -25,6 +25,20 @@ export function readOwnParams(
     if (!['string', 'number', 'boolean'].includes(typeof value))
       throw wrongInput(`${what}: ${shorten(key)} is ${shorten(value)}: expected a string, number or boolean`);
   return entries.length === 0 ? undefined : (Object.fromEntries(entries) as Params);
+}
+
+/**
+ * Refuses a misspelled field before a job exists. Until then the template is not certain: it may be the cluster's default,
+ * or another name for a template.
+ */
+export function refuseUnknownFields(what: string, template: string | null, given: Params = {}): void {
+  if (template === null ? 'provider' in given : templateOf(template).any_params) return;
+  const unknown = Object.keys(given).find(
+    (key) => !template_names.some((each) => Object.hasOwn(allowedFor(each), key)),
+  );
+  if (unknown === undefined) return;
+  const expected = ['size', 'mode', 'name', ...Object.keys(allowedFor(template ?? ''))];
+  throw wrongInput(`${what}: unknown field ${shorten(unknown)}: expected ${expected.join(', ')}`);
 }
 
 /** Refuses a parameter that the template does not have, and converts the values to their types. */

@@ -1,4 +1,5 @@
 /** The parameters of a new instance, and the checks that need no cluster state. */
+
 import { hasDisks, isReplicated, template_names } from '../../../config/disk-templates.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import type { Params } from '../../../config/model.ts';
@@ -25,6 +26,7 @@ import { compression, signedText } from '../backup/transfer-params.ts';
 import { file_driver } from '../common/ignored-params.ts';
 import { type NameChecks, name_checks } from '../common/name-check.ts';
 import { checkBeParams } from '../common/param-check.ts';
+import { refuseUnknownFields } from '../disk/own-params.ts';
 import { sub_directory } from '../disk/sub-directory.ts';
 import {
   type DiskRequest,
@@ -159,6 +161,8 @@ export function parseCreate(input: OpInput): CreateParams {
   if (rest.forthcoming && Object.keys(rest.osparams_secret ?? {}).length > 0)
     throw wrongInput('secret OS parameters are not stored; pass them with --commit, not with --forthcoming');
   const disk_requests = disks.map(readDisk);
+  for (const [at, { params: own }] of disk_requests.entries())
+    refuseUnknownFields(`disk ${at}`, rest.disk_template, own);
   const adopts = disk_requests.some(({ adopt }) => adopt !== undefined);
   const is_new = !imports && sender === null && !adopts && !(no_install ?? false);
   const install = is_new && !diskless;
