@@ -103,13 +103,16 @@ export class DrbdCluster {
     return waitUntil(() => condition().catch(() => false as T), what, patience_ms, 1_000);
   }
 
-  /** A node that has just returned takes no instance for a minute, not even in a failover. */
+  /** A node takes no instance, not even in a failover, for a minute after its return, or once repeated losses have drained it. */
   async allHealthy(): Promise<void> {
     const healthy = async () => {
       const states = (await this.skein('node list --no-headers -o health')).split('\n');
       return states.every((state) => state.trim() === 'member');
     };
     await waitUntil(() => healthy().catch(() => false), 'all nodes to be healthy', 2 * patience_ms, 2_000);
+    const drained = await this.skein('node list --no-headers -o name -F drained');
+    for (const name of drained.split(/\s+/).filter(Boolean))
+      await this.skein(`node modify --drained no ${name}`);
   }
 
   async reports(mirror: RegExp, name = guest): Promise<void> {
