@@ -36,7 +36,7 @@ export class PlacementOracle {
   }
 
   #judge(state: StateView, instance: Instance, node: Node | undefined): void {
-    const wrong = node === undefined ? 'a node that does not exist' : against(node);
+    const wrong = node === undefined ? 'a node that does not exist' : against(node, wentBack(instance));
     if (wrong !== null) this.#fail(`O9: instance ${instance.name} is given to ${wrong}`);
     const cluster = state.get('cluster', 'cluster');
     if (cluster === undefined || instance.admin_state !== 'up') return;
@@ -51,10 +51,16 @@ export class PlacementOracle {
   }
 }
 
-function against(node: Node): string | null {
+/** A failover whose guest did not start may return it to its former node, even if that is drained (failover-start.ts). */
+function wentBack({ owner, owner_log }: Instance): boolean {
+  const first = owner_log.findLastIndex(({ evidence }) => !evidence.text.startsWith('did not start on node'));
+  return first < owner_log.length - 1 && owner_log[first]?.from?.node === owner.node;
+}
+
+function against(node: Node, went_back: boolean): string | null {
   const what = [
     node.offline && 'offline',
-    node.drained && 'drained',
+    node.drained && !went_back && 'drained',
     !node.vm_capable && 'not vm_capable',
   ].filter((text) => text !== false);
   return what.length === 0 ? null : `${node.name}, which is ${what.join(' and ')}`;
