@@ -23,7 +23,7 @@ const ways = [
 ] as const;
 
 /** This host's `dd` with its libraries, as a tar file: that of busybox knows no `O_DSYNC`. */
-function packDd(dir: string): string {
+export function packDd(dir: string): string {
   const file = join(dir, 'dd.tar');
   const options = { encoding: 'utf8', timeout: timeout_ms } as const;
   const libraries = execFileSync('ldd', ['/bin/dd'], options).match(/(?<=\s\/)\S+/g) ?? [];
@@ -32,7 +32,7 @@ function packDd(dir: string): string {
 }
 
 /** A guest with a disk to boot from and one to write on. */
-async function addGuest(
+export async function addGuest(
   client: ApiClient,
   name: string,
   where: Readonly<Record<string, unknown>>,
@@ -54,7 +54,7 @@ async function addGuest(
 }
 
 /** What a shell in the guest answers. */
-class Shell {
+export class Shell {
   readonly #client: ApiClient;
   readonly #write: (text: string) => void;
   #said = '';
@@ -64,7 +64,7 @@ class Shell {
     this.#write = write;
   }
 
-  static async open(node: LabNode, name: string): Promise<Shell> {
+  static async open(node: Pick<LabNode, 'socket'>, name: string): Promise<Shell> {
     const client = await connectApi(node.socket);
     const { stream } = await client.attachConsole(name, 10_000);
     const shell = new Shell(client, (text) => stream.write(Buffer.from(text)));
@@ -93,12 +93,20 @@ class Shell {
   }
 }
 
-async function writesPerSecond(shell: Shell, count: number, oflag: string): Promise<number> {
-  const command = `chroot /gnu /bin/dd if=/dev/zero of=/dev/vdc bs=${block_bytes} count=${count} oflag=${oflag}`;
-  const [, seconds] = await shell.ask(
-    command,
-    new RegExp(`${count * block_bytes} bytes .* copied, ([\\d.]+) s`),
-  );
+/** Unpacks {@link packDd}'s file from the CD-ROM, which comes before the disks. */
+export async function unpackDd(shell: Shell): Promise<void> {
+  const unpack = 'mkdir -p /gnu/dev && tar -C /gnu -xf /dev/vda && mount --bind /dev /gnu/dev';
+  await shell.ask(`${unpack}; echo status=$?`, /status=0/);
+}
+
+export async function writesPerSecond(
+  shell: Shell,
+  count: number,
+  oflag: string,
+  bytes = block_bytes,
+): Promise<number> {
+  const command = `chroot /gnu /bin/dd if=/dev/zero of=/dev/vdc bs=${bytes} count=${count} oflag=${oflag}`;
+  const [, seconds] = await shell.ask(command, new RegExp(`${count * bytes} bytes .* copied, ([\\d.]+) s`));
   return count / Number(seconds);
 }
 
@@ -123,10 +131,7 @@ async function measure(context: BenchContext, lab: Lab, way: (typeof ways)[numbe
   client.close();
   await inSync(leader, 'both');
   const shells = await Promise.all(['alone', 'both'].map((name) => Shell.open(leader, name)));
-  // The CD-ROM comes before the disks.
-  const unpack =
-    'mkdir -p /gnu/dev && tar -C /gnu -xf /dev/vda && mount --bind /dev /gnu/dev; echo status=$?';
-  for (const shell of shells) await shell.ask(unpack, /status=0/);
+  for (const shell of shells) await unpackDd(shell);
   const [alone, both] = shells as [Shell, Shell];
   const count = context.quick ? 300 : 600;
   const plain = measureSeries(context, `mirror/${way.name}: writes a second, one copy`, 'count');

@@ -9,6 +9,7 @@ import { parseArgs } from 'node:util';
 import { load1 } from './clock.ts';
 import { consensus } from './consensus.ts';
 import { drained } from './drain.ts';
+import { drbd } from './drbd.ts';
 import { failoverCut } from './failover-cut.ts';
 import { failoverKill } from './failover-kill.ts';
 import type { Figure, Measurement } from './figure.ts';
@@ -35,6 +36,7 @@ const figures: readonly Figure[] = [
   noElection,
   placement,
   mirror,
+  drbd,
   migrated,
   resync,
   ...repairs,
