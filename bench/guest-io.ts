@@ -3,6 +3,8 @@
  *
  *   node bench/guest-io.ts [--trials N]
  *     measures rbd in a lab with its own Ceph.
+ *   node bench/guest-io.ts --lvm [--trials N]
+ *     measures plain on a User-Mode Linux host.
  *   node bench/guest-io.ts --socket /run/skein/api.sock --node NAME --template plain [--trials N]
  *     measures a template whose disks have a path. Run it on that node; it adds two instances and removes them again.
  */
@@ -10,11 +12,13 @@ import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { hostArgv, packageRoot } from '../cli/lab/host.ts';
-import { isShared } from '../src/config/disk-templates.ts';
+import { isShared, usesBlockDevices } from '../src/config/disk-templates.ts';
 import { connectApi } from '../src/node/api/api-client.ts';
+import { shellWord } from '../src/text/escape.ts';
 import type { CleanUp } from '../test/cluster/support.ts';
 import { ceph_user, isolateFromRealCeph } from '../test/hosts/support/ceph.ts';
 import { withCephLab } from '../test/hosts/support/ceph-lab.ts';
+import { ok, withUmlHosts } from '../test/hosts/support/uml-hosts.ts';
 import { until } from './clock.ts';
 import type { Measurement } from './figure.ts';
 import { emitRatio, measureSeries } from './measure.ts';
@@ -76,8 +80,8 @@ async function startBySkein(t: CleanUp, { socket }: Place, name: string): Promis
 }
 
 function startByHand(t: CleanUp, place: Place, paths: readonly string[], accel: string): Promise<TimeDd> {
-  // Skein never lets the host cache a shared disk.
-  const cache = isShared(place.template) ? 'directsync' : 'writethrough';
+  // Skein never lets the host cache a shared disk or a block device.
+  const cache = isShared(place.template) || usesBlockDevices(place.template) ? 'directsync' : 'writethrough';
   const [program = '', ...args] = hostArgv(place, [
     ...[
       'qemu-system-x86_64',
@@ -158,19 +162,31 @@ async function ownCeph(t: CleanUp): Promise<Place> {
   };
 }
 
+/** Runs this program inside a host that has the device mapper, and resolves to its report. */
+async function onLvmHost(t: CleanUp, trials: number): Promise<string> {
+  const host = (await withUmlHosts(t, 1))[0]!;
+  await ok(host.sh(`vgcreate xenvg ${host.disks[0]}`));
+  await ok(host.skein('cluster', 'init', 'bench', '--primary-ip', host.address));
+  await ok(host.skein('cluster', 'modify', '--vg-name', 'xenvg', '--enabled-disk-templates', 'plain'));
+  const place = `--socket /run/skein/api.sock --node ${host.name} --template plain`;
+  return await ok(host.sh(`node ${shellWord(import.meta.filename)} ${place} --trials ${trials}`));
+}
+
 const text = { type: 'string' } as const;
-const { values } = parseArgs({ options: { socket: text, node: text, template: text, trials: text } });
+const { values } = parseArgs({
+  options: { socket: text, node: text, template: text, trials: text, lvm: { type: 'boolean' } },
+});
+const trials = Number(values.trials ?? 10);
 const { socket, node, template } = values;
 const cleaning: (() => Promise<void>)[] = [];
 const t: CleanUp = { after: (clean) => void cleaning.unshift(clean) };
 try {
   if ((socket ?? node ?? template) && !(socket && node && template))
     throw new Error('--socket, --node and --template must be given together');
-  const place =
-    socket && node && template
-      ? { socket, node, template, namespace: null, fileOf: String }
-      : await ownCeph(t);
-  console.log(table(await measure(t, place, Number(values.trials ?? 10))).join('\n'));
+  const given =
+    socket && node && template ? { socket, node, template, namespace: null, fileOf: String } : null;
+  if (values.lvm) console.log(await onLvmHost(t, trials));
+  else console.log(table(await measure(t, given ?? (await ownCeph(t)), trials)).join('\n'));
 } finally {
   for (const clean of cleaning) await clean();
 }

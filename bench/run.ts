@@ -17,6 +17,7 @@ import { ganeti } from './ganeti.ts';
 import { idle } from './idle.ts';
 import { job } from './job.ts';
 import { list } from './list.ts';
+import { lvmCreate } from './lvm-create.ts';
 import { migrated } from './migrate.ts';
 import { mirror } from './mirror.ts';
 import { noElection } from './no-election.ts';
@@ -43,6 +44,7 @@ const figures: readonly Figure[] = [
   drained,
   scale,
   ganeti,
+  lvmCreate,
 ];
 
 const help = `Usage: npm run bench -- [options]

@@ -1,4 +1,4 @@
-/** Installs Debian's Ganeti on two test hosts, and creates a cluster with LVM and DRBD there. */
+/** Installs Debian's Ganeti on one or two test hosts, and creates a cluster with LVM and DRBD there. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { ok, type UmlHost } from '../../hosts/support/uml-hosts.ts';
@@ -47,7 +47,7 @@ const init = [
 export async function startGaneti(hosts: readonly UmlHost[], archive: string): Promise<void> {
   await Promise.all(hosts.map((host) => ok(host.sh(install(archive)))));
   await ganeti(hosts[0]!, init);
-  await ganeti(hosts[0]!, 'gnt-node add --no-ssh-key-check h2');
+  for (const { name } of hosts.slice(1)) await ganeti(hosts[0]!, `gnt-node add --no-ssh-key-check ${name}`);
 }
 
 /** A disk of 68 MiB gets a volume of 80 MiB. The guests have no operating system, so they write nothing. */
