@@ -57,12 +57,12 @@ async function ddOnConsole(write: (text: string) => void, said: { text: string }
   });
   const timeDd: TimeDd = async (operands) => {
     said.text = '';
-    write(`dd ${operands}\n`);
+    write(`time dd ${operands}\n`);
     const answer = await until(`dd ${operands}`, timeout_ms, 100, () =>
-      /copied, ([\d.]+) s|dd: .*\n/.exec(said.text),
+      /dd: .*\n|real\s+(\d+)m ([\d.]+)s/.exec(said.text),
     );
     if (answer[1] === undefined) throw new Error(answer[0]);
-    return Number(answer[1]);
+    return 60 * Number(answer[1]) + Number(answer[2]);
   };
   // Storage may skip blocks of zeros.
   write('mkdir -p /tmp\n');
