@@ -53,7 +53,7 @@ export type Step =
         /** Kills the guest of a former owner, and lets its frozen writes end so that it can exit. */
         | 'abandon-writes'
         | 'record-alone'
-        /** Records it anew, and then resumes the frozen writes. */
+        /** Commits a new `mirror-alone` entry, and then resumes the frozen writes. */
         | 'resume-alone'
         | 'record-in-sync'
         | 'record-failed'
