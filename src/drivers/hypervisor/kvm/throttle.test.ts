@@ -74,13 +74,16 @@ test('the lowest limit slows a guest down, and does not delay a pause', { skip }
   // Each write of 31 KiB now holds up the next one for 31 s.
   await limit({ 'write-bandwidth': 1 });
   const before = await writes();
-  for (let round = 0; round < 3; round++) {
+  // A pause completes the write that is held up. It may also come before the guest has sent the next one.
+  let pauses = 0;
+  await waitFor('the writes that pauses completed', 25_000, async () => {
     assert.equal(await source.driver.pause(guest.name, 10_000), true);
-    const paused_at = await writes();
     await source.driver.resume(guest.name);
-    await waitFor('the write that the pause completed', 10_000, async () => (await writes()) > paused_at);
-  }
-  assert.ok((await writes()) - before <= 8, `${(await writes()) - before} writes`);
+    pauses += 1;
+    return pauses >= 5 && (await writes()) >= before + 4;
+  });
+  const done = (await writes()) - before;
+  assert.ok(done <= pauses + 5, `${done} writes in ${pauses} pauses`);
   await limit();
   await waitFor('unlimited writes', 20_000, async () => (await writes()) > before + 100);
 });
