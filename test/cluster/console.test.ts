@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { bootSector } from '../../src/drivers/hypervisor/kvm/boot-sector.ts';
+import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
 import { cli, cliOk, rowOf, waitUntil, withLab } from './support.ts';
 
 test('the console resumes a paused guest, replays its output and names its screen', {

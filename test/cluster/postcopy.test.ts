@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { before, describe, test } from 'node:test';
-import { bootSector } from '../../src/drivers/hypervisor/kvm/boot-sector.ts';
+import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
 import {
   cliOk,
   type Lab,

@@ -1,7 +1,7 @@
 /** Stripes, several volume groups, thin pools, exclusive storage and the node commands, on real LVM. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bootSector } from '../../src/drivers/hypervisor/kvm/boot-sector.ts';
+import { bootSector } from '../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
 import { add as add_and_install, commandsOn } from './support/lvm-host.ts';
 import { whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 

@@ -7,7 +7,7 @@ import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { guestFiles } from '../../src/drivers/hypervisor/kvm/guest-directory.ts';
 import { withMonitor } from '../../src/drivers/hypervisor/kvm/guest-monitor.ts';
-import { query } from '../../src/drivers/hypervisor/kvm/migration-info.ts';
+import { query } from '../../src/drivers/hypervisor/kvm/migration/migration-info.ts';
 import { consoleOf, setUp, ticks } from '../../src/drivers/hypervisor/kvm/testing/migration.ts';
 import { findProgram } from '../../src/drivers/process/program-path.ts';
 import { waitFor } from '../../src/drivers/testing/wait-for.ts';

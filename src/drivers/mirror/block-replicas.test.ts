@@ -5,7 +5,7 @@ import { mkdir, readFile, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { bootSector } from '../hypervisor/kvm/boot-sector.ts';
+import { bootSector } from '../hypervisor/kvm/host/boot-sector.ts';
 import { type Side, setUp, ticks } from '../hypervisor/kvm/testing/migration.ts';
 import { findProgram } from '../process/program-path.ts';
 import { loopDevice, without_loop_devices } from '../testing/loop-device.ts';

@@ -7,7 +7,7 @@ import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from 'nod
 import { release } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { bootSector } from '../../../src/drivers/hypervisor/kvm/boot-sector.ts';
+import { bootSector } from '../../../src/drivers/hypervisor/kvm/host/boot-sector.ts';
 import { createKvmDriver, type KvmDriver } from '../../../src/drivers/hypervisor/kvm/kvm-driver.ts';
 import type { GuestSpec } from '../../../src/drivers/hypervisor/types.ts';
 import { createBridgedNetworkDriver } from '../../../src/drivers/network/bridged.ts';

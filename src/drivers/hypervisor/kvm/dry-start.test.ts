@@ -7,7 +7,7 @@ import { findProgram } from '../../process/program-path.ts';
 import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import type { GuestSpec } from '../types.ts';
 import { dryStart } from './dry-start.ts';
-import { createQemuChoice } from './qemu-choice.ts';
+import { createQemuChoice } from './host/qemu-choice.ts';
 
 const skip = (await findProgram('qemu-system-x86_64')) === null && 'qemu-system-x86_64 is not installed';
 const disks = [{ path: '/not/here/yet', mode: 'rw', uuid: 'disk', shared: true }] as const;

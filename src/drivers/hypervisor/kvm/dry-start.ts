@@ -13,12 +13,12 @@ import { shellWord } from '../../../text/escape.ts';
 import { outputTail, runCommand } from '../../process/run-command.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
-import { str } from './guest-devices.ts';
 import { guestFiles } from './guest-directory.ts';
-import { withHardware } from './hardware-revision.ts';
-import { kvmArguments } from './kvm-arguments.ts';
-import { withSlots } from './pci-slots.ts';
-import type { QemuChoice } from './qemu-choice.ts';
+import { str } from './hardware/guest-devices.ts';
+import { withHardware } from './hardware/hardware-revision.ts';
+import { kvmArguments } from './hardware/kvm-arguments.ts';
+import { withSlots } from './hardware/pci-slots.ts';
+import type { QemuChoice } from './host/qemu-choice.ts';
 import { validateKvmParameters } from './validate.ts';
 
 const timeout_ms = 20_000;

@@ -16,9 +16,9 @@ import { guestSpec, nicSpec } from '../../testing/guest-spec.ts';
 import { waitFor } from '../../testing/wait-for.ts';
 import type { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
-import { bootSector } from './boot-sector.ts';
 import { guestFiles } from './guest-directory.ts';
 import { withMonitor } from './guest-monitor.ts';
+import { bootSector } from './host/boot-sector.ts';
 import { createKvmDriver, type KvmDriver } from './kvm-driver.ts';
 import { connectQmp } from './qmp.ts';
 

@@ -10,38 +10,38 @@ import type { ProcessKeeper } from '../../process/types.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import { linuxResources } from '../linux-resources.ts';
 import type { ConsoleInfo, HypervisorDriver } from '../types.ts';
-import { balloon } from './balloon.ts';
-import { checkNamedCpus, createCpuBinding } from './cpu-binding.ts';
-import { createDiskMoves } from './disk-moves.ts';
+import { createDiskMoves } from './disks/disk-moves.ts';
+import { growDisk } from './disks/grow-disk.ts';
+import { createMirroring } from './disks/mirroring.ts';
+import { changeLimits } from './disks/throttle.ts';
 import { dryStart } from './dry-start.ts';
-import { growDisk } from './grow-disk.ts';
 import { isStartedPaused, readConsoleLog } from './guest-console.ts';
 import { needGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms } from './guest-monitor.ts';
-import type { Networks } from './guest-nics.ts';
 import { GuestProcesses, guestName } from './guest-processes.ts';
-import { withHardware } from './hardware-revision.ts';
-import { KvmHotplug } from './hotplug.ts';
+import type { Networks } from './hardware/guest-nics.ts';
+import { withHardware } from './hardware/hardware-revision.ts';
+import { KvmHotplug } from './hardware/hotplug.ts';
+import { screenAddress } from './hardware/screen.ts';
+import { cpuOf, createPlatformCheck } from './host/platform.ts';
+import { createQemuChoice, type QemuChoice } from './host/qemu-choice.ts';
 import {
   createMigration,
   createPostcopy,
   describeGuest,
   finishArrival,
   type MigrationDeps,
-} from './migration-features.ts';
-import { createMirroring } from './mirroring.ts';
-import { cpuOf, createPlatformCheck } from './platform.ts';
+} from './migration/migration-features.ts';
+import { createSentGuests } from './migration/sent-guests.ts';
 import { createPoolUsers } from './pool-users.ts';
-import { createQemuChoice, type QemuChoice } from './qemu-choice.ts';
 import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
-import { screenAddress } from './screen.ts';
-import { createSentGuests } from './sent-guests.ts';
+import { balloon } from './resources/balloon.ts';
+import { checkNamedCpus, createCpuBinding } from './resources/cpu-binding.ts';
 import { GuestStarter } from './start.ts';
 import { checkFiles } from './start-checks.ts';
 import { GuestStatus } from './status.ts';
 import { cleanUp, type StopDeps, stopGuest, stopHelper } from './stop.ts';
-import { changeLimits } from './throttle.ts';
 import { validateKvmParameters } from './validate.ts';
 
 export interface KvmDriverOptions {

@@ -10,7 +10,8 @@ import { DriverError } from '../../types.ts';
 import { otherGuestRunning, stoppedMeanwhile } from '../errors.ts';
 import type { DisksOpened, GuestSpec } from '../types.ts';
 import { confine } from './confinement.ts';
-import type { CpuBinding } from './cpu-binding.ts';
+import { beginReplicas } from './disks/replica-disks.ts';
+import { limitNewDisks } from './disks/throttle.ts';
 import {
   boundConsoleLog,
   type GuestFiles,
@@ -20,21 +21,20 @@ import {
   writeGuestRecord,
 } from './guest-directory.ts';
 import { command_timeout_ms, firstContact, queryStatus } from './guest-monitor.ts';
-import { type Networks, networkOf, nicsDown, nicsUp } from './guest-nics.ts';
 import { type GuestProcesses, guestIdentity } from './guest-processes.ts';
-import { withHardware } from './hardware-revision.ts';
-import { asBooted } from './helper-guest.ts';
-import { kvmArguments } from './kvm-arguments.ts';
-import { forgetKey } from './migration.ts';
-import { withSlots } from './pci-slots.ts';
+import { type Networks, networkOf, nicsDown, nicsUp } from './hardware/guest-nics.ts';
+import { withHardware } from './hardware/hardware-revision.ts';
+import { asBooted } from './hardware/helper-guest.ts';
+import { kvmArguments } from './hardware/kvm-arguments.ts';
+import { withSlots } from './hardware/pci-slots.ts';
+import { prepareScreen } from './hardware/screen.ts';
+import type { QemuChoice } from './host/qemu-choice.ts';
+import { forgetKey } from './migration/migration.ts';
 import type { createPoolUsers } from './pool-users.ts';
-import type { QemuChoice } from './qemu-choice.ts';
 import type { QmpClient } from './qmp.ts';
-import { beginReplicas } from './replica-disks.ts';
-import { prepareScreen } from './screen.ts';
+import type { CpuBinding } from './resources/cpu-binding.ts';
 import { checkFiles, checkSize } from './start-checks.ts';
 import type { GuestStatus } from './status.ts';
-import { limitNewDisks } from './throttle.ts';
 import { validateKvmParameters } from './validate.ts';
 
 const image_lock_hint =

@@ -2,14 +2,14 @@
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestInfo, GuestSpec } from '../types.ts';
-import { memoryOf } from './balloon.ts';
-import { fullDisks, io_error } from './full-disks.ts';
+import { fullDisks, io_error } from './disks/full-disks.ts';
+import { failedDisks } from './disks/replica-disks.ts';
 import { boundConsoleLog, type GuestFiles, type GuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, goesOnByItself, guestState, queryStatus, withMonitor } from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
+import { screenPort } from './hardware/screen.ts';
 import type { QmpClient } from './qmp.ts';
-import { failedDisks } from './replica-disks.ts';
-import { screenPort } from './screen.ts';
+import { memoryOf } from './resources/balloon.ts';
 
 const console_check_interval_ms = 60_000;
 

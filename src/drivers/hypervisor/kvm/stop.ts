@@ -7,11 +7,11 @@ import type { MirrorJob } from '../../mirror/types.ts';
 import { DriverError } from '../../types.ts';
 import { stillRunning } from '../errors.ts';
 import type { GuestSpec } from '../types.ts';
+import { pauseAndReport } from './disks/replica-disks.ts';
 import { removeSockets } from './guest-directory.ts';
 import { command_timeout_ms, pause, queryStatus, withMonitor } from './guest-monitor.ts';
-import { type Networks, nicsDown } from './guest-nics.ts';
 import type { GuestProcesses } from './guest-processes.ts';
-import { pauseAndReport } from './replica-disks.ts';
+import { type Networks, nicsDown } from './hardware/guest-nics.ts';
 import type { GuestStatus } from './status.ts';
 
 /** Ganeti also asks again every five seconds, because a guest that is still booting misses the request. */

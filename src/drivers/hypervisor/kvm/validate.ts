@@ -4,7 +4,7 @@ import { kvm_parameters } from '../../../config/hypervisors/kvm-parameters.ts';
 import { valueProblem } from '../../../config/hypervisors/parameter.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
-import { likeGaneti } from './guest-devices.ts';
+import { likeGaneti } from './hardware/guest-devices.ts';
 
 /**
  * A parameter that is missing or null has its default.

@@ -13,7 +13,7 @@ import {
 import { guestSpec } from '../../../testing/guest-spec.ts';
 import { waitFor } from '../../../testing/wait-for.ts';
 import type { GuestSpec } from '../../types.ts';
-import { type BootSectorThen, bootSector } from '../boot-sector.ts';
+import { type BootSectorThen, bootSector } from '../host/boot-sector.ts';
 import { createKvmDriver, type KvmDriver } from '../kvm-driver.ts';
 
 export interface Side {

@@ -1,0 +1,26 @@
+/**
+ * Guests whose disks are full. QEMU answers a guest with no error then: it has it stand still, keeps the write, and carries it
+ * out when it is told to go on. Other errors of a disk are the guest's to deal with.
+ */
+
+import type { GuestSpec } from '../../types.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
+import { deviceId, diskNames } from '../hardware/guest-devices.ts';
+import type { QmpClient } from '../qmp.ts';
+
+/** QEMU's run state of a guest that stands still because of its disks. */
+export const io_error = 'io-error';
+
+interface BlockDevice {
+  /** The device's path in QEMU, which has its id in it. */
+  readonly qdev?: string;
+  readonly 'io-status'?: string;
+}
+
+/** Of a guest in {@link io_error}: which of its disks, by index, found no room. */
+export async function fullDisks(client: QmpClient, disks: GuestSpec['disks']): Promise<readonly number[]> {
+  const devices = (await client.execute('query-block', undefined, command_timeout_ms)) as BlockDevice[];
+  const full = devices.filter((device) => device['io-status'] === 'nospace');
+  const ids = new Set(full.flatMap(({ qdev = '' }) => qdev.split('/')));
+  return diskNames(disks).flatMap((name, index) => (ids.has(deviceId(name)) ? [index] : []));
+}

@@ -1,0 +1,57 @@
+/** The driver's feature `mirror`. It keeps a guest's record in step with the block jobs of replica-disks.ts. */
+import type { GuestMirror, GuestMirroring } from '../../types.ts';
+import { type GuestFiles, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
+import { command_timeout_ms, withMonitor } from '../guest-monitor.ts';
+import type { GuestProcesses } from '../guest-processes.ts';
+import type { QmpClient } from '../qmp.ts';
+import { growDisk } from './grow-disk.ts';
+import { beginReplicas, dropReplica, replicasOf, resumeReplica, withRenewed } from './replica-disks.ts';
+
+/** Starts mirroring the disks of a migrated guest that has not run here yet. */
+export async function mirrorFromHere(
+  client: QmpClient,
+  files: GuestFiles,
+  mirrors: ReadonlyMap<string, GuestMirror>,
+): Promise<void> {
+  const record = await needGuestRecord(files);
+  // An agent that died had begun. The guest may have run since, so a missing job copies everything.
+  const begun = record.guest.disks.some(({ mirror }) => mirror !== undefined);
+  if (begun) return await beginReplicas(client, record.guest.disks);
+  const disks = record.guest.disks.map((disk) => {
+    const mirror = mirrors.get(disk.uuid);
+    return mirror === undefined ? disk : { ...disk, mirror };
+  });
+  await writeGuestRecord(files, { ...record, guest: { ...record.guest, disks: withRenewed(disks) } });
+  await beginReplicas(client, disks);
+}
+
+/** @param renew_timeout_ms for the monitor to answer before a full resync */
+export function createMirroring(guests: GuestProcesses, renew_timeout_ms: number): GuestMirroring {
+  return {
+    async jobs(name) {
+      const disks = (await guests.record(name))?.guest.disks ?? [];
+      if (!(await guests.exists(name))) return [];
+      return await guests.turns.take(name, () =>
+        withMonitor(guests.files(name), command_timeout_ms, (client) => replicasOf(client, disks)),
+      );
+    },
+    async resume(name, disk, bytes_per_s) {
+      const disks = (await guests.record(name))?.guest.disks ?? [];
+      await guests.monitor(name, (client) => resumeReplica(client, disks, disk, bytes_per_s));
+    },
+    renew(name, disk, epoch, size_bytes) {
+      const renew = async (client: QmpClient, files: GuestFiles): Promise<void> => {
+        const record = await needGuestRecord(files);
+        const { guest } = record;
+        // QEMU resizes no disk under a mirror job.
+        await dropReplica(client, guest.disks, disk);
+        await growDisk(client, guest.disks, disk, size_bytes);
+        // The record comes first: without it the new job would be taken for the old one, and copy only a part.
+        const disks = withRenewed(guest.disks, disk, epoch);
+        await writeGuestRecord(files, { ...record, guest: { ...guest, disks } });
+        await beginReplicas(client, disks);
+      };
+      return guests.monitor(name, renew, renew_timeout_ms);
+    },
+  };
+}

@@ -1,0 +1,205 @@
+/**
+ * The block graph of one disk that moves to a new volume (docs/internals/live-conversion.md). The node that the guest's
+ * device uses stays, and only its child changes: from the old volume to a quorum of both, and then to one of them.
+ * Every function reads its starting point from QEMU, so that another agent can repeat it.
+ *
+ * A quorum allows no other writer on its children, even while nothing uses it. It therefore reaches each volume through
+ * a link node, which points to an empty node whenever the guest uses that volume directly.
+ */
+
+import { DriverError } from '../../../types.ts';
+import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { command_timeout_ms, pause } from '../guest-monitor.ts';
+import { diskName, diskNode, diskParts, fileName } from '../hardware/guest-devices.ts';
+import type { QmpClient } from '../qmp.ts';
+
+/** For commands that wait for storage. */
+export const io_timeout_ms = 60_000;
+const poll_ms = 5;
+
+type Options = Readonly<Record<string, unknown>>;
+
+export interface MovingDisk {
+  readonly guest: GuestSpec;
+  readonly index: number;
+  readonly target: GuestDisk;
+}
+
+export interface CopyJob {
+  readonly id: string;
+  readonly status: string;
+  readonly 'current-progress': number;
+  readonly 'total-progress': number;
+  readonly error?: string;
+}
+
+interface NodeStats {
+  readonly 'node-name'?: string;
+  /** QEMU's name for the node below. */
+  readonly parent?: NodeStats;
+}
+
+function namesOf({ guest, index, target }: MovingDisk) {
+  const disk = diskName(guest.disks, index);
+  return {
+    disk,
+    files: { old: fileName(guest.disks[index]!, index), new: fileName(target, index) },
+    links: { old: `old-${disk}`, new: `new-${disk}` },
+    both: `both-${disk}`,
+    empty: `empty-${disk}`,
+    job: `move-${disk}`,
+  };
+}
+
+export const withTarget = ({ guest, index, target }: MovingDisk): GuestSpec => ({
+  ...guest,
+  disks: guest.disks.with(index, target),
+});
+
+/** For each block node, the name of the node below it. */
+async function graphOf(client: QmpClient): Promise<ReadonlyMap<unknown, string | undefined>> {
+  const all = await client.execute('query-blockstats', { 'query-nodes': true }, command_timeout_ms);
+  return new Map((all as NodeStats[]).map((node) => [node['node-name'], node.parent?.['node-name']]));
+}
+
+export async function jobOf(client: QmpClient, moving: MovingDisk): Promise<CopyJob | undefined> {
+  const jobs = (await client.execute('query-jobs', undefined, command_timeout_ms)) as CopyJob[];
+  return jobs.find(({ id }) => id === namesOf(moving).job);
+}
+
+export const isReady = (job: CopyJob | undefined): boolean =>
+  job?.status === 'ready' || job?.status === 'standby';
+
+export const copyFailure = ({ index }: MovingDisk, job: CopyJob | undefined): DriverError =>
+  new DriverError('failed', `cannot copy disk ${index}: ${job?.error ?? 'its copy job has ended too early'}`);
+
+export async function writesBoth(client: QmpClient, moving: MovingDisk): Promise<boolean> {
+  const { disk, both } = namesOf(moving);
+  return (await graphOf(client)).get(disk) === both;
+}
+
+async function deleteNodes(client: QmpClient, ...names: readonly string[]): Promise<void> {
+  const graph = await graphOf(client);
+  for (const name of names)
+    if (graph.has(name)) await client.execute('blockdev-del', { 'node-name': name }, io_timeout_ms);
+}
+
+/** Resolves with the job as it ended. @param force do not copy what is left */
+async function endJob(client: QmpClient, moving: MovingDisk, force: boolean): Promise<CopyJob | undefined> {
+  const deadline_ms = Date.now() + io_timeout_ms;
+  let job = await jobOf(client, moving);
+  if (job !== undefined && job.status !== 'concluded')
+    await client.execute('block-job-cancel', { device: job.id, force }, io_timeout_ms);
+  while (job !== undefined && job.status !== 'concluded') {
+    if (Date.now() > deadline_ms)
+      throw new DriverError(
+        'timeout',
+        `the copy of disk ${moving.index} did not end within ${io_timeout_ms / 1000} s`,
+      );
+    await pause(poll_ms);
+    job = await jobOf(client, moving);
+  }
+  if (job !== undefined) await client.execute('job-dismiss', { id: job.id }, command_timeout_ms);
+  return job;
+}
+
+/** Changes all of these nodes or none. QEMU flushes each one first, and reports an error of that. */
+async function reopen(client: QmpClient, ...options: readonly Options[]): Promise<void> {
+  await client.execute('blockdev-reopen', { options }, io_timeout_ms);
+}
+
+/** Without `unmap` the copy would not be sparse. The node above still decides whether the guest can discard. */
+const newFile = (moving: MovingDisk): Options => ({
+  ...diskParts(withTarget(moving), moving.index).file,
+  'read-only': false,
+  discard: 'unmap',
+});
+
+const link = ({ target }: MovingDisk, name: string, file: string): Options => ({
+  driver: 'raw',
+  'node-name': name,
+  file,
+  'read-only': target.mode === 'ro',
+});
+
+async function deleteQuorum(client: QmpClient, moving: MovingDisk): Promise<void> {
+  const { both, links, empty } = namesOf(moving);
+  await deleteNodes(client, both, links.old, links.new, empty);
+}
+
+/** If an earlier copy has ended without the quorum in place, the guest may have written since, so it starts again. */
+export async function startCopy(client: QmpClient, moving: MovingDisk): Promise<void> {
+  const { disk, files, job } = namesOf(moving);
+  const earlier = await jobOf(client, moving);
+  if ((await writesBoth(client, moving)) || (earlier !== undefined && earlier.status !== 'concluded')) return;
+  await endJob(client, moving, true);
+  await deleteQuorum(client, moving);
+  if (!(await graphOf(client)).has(files.new))
+    await client.execute('blockdev-add', newFile(moving), io_timeout_ms);
+  // A copy in the background might never catch up with a busy guest.
+  const how = { sync: 'full', 'copy-mode': 'write-blocking', 'auto-dismiss': false };
+  await client.execute(
+    'blockdev-mirror',
+    { 'job-id': job, device: disk, target: files.new, ...how },
+    io_timeout_ms,
+  );
+}
+
+async function sizeOf(client: QmpClient, name: string): Promise<number | undefined> {
+  const all = await client.execute('query-named-block-nodes', { flat: true }, command_timeout_ms);
+  const nodes = all as {
+    readonly 'node-name': string;
+    readonly image: { readonly 'virtual-size': number };
+  }[];
+  return nodes.find((node) => node['node-name'] === name)?.image['virtual-size'];
+}
+
+/** Replaces the copy job with a quorum. The guest must be paused throughout. */
+export async function joinVolumes(client: QmpClient, moving: MovingDisk): Promise<void> {
+  if (await writesBoth(client, moving)) return;
+  const { disk, files, links, both, empty } = namesOf(moving);
+  const before = await jobOf(client, moving);
+  if (!isReady(before)) throw copyFailure(moving, before);
+  const ended = await endJob(client, moving, false);
+  if (ended === undefined || ended.error !== undefined) throw copyFailure(moving, ended);
+  // The copy job does not pass the guest's flushes on, so what it wrote is durable only after this.
+  await reopen(client, newFile(moving));
+  const quorum = {
+    driver: 'quorum',
+    children: [links.old, links.new],
+    'vote-threshold': 2,
+    'read-pattern': 'fifo',
+  };
+  const nodes = [
+    { driver: 'null-co', 'node-name': empty, size: await sizeOf(client, disk) },
+    link(moving, links.old, empty),
+    link(moving, links.new, files.new),
+    { ...quorum, 'node-name': both, 'read-only': moving.target.mode === 'ro' },
+  ];
+  for (const node of nodes) await client.execute('blockdev-add', node, command_timeout_ms);
+  await reopen(
+    client,
+    { ...diskNode(moving.guest, moving.index), file: both },
+    link(moving, links.old, files.old),
+  );
+}
+
+/** Leaves the guest on one of the volumes, and closes the other. */
+export async function keepOneVolume(
+  client: QmpClient,
+  moving: MovingDisk,
+  keep: 'old' | 'new',
+): Promise<void> {
+  const { disk, files, links, both, empty } = namesOf(moving);
+  await endJob(client, moving, true);
+  const child = (await graphOf(client)).get(disk);
+  const guest = keep === 'new' ? withTarget(moving) : moving.guest;
+  if (child === both) await reopen(client, diskNode(guest, moving.index), link(moving, links[keep], empty));
+  else if (child !== files[keep])
+    throw new DriverError(
+      'failed',
+      `disk ${moving.index} does not write to its ${keep} volume, so it cannot keep it`,
+    );
+  await deleteQuorum(client, moving);
+  await deleteNodes(client, keep === 'new' ? files.old : files.new);
+}

@@ -1,0 +1,292 @@
+/**
+ * Mirrored disks of a guest: beside its own copy, every write goes to an NBD export on a unix socket and is acknowledged
+ * when both have it (docs/internals/mirror.md). Between QEMU and the network stands the gate, which decides what becomes of a
+ * replica that does not answer; QEMU itself waits for ever, and where it is answered an error stops the mirror job and
+ * remembers what differs.
+ *
+ * Must never: say `in-sync` of a job that was answered an error, is behind, or has requests in flight.
+ */
+
+import type { MirrorJob } from '../../../mirror/types.ts';
+import { DriverError } from '../../../types.ts';
+import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
+import { diskName, diskNode } from '../hardware/guest-devices.ts';
+import type { QmpClient } from '../qmp.ts';
+import { io_error } from './full-disks.ts';
+
+const end_timeout_ms = 5_000;
+const stop_timeout_ms = 2_000;
+const still_timeout_ms = 500;
+const poll_ms = 20;
+/** The longest that QEMU knows: the gate decides, not a clock. */
+const reconnect_delay_s = 4_294_967_295;
+
+interface BlockJob {
+  readonly device: string;
+  readonly status: string;
+  readonly paused: boolean;
+  readonly 'io-status': string;
+  readonly offset: number;
+  readonly len: number;
+}
+
+interface BlockNode {
+  readonly 'node-name': string;
+  readonly drv: string;
+  readonly file: string;
+  /** Since QEMU 10.0. False on a migration's target that has not yet taken over the disk. */
+  readonly active?: boolean;
+  readonly 'dirty-bitmaps'?: readonly { readonly name?: string; readonly count: number }[];
+}
+
+interface DeviceStats {
+  /** The device's path in QEMU, which ends in its id and, for some, one name more. */
+  readonly qdev?: string;
+  readonly stats: {
+    readonly failed_rd_operations: number;
+    readonly failed_wr_operations: number;
+    readonly failed_flush_operations: number;
+    readonly failed_unmap_operations: number;
+  };
+}
+
+const jobName = (disks: readonly GuestDisk[], index: number): string =>
+  diskName(disks, index).replace('disk', 'replica');
+const isMirrored = (disk: GuestDisk): boolean => disk.mirror !== undefined && disk.mode === 'rw';
+
+async function jobsOf(client: QmpClient): Promise<readonly BlockJob[]> {
+  return (await client.execute('query-block-jobs', undefined, command_timeout_ms)) as BlockJob[];
+}
+
+async function nodesOf(client: QmpClient): Promise<readonly BlockNode[]> {
+  const all = await client.execute('query-named-block-nodes', { flat: true }, command_timeout_ms);
+  return all as BlockNode[];
+}
+
+/** uuids of the mirrored disks that have answered the guest with an error: no replica's ever gets that far. */
+export async function failedDisks(
+  client: QmpClient,
+  disks: readonly GuestDisk[],
+  timeout_ms: number,
+): Promise<readonly string[]> {
+  if (!disks.some(isMirrored)) return [];
+  const all = (await client.execute('query-blockstats', undefined, timeout_ms)) as DeviceStats[];
+  const names = new Set(
+    all.flatMap(({ qdev = '', stats }) => {
+      const { failed_rd_operations, failed_wr_operations, failed_flush_operations, failed_unmap_operations } =
+        stats;
+      const name = /(?:^|\/)dev-(disk\d+)(?:\/|$)/.exec(qdev)?.[1];
+      const failed =
+        failed_rd_operations + failed_wr_operations + failed_flush_operations + failed_unmap_operations;
+      return name === undefined || failed === 0 ? [] : [name];
+    }),
+  );
+  return disks.flatMap((disk, index) =>
+    isMirrored(disk) && names.has(diskName(disks, index)) ? [disk.uuid] : [],
+  );
+}
+
+/** Begins the mirrors of a guest whose CPUs do not run yet. Begun already: fine. The gate must answer. */
+export async function beginReplicas(client: QmpClient, disks: readonly GuestDisk[]): Promise<void> {
+  if (!disks.some(isMirrored)) return;
+  const begun = new Set((await jobsOf(client)).map(({ device }) => device));
+  const nodes = new Map((await nodesOf(client)).map((node) => [node['node-name'], node]));
+  for (const [index, disk] of disks.entries()) {
+    const { mirror } = disk;
+    const name = jobName(disks, index);
+    if (mirror === undefined || !isMirrored(disk) || begun.has(name)) continue;
+    // After a migration only `cont` would activate the disk, and QEMU 10 puts no mirror on an inactive one.
+    if (nodes.get(diskName(disks, index))?.active === false) {
+      const active = { 'node-name': diskName(disks, index), active: true };
+      await client.execute('blockdev-set-active', active, command_timeout_ms);
+    }
+    if (!nodes.has(name)) {
+      const server = { type: 'unix', path: mirror.socket };
+      const node = { driver: 'nbd', 'node-name': name, server, export: disk.uuid };
+      await client.execute(
+        'blockdev-add',
+        { ...node, 'reconnect-delay': reconnect_delay_s },
+        command_timeout_ms,
+      );
+    }
+    await client.execute(
+      'blockdev-mirror',
+      {
+        'job-id': name,
+        device: diskName(disks, index),
+        target: name,
+        sync: mirror.even === true ? 'none' : 'full',
+        'copy-mode': 'write-blocking',
+        'on-target-error': 'stop',
+      },
+      command_timeout_ms,
+    );
+  }
+}
+
+/**
+ * The disks of a guest that may have run, as its record has them: no mirror that begins from here on takes both copies for
+ * the same, whichever of them it is.
+ * @param uuid of the one that begins anew, under `epoch`
+ */
+export function withRenewed(disks: readonly GuestDisk[], uuid = '', epoch = 0): readonly GuestDisk[] {
+  return disks.map((disk) => {
+    if (disk.mirror === undefined) return disk;
+    const changes = disk.uuid === uuid ? { epoch, even: false } : { even: false };
+    return { ...disk, mirror: { ...disk.mirror, ...changes } };
+  });
+}
+
+/** Answered in a moment also while the disks stall. */
+export async function replicasOf(
+  client: QmpClient,
+  disks: readonly GuestDisk[],
+): Promise<readonly MirrorJob[]> {
+  if (!disks.some(isMirrored)) return [];
+  const jobs = await jobsOf(client);
+  const nodes = await nodesOf(client);
+  const jobs_after = await jobsOf(client);
+  const failed = await failedDisks(client, disks, command_timeout_ms);
+  return disks.flatMap((disk, index): readonly MirrorJob[] => {
+    if (!isMirrored(disk)) return [];
+    const job = jobs.find(({ device }) => device === jobName(disks, index));
+    if (job === undefined) return [{ disk: disk.uuid, state: 'none', left_bytes: 0, since: 0 }];
+    const left_bytes = dirtyBytes(nodes, diskName(disks, index));
+    if (left_bytes === undefined) {
+      // A job that is ending, or has ended since it was listed, has released its bitmap.
+      if (!jobs_after.some((each) => each.device === job.device && isCopying(each)))
+        return [{ disk: disk.uuid, state: 'none', left_bytes: 0, since: 0 }];
+      throw new DriverError(
+        'unsupported',
+        `QEMU reports no dirty bitmap for the mirror of disk ${index}, so it is unknown whether the replicas are in sync`,
+        'this version of QEMU may need a newer version of Skein',
+      );
+    }
+    const since = disk.mirror?.epoch ?? 0;
+    const own = failed.includes(disk.uuid) ? ({ own_failed: true } as const) : {};
+    return [{ disk: disk.uuid, state: stateOf(job, left_bytes), left_bytes, since, ...own }];
+  });
+}
+
+const isCopying = ({ status }: BlockJob): boolean =>
+  !['waiting', 'pending', 'aborting', 'concluded', 'null'].includes(status);
+
+/**
+ * How much of a disk its mirror has yet to copy; undefined if QEMU does not say. The mirror's bitmap has no name. Before
+ * QEMU 8.2 it is on the disk's node, since then on the mirror's filter node, which reports the file of the disk below it.
+ */
+function dirtyBytes(nodes: readonly BlockNode[], disk_node: string): number | undefined {
+  const disk = nodes.find((node) => node['node-name'] === disk_node);
+  if (disk === undefined) return undefined;
+  const filters = nodes.filter(({ drv, file }) => drv === 'mirror_top' && file === disk.file);
+  const counts = [disk, ...filters]
+    .flatMap((node) => node['dirty-bitmaps'] ?? [])
+    .flatMap(({ name, count }) => (name ? [] : [count]));
+  return counts.length === 0 ? undefined : Math.max(...counts);
+}
+
+function stateOf(job: BlockJob, left_bytes: number): MirrorJob['state'] {
+  // `cont` resets the io-status of a job that is in standby still: what counts is whether it is paused.
+  if (job.paused || job.status === 'standby' || job.status === 'paused') return 'stopped';
+  const even = job.status === 'ready' && job['io-status'] === 'ok' && job.offset === job.len;
+  return even && left_bytes === 0 ? 'in-sync' : 'copying';
+}
+
+/**
+ * Has a guest stand still, all that it wrote on stable storage, and answers how its replicas stand then; where they
+ * are not the same as the own copies, only those whose own copies have failed. One that waits for its replica is not told to:
+ * all of QEMU would wait with it.
+ */
+export async function pauseAndReport(
+  client: QmpClient,
+  guest: Pick<GuestSpec, 'hvparams' | 'disks'>,
+): Promise<readonly MirrorJob[]> {
+  const even = async (): Promise<readonly MirrorJob[]> => {
+    const jobs = await replicasOf(client, guest.disks);
+    const same = jobs.every(({ state, own_failed }) => state === 'in-sync' && !own_failed);
+    return same ? jobs : jobs.filter(({ own_failed }) => own_failed);
+  };
+  const before = await even();
+  if (before.every(({ own_failed }) => own_failed)) return before;
+  await client.execute('stop', undefined, stop_timeout_ms);
+  // A write that found no room waits to be tried again: nobody knows how much of it is there.
+  if ((await queryStatus(client, command_timeout_ms)) === io_error) return [];
+  const flushed = await flush(client, guest);
+  // QEMU does not say which of them it was.
+  if (flushed === 'failed') return before.map((job) => ({ ...job, own_failed: true }));
+  if (flushed === 'unknown') return [];
+  const deadline_ms = Date.now() + still_timeout_ms;
+  for (;;) {
+    const jobs = await even();
+    if (jobs.length > 0 || Date.now() > deadline_ms) return jobs;
+    await pause(poll_ms);
+  }
+}
+
+/**
+ * Whether the own copies of a guest that stands still are on stable storage. `stop` flushes them and does not say how that
+ * went; a node that is opened anew, as it is, is flushed before, and does. (`qemu-io` with `flush` tells only QEMU's log.)
+ * Replicas need no such question: they write through, and the gate hands no error on.
+ */
+async function flush(
+  client: QmpClient,
+  guest: Pick<GuestSpec, 'hvparams' | 'disks'>,
+): Promise<'done' | 'failed' | 'unknown'> {
+  const options = guest.disks.flatMap((disk, index) => (isMirrored(disk) ? [diskNode(guest, index)] : []));
+  try {
+    await client.execute('blockdev-reopen', { options }, command_timeout_ms);
+    return 'done';
+  } catch (error) {
+    if (error instanceof DriverError) return error.message.includes('Error flushing') ? 'failed' : 'unknown';
+    throw error;
+  }
+}
+
+/**
+ * Has a job that was answered an error go on. What the guest writes is not held back by the rate.
+ * @param bytes_per_s 0: no limit
+ */
+export async function resumeReplica(
+  client: QmpClient,
+  disks: readonly GuestDisk[],
+  uuid: string,
+  bytes_per_s: number,
+): Promise<void> {
+  const index = disks.findIndex((disk) => disk.uuid === uuid && isMirrored(disk));
+  if (index < 0) throw new DriverError('not-found', `the guest has no mirrored disk ${uuid}`);
+  const [job] = (await replicasOf(client, disks)).filter(({ disk }) => disk === uuid);
+  if (job === undefined || job.state === 'none') return;
+  const limit = { device: jobName(disks, index), speed: bytes_per_s };
+  await client.execute('block-job-set-speed', limit, command_timeout_ms);
+  if (job.state !== 'stopped') return;
+  await client.execute('block-job-resume', { device: jobName(disks, index) }, command_timeout_ms);
+}
+
+/**
+ * Ends a job whose replica is another one by now, so that {@link beginReplicas} begins anew. The gate answers errors: what
+ * is ended would wait for an answer otherwise, and all of QEMU with it.
+ */
+export async function dropReplica(
+  client: QmpClient,
+  disks: readonly GuestDisk[],
+  uuid: string,
+): Promise<void> {
+  const index = disks.findIndex((disk) => disk.uuid === uuid && isMirrored(disk));
+  if (index < 0) throw new DriverError('not-found', `the guest has no mirrored disk ${uuid}`);
+  const name = jobName(disks, index);
+  const deadline_ms = Date.now() + end_timeout_ms;
+  const runs = async () => (await jobsOf(client)).some(({ device }) => device === name);
+  if (await runs())
+    await client.execute('block-job-cancel', { device: name, force: true }, command_timeout_ms);
+  while (await runs()) {
+    if (Date.now() > deadline_ms)
+      throw new DriverError(
+        'timeout',
+        `the mirror job of disk ${index} did not stop within ${end_timeout_ms / 1000} s`,
+      );
+    await pause(poll_ms);
+  }
+  if ((await nodesOf(client)).some((node) => node['node-name'] === name))
+    await client.execute('blockdev-del', { 'node-name': name }, command_timeout_ms);
+}

@@ -1,0 +1,174 @@
+/**
+ * The disks and NICs of a guest as QEMU is told of them, on its command line as well as over QMP while it runs: what comes to
+ * a running guest is what its copy on another host is started with. Pure.
+ */
+
+import type { NicSpec } from '../../../network/types.ts';
+import { isDiskUri, uriBlockOptions } from '../../../storage/uri/disk-uri.ts';
+import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { numberOf } from './pci-slots.ts';
+
+type Params = GuestSpec['hvparams'];
+
+export const str = (params: Params, name: string, fallback = ''): string => {
+  const value = params[name];
+  return value === undefined || value === null || value === '' ? fallback : String(value);
+};
+export const flag = (params: Params, name: string, fallback: boolean): boolean => {
+  const value = params[name];
+  return typeof value === 'boolean' ? value : fallback;
+};
+
+/** The newest revision of the virtual hardware (hardware-revision.ts). */
+export const hardware_revision = 2;
+/** Whether a guest was booted with the devices, names and addresses that Ganeti gives. */
+export const likeGaneti = (params: Params): boolean => params['hardware_revision'] === hardware_revision;
+
+export const scsiController = (params: Params): string => (likeGaneti(params) ? 'scsi' : 'scsi0');
+
+/** QEMU splits options at commas; a doubled one is a comma. */
+export const escaped = (value: string): string => value.replaceAll(',', ',,');
+
+type Options = Readonly<Record<string, unknown>>;
+
+/** The first device kind in boot_order boots first; with a kernel given, QEMU boots that before any device. */
+export function bootIndex(
+  params: Params,
+  kind: 'disk' | 'cdrom' | 'floppy' | 'network',
+  index: number,
+): number | null {
+  const place = str(params, 'boot_order', 'disk').split(',').indexOf(kind);
+  return place === -1 ? null : 1 + place * 16 + index;
+}
+
+const isBlockDevice = (path: string): boolean => /^\/dev\/(?!shm\/)/.test(path);
+
+/** What the block nodes of a disk have in common. */
+function cacheOptions(
+  hvparams: GuestSpec['hvparams'],
+  disk: GuestSpec['disks'][number] | undefined,
+): Options {
+  // The host's cache would accept a write that a full thin pool refuses later, when QEMU can no longer repeat it.
+  const uncached = disk?.shared === true || isBlockDevice(disk?.path ?? '');
+  return {
+    cache: { direct: uncached || str(hvparams, 'disk_cache', 'default') === 'none', 'no-flush': false },
+    discard: str(hvparams, 'disk_discard', 'ignore') === 'unmap' ? 'unmap' : 'ignore',
+  };
+}
+
+/** The name of the block node that the guest's device uses. */
+export const diskName = (disks: GuestSpec['disks'], index: number): string =>
+  `disk${numberOf(disks[index] ?? {}, index)}`;
+
+/** The name of the block node of a disk's volume. QEMU cannot rename a node, so each move needs a new name. */
+export const fileName = (disk: Pick<GuestDisk, 'slot' | 'moved'>, index: number): string =>
+  `file${numberOf(disk, index)}${disk.moved ? `-${disk.moved.times}` : ''}`;
+
+export const diskNames = (disks: GuestSpec['disks']): readonly string[] =>
+  disks.map((_disk, index) => diskName(disks, index));
+
+/** What QEMU sends the packets of a NIC to. */
+export const netName = (nics: GuestSpec['nics'], index: number): string =>
+  `net${numberOf(nics[index] ?? {}, index)}`;
+
+/** The device itself. */
+export const deviceId = (name: string): string => `dev-${name}`;
+
+/** A disk's node, as QEMU is told of it. */
+export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disks'>, index: number): Options {
+  return {
+    driver: 'raw',
+    'node-name': diskName(disks, index),
+    file: fileName(disks[index] ?? {}, index),
+    ...cacheOptions(hvparams, disks[index]),
+    'read-only': disks[index]?.mode === 'ro',
+  };
+}
+
+const addressOf = ({ slot }: { readonly slot?: number }): Options =>
+  slot === undefined ? {} : { addr: slot.toString(16) };
+
+/** Of one disk: the file, the node on top of it, and the device that the guest sees. */
+export function diskParts(
+  guest: Pick<GuestSpec, 'hvparams' | 'disks' | 'protected'>,
+  index: number,
+): { readonly file: Options; readonly node: Options; readonly device: Options } {
+  const { hvparams } = guest;
+  const disk = guest.disks[index]!;
+  const type = str(hvparams, 'disk_type', 'paravirtual');
+  const boot = bootIndex(hvparams, 'disk', index);
+  const name = diskName(guest.disks, index);
+  const local = {
+    'node-name': fileName(disk, index),
+    driver: isBlockDevice(disk.path) ? 'host_device' : 'file',
+    filename: disk.path,
+    aio: str(hvparams, 'disk_aio', 'threads'),
+    // Two guests on one image is what must never be. For a protected guest the lease rules see to that; the lock
+    // of a paused and frozen copy on a lost host would only keep its successor from starting.
+    locking: guest.protected ? 'off' : 'auto',
+  };
+  const file = {
+    ...(isDiskUri(disk.path) ? { ...uriBlockOptions(disk.path), 'node-name': local['node-name'] } : local),
+    ...cacheOptions(hvparams, disk),
+    'read-only': disk.mode === 'ro',
+    'auto-read-only': false,
+  };
+  const device = {
+    driver: { paravirtual: 'virtio-blk-pci', ide: 'ide-hd', scsi: 'scsi-hd' }[type] ?? type,
+    id: deviceId(name),
+    drive: name,
+    serial: (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20),
+    'write-cache': str(hvparams, 'disk_cache', 'default') === 'writethrough' ? 'off' : 'on',
+    ...addressOf(disk),
+    ...(type.startsWith('scsi') ? { bus: `${scsiController(hvparams)}.0` } : {}),
+    ...(boot === null ? {} : { bootindex: boot }),
+  };
+  return { file, node: diskNode(guest, index), device };
+}
+
+/** A NIC as its tap is to be made: QEMU opens none that was made for one queue with several, nor the other way round. */
+export function withQueues(hvparams: Params, nic: NicSpec): NicSpec {
+  const queues = Number(hvparams['virtio_net_queues'] ?? 1);
+  const is_virtio = str(hvparams, 'nic_type', 'paravirtual') === 'paravirtual';
+  return queues > 1 && is_virtio && nic.mode !== 'user' ? { ...nic, queues } : nic;
+}
+
+/**
+ * Of one NIC: what QEMU sends its packets to, and the device that the guest sees.
+ * @param tap null for QEMU's own user-mode network
+ */
+export function nicParts(
+  { hvparams, nics }: Pick<GuestSpec, 'hvparams' | 'nics'>,
+  index: number,
+  tap: string | null,
+  accel: 'kvm' | 'tcg',
+): { readonly netdev: Options; readonly device: Options } {
+  const nic = nics[index]!;
+  if ((nic.mode === 'user') !== (tap === null))
+    throw new Error(`NIC ${index} of mode ${nic.mode} with tap ${tap}`);
+  const type = str(hvparams, 'nic_type', 'paravirtual');
+  const boot = bootIndex(hvparams, 'network', index);
+  const id = netName(nics, index);
+  const { queues } = withQueues(hvparams, nic);
+  const vhost = accel === 'kvm' && type === 'paravirtual' && flag(hvparams, 'vhost_net', false);
+  const device = {
+    driver: type === 'paravirtual' ? 'virtio-net-pci' : type,
+    id: deviceId(id),
+    netdev: id,
+    mac: nic.mac,
+    // An interrupt for each way of each queue, one for control and one for configuration.
+    ...(queues && { mq: true, vectors: 2 * queues + 2 }),
+    ...addressOf(nic),
+    ...(boot === null ? {} : { bootindex: boot }),
+    // The boot ROM is only wanted by guests that boot from the network. (The ISA card has none.)
+    ...(boot === null && type !== 'ne2k_isa' ? { romfile: '' } : {}),
+  };
+  if (tap === null) return { netdev: { type: 'user', id }, device };
+  const netdev = {
+    ...{ type: 'tap', id, ifname: tap, script: 'no', downscript: 'no' },
+    ...(queues && { queues }),
+    // The guest sees this: without the header, its NIC offers no offloading.
+    ...(likeGaneti(hvparams) && !flag(hvparams, 'vnet_hdr', true) && { vnet_hdr: false }),
+  };
+  return { netdev: vhost ? { ...netdev, vhost } : netdev, device };
+}

@@ -1,0 +1,58 @@
+/** Connects a guest's NICs through the network driver of each NIC's mode. */
+import type { NetworkDriver } from '../../../network/types.ts';
+import { DriverError } from '../../../types.ts';
+import type { GuestSpec } from '../../types.ts';
+import { withQueues } from './guest-devices.ts';
+
+/** By NIC mode. */
+export type Networks = ReadonlyMap<string, NetworkDriver>;
+
+/** @throws DriverError `unsupported` */
+export function networkOf(networks: Networks, mode: string): NetworkDriver {
+  const driver = networks.get(mode);
+  if (driver !== undefined) return driver;
+  throw new DriverError(
+    'unsupported',
+    `NIC mode "${mode}": expected one of ${[...networks.keys()].join(', ')}`,
+  );
+}
+
+/**
+ * Resolves with the tap of each NIC; null for a NIC that needs none.
+ * @param incoming the guest still runs on another host, so traffic must not be drawn here yet
+ */
+export async function nicsUp(
+  networks: Networks,
+  guest: GuestSpec,
+  incoming: boolean,
+): Promise<readonly (string | null)[]> {
+  const taps: (string | null)[] = [];
+  for (const nic of guest.nics.map((each) => withQueues(guest.hvparams, each))) {
+    const driver = networkOf(networks, nic.mode);
+    const prepared = incoming ? await driver.prepare?.(guest.name, nic) : undefined;
+    taps.push((prepared ?? (await driver.up(guest.name, nic, guest.tags))).ifname);
+  }
+  return taps;
+}
+
+/** Connects the NICs that {@link nicsUp} only prepared, now that the guest runs here. */
+export async function nicsArrived(
+  networks: Networks,
+  { name, nics, tags }: GuestSpec,
+  onWarning: (text: string) => void,
+): Promise<void> {
+  for (const nic of nics.filter(({ mode }) => networkOf(networks, mode).prepare)) {
+    // An error would get the running guest stopped, and its next start would fail for the same reason.
+    await networkOf(networks, nic.mode)
+      .up(name, nic, tags)
+      .catch((error: Error) =>
+        onWarning(
+          `${name} is running, but may be unreachable on NIC ${nic.index}: ${error.message}; its routes are set up again when it is restarted or migrated: skein instance migrate ${name}`,
+        ),
+      );
+  }
+}
+
+export async function nicsDown(networks: Networks, guest: GuestSpec): Promise<void> {
+  for (const nic of guest.nics) await networkOf(networks, nic.mode).down(guest.name, nic);
+}

@@ -1,0 +1,265 @@
+/**
+ * From the description of a guest to QEMU's command line: a pure function. Every guest starts with its CPUs stopped
+ * (`-S`) so that its start is confirmed over QMP, and never detaches. Its devices depend on its hardware revision
+ * (hardware-revision.ts).
+ */
+
+import {
+  type ExtraOption,
+  extraOptions,
+  property,
+  splitAtSpaces,
+  withAccelerator,
+  wordsOf,
+} from '../../../../config/hypervisors/kvm-extra.ts';
+import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
+import type { GuestSpec } from '../../types.ts';
+import type { GuestFiles } from '../guest-directory.ts';
+import {
+  bootIndex,
+  diskParts,
+  escaped,
+  flag,
+  likeGaneti,
+  nicParts,
+  scsiController,
+  str,
+} from './guest-devices.ts';
+import { helperDisk } from './helper-guest.ts';
+import { type IdePosition, idePositions } from './ide-positions.ts';
+import { chipsetUsb, floppy, hostUsb, peripherals, separateAgents, sound } from './peripherals.ts';
+
+/** QEMU's block driver for a CD-ROM image, which is a file or a URL. */
+const imageSource = (image: string): object =>
+  isUrl(image) ? { driver: image.split(':')[0], url: image } : { driver: 'file', filename: image };
+
+export interface KvmArguments {
+  readonly qemu: string;
+  readonly accel: 'kvm' | 'tcg';
+  readonly guest: GuestSpec;
+  readonly files: Pick<
+    GuestFiles,
+    'qmp' | 'reset_qmp' | 'reset_log' | 'serial' | 'console_log' | 'guest_agent'
+  >;
+  /** Tap of each NIC in order; null for QEMU's own user-mode network. */
+  readonly taps: readonly (string | null)[];
+  /** It is sent its state instead of booting. */
+  readonly incoming?: boolean;
+}
+
+/** MiB of translated code that TCG may keep: QEMU's own default is a quarter of the memory of the host. */
+const tcg_buffer_mib = 32;
+
+type Params = GuestSpec['hvparams'];
+
+function machine(params: Params): readonly string[] {
+  const type = str(params, 'machine_version', 'pc');
+  return ['-machine', flag(params, 'acpi', true) ? type : `${type},acpi=off`];
+}
+
+function processor(input: KvmArguments): readonly string[] {
+  const { accel, guest } = input;
+  const { hvparams } = guest;
+  const type = str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
+  const topology = (['sockets', 'cores', 'threads'] as const)
+    .map((level) => [level, Number(hvparams[`cpu_${level}`] ?? 0)] as const)
+    .filter(([, number]) => number > 0)
+    .map(([level, number]) => `,${level}=${number}`);
+  // QEMU uses the first -accel that works, and would ignore the properties of one in kvm_extra.
+  const in_extra = likeGaneti(hvparams) && extra(input).some(({ name }) => name === '-accel');
+  return [
+    ...(in_extra ? [] : ['-accel', accel === 'kvm' ? 'kvm' : `tcg,tb-size=${tcg_buffer_mib}`]),
+    ...(type === '' ? [] : ['-cpu', type]),
+    ...['-smp', `${guest.vcpus}${topology.join('')}`],
+    ...['-m', `size=${guest.memory_mib}M`],
+    ...(str(hvparams, 'mem_path') === '' ? [] : ['-mem-path', str(hvparams, 'mem_path'), '-mem-prealloc']),
+  ];
+}
+
+function scsi({ hvparams, disks }: GuestSpec): readonly string[] {
+  const controller = str(hvparams, 'scsi_controller_type', 'lsi');
+  const driver = controller === 'lsi' ? 'lsi53c895a' : controller;
+  const on_scsi =
+    ((disks.length > 0 || likeGaneti(hvparams)) && str(hvparams, 'disk_type').startsWith('scsi')) ||
+    str(hvparams, 'cdrom_disk_type').startsWith('scsi');
+  if (!on_scsi) return [];
+  const id = scsiController(hvparams);
+  // QEMU creates the devices that are given as JSON after all others, and so after those in kvm_extra.
+  return ['-device', likeGaneti(hvparams) ? `${driver},id=${id}` : JSON.stringify({ driver, id })];
+}
+
+/** @param positions of IDE disks, in order; QEMU places those that have none */
+function disks(guest: GuestSpec, positions: readonly IdePosition[] = []): readonly string[] {
+  return guest.disks.flatMap((_disk, index) => {
+    const { file, node, device } = diskParts(guest, index);
+    const nodes = [file, node].flatMap((each) => ['-blockdev', JSON.stringify(each)]);
+    return [...nodes, '-device', JSON.stringify({ ...device, ...positions[index] })];
+  });
+}
+
+interface Cdrom {
+  readonly index: number;
+  readonly path: string;
+  readonly driver: string;
+}
+
+function cdromsOf(params: Params): readonly Cdrom[] {
+  return cdrom_images.flatMap((name, index) => {
+    const path = str(params, name);
+    const type = str(params, 'cdrom_disk_type', 'ide');
+    const driver = { ide: 'ide-cd', paravirtual: 'virtio-blk-pci', scsi: 'scsi-cd' }[type] ?? type;
+    return path === '' ? [] : [{ index, path, driver }];
+  });
+}
+
+function cdrom(params: Params, { index, path, driver }: Cdrom, position?: IdePosition): readonly string[] {
+  const node = `cdrom${index}`;
+  const boot = bootIndex(params, 'cdrom', index);
+  const device = { driver, id: `dev-${node}`, drive: node, ...(boot !== null && { bootindex: boot }) };
+  return [
+    ...['-blockdev', JSON.stringify({ ...imageSource(path), 'node-name': node, 'read-only': true })],
+    ...['-device', JSON.stringify({ ...device, ...position })],
+  ];
+}
+
+function nic({ accel, guest, taps }: KvmArguments, index: number): readonly string[] {
+  const { netdev, device } = nicParts(guest, index, taps[index] ?? null, accel);
+  const { type, ...options } = netdev;
+  const words = Object.entries(options).map(
+    ([key, value]) => `${key}=${value === true ? 'on' : value || 'off'}`,
+  );
+  return ['-netdev', [type, ...words].join(','), '-device', JSON.stringify(device)];
+}
+
+function kernel({ guest }: KvmArguments): readonly string[] {
+  const { hvparams } = guest;
+  const path = str(hvparams, 'kernel_path');
+  if (path === '') return [];
+  const initrd = str(hvparams, 'initrd_path');
+  const root = str(hvparams, 'root_path');
+  const serial = flag(hvparams, 'serial_console', true)
+    ? `console=ttyS0,${str(hvparams, 'serial_speed', '38400')}`
+    : '';
+  const words = [root === '' ? '' : `root=${root}`, str(hvparams, 'kernel_args'), serial].filter(
+    (word) => word !== '',
+  );
+  return ['-kernel', path, ...(initrd === '' ? [] : ['-initrd', initrd]), '-append', words.join(' ')];
+}
+
+function display(params: Params): readonly string[] {
+  // In revision 2 the default is QEMU's, which gives way to a display device in kvm_extra.
+  const without_spice = likeGaneti(params) ? '' : params['vnc_bind_address'] ? 'std' : 'none';
+  const vga = str(params, 'vga', params['spice_bind'] ? 'qxl' : without_spice);
+  const keymap = str(params, 'keymap');
+  return ['-display', 'none', ...(vga === '' ? [] : ['-vga', vga]), ...(keymap === '' ? [] : ['-k', keymap])];
+}
+
+function channels({ guest, files }: KvmArguments): readonly string[] {
+  const qmp = [
+    '-chardev',
+    `socket,id=qmp0,path=${escaped(files.qmp)},server=on,wait=off`,
+    '-mon',
+    'chardev=qmp0,mode=control',
+    '-chardev',
+    `socket,id=qmp1,path=${escaped(files.reset_qmp)},server=on,wait=off,logfile=${escaped(files.reset_log)}`,
+    '-mon',
+    'chardev=qmp1,mode=control',
+  ];
+  if (!flag(guest.hvparams, 'serial_console', true)) return [...qmp, '-serial', 'none'];
+  const socket = `socket,id=serial0,path=${escaped(files.serial)},server=on,wait=off`;
+  // The console's history is kept from boot on, whether or not somebody looks.
+  return [
+    ...qmp,
+    '-chardev',
+    `${socket},logfile=${escaped(files.console_log)},logappend=on`,
+    '-serial',
+    'chardev:serial0',
+  ];
+}
+
+const nics = (input: KvmArguments): readonly string[] =>
+  input.guest.nics.flatMap((_spec, index) => nic(input, index));
+
+/** QEMU takes only one. */
+const balloon = (guest: GuestSpec): readonly string[] =>
+  guest.balloon && !str(guest.hvparams, 'kvm_extra').includes('virtio-balloon')
+    ? ['-device', 'virtio-balloon-pci,id=balloon0']
+    : [];
+
+/** Revision 1. Running guests depend on this order, which gives devices their PCI slots. */
+function namedDevices(input: KvmArguments): readonly string[] {
+  const { guest } = input;
+  const { hvparams } = guest;
+  return [
+    '-nodefaults',
+    ...helperDisk(guest),
+    ...scsi(guest),
+    ...disks(guest),
+    ...cdromsOf(hvparams).flatMap((each) => cdrom(hvparams, each)),
+    ...nics(input),
+    ...display(hvparams),
+    ...peripherals(hvparams, input.files.guest_agent),
+    ...splitAtSpaces(str(hvparams, 'kvm_extra')),
+    ...balloon(guest),
+  ];
+}
+
+/** A `kvm_extra` that was written for revision 1 may name its buses. */
+const renamed_buses = { usb0: 'usb-bus', agents0: 'qga0' };
+
+/** `kvm_extra` in revision 2. */
+function extra({ guest, accel }: KvmArguments): readonly ExtraOption[] {
+  const options = withAccelerator(extraOptions(str(guest.hvparams, 'kvm_extra')), accel);
+  const renamed = Object.entries(renamed_buses).filter(
+    ([old]) => !options.some((option) => option.name === '-device' && property(option, 'id') === old),
+  );
+  return options.map(({ name, value }) => ({
+    name,
+    value: renamed.reduce((text, [old, now]) => text?.replace(`bus=${old}.0`, `bus=${now}.0`), value),
+  }));
+}
+
+/**
+ * Revision 2: Ganeti's devices in Ganeti's order, so that they get the same PCI slots. Without `-nodefaults`, QEMU adds a
+ * display, a parallel port, and empty floppy and CD-ROM drives, each unless the command line has such a device.
+ */
+function ganetiDevices(input: KvmArguments): readonly string[] {
+  const { guest } = input;
+  const { hvparams } = guest;
+  const cdroms = cdromsOf(hvparams);
+  const on_ide = cdroms.filter(({ driver }) => driver === 'ide-cd');
+  const ide_disks = str(hvparams, 'disk_type') === 'ide' ? guest.disks.length : 0;
+  const positions = idePositions(hvparams, on_ide.length + ide_disks);
+  return [
+    ...display(hvparams),
+    ...floppy(hvparams),
+    ...sound(hvparams),
+    ...scsi(guest),
+    ...balloon(guest),
+    ...chipsetUsb(hvparams),
+    ...separateAgents(hvparams, input.files.guest_agent),
+    ...extra(input).flatMap(wordsOf),
+    ...helperDisk(guest),
+    ...disks(guest, positions.slice(on_ide.length)),
+    ...cdroms.flatMap((each) => cdrom(hvparams, each, positions[on_ide.indexOf(each)])),
+    ...hostUsb(hvparams),
+    ...(guest.nics.length === 0 ? ['-nic', 'none'] : nics(input)),
+  ];
+}
+
+/** QEMU's argument list for a guest whose parameters were validated. */
+export function kvmArguments(input: KvmArguments): readonly string[] {
+  const { qemu, guest } = input;
+  return [
+    ...[qemu, '-name', `guest=${escaped(guest.name)},debug-threads=on`, '-uuid', guest.uuid],
+    ...['-no-user-config', '-S', '-msg', 'timestamp=on'],
+    ...machine(guest.hvparams),
+    ...processor(input),
+    ...['-rtc', flag(guest.hvparams, 'use_localtime', false) ? 'base=localtime' : 'base=utc'],
+    ...(str(guest.hvparams, 'reboot_behavior', 'reboot') === 'exit' ? ['-no-reboot'] : []),
+    ...kernel(input),
+    ...channels(input),
+    ...(input.incoming === true ? ['-incoming', 'defer'] : []),
+    ...(likeGaneti(guest.hvparams) ? ganetiDevices(input) : namedDevices(input)),
+  ];
+}

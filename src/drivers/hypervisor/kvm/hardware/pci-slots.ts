@@ -1,0 +1,105 @@
+/**
+ * Where the disks and NICs of a guest are on its PCI bus. They have slots of their own from the start, so that one can come or
+ * go while the guest runs, and a copy of the guest on another host has each where it was. Disks are counted from the first slot
+ * that is not reserved, NICs from the last one down: a NIC keeps its slot, and so the name that the guest gives it, when disks
+ * come or go. Those that came from Ganeti stay where they were there. Pure.
+ */
+
+import { claimedPciSlots, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
+import { isConfined, soundCards } from '../../../../config/hypervisors/kvm-values.ts';
+import type { GuestSpec, PlugChange } from '../../types.ts';
+
+type Params = GuestSpec['hvparams'];
+type Devices = Pick<GuestSpec, 'disks' | 'nics'>;
+
+const slot_count = 32;
+/** The chipset, the display and a SCSI controller take theirs before any disk. */
+const least_reserved = 4;
+
+const kindOf = (params: Params, name: string): unknown => params[name] || 'paravirtual';
+const disksHaveSlots = (params: Params): boolean => kindOf(params, 'disk_type') === 'paravirtual';
+const nicsHaveSlots = (params: Params): boolean => kindOf(params, 'nic_type') !== 'ne2k_isa';
+/** The other machine types have no bus of that kind, or none on which anything comes or goes. */
+const busHasSlots = (params: Params): boolean =>
+  /^pc(-i440fx-.*|-\d.*)?$/.test(String(params['machine_version'] || 'pc'));
+
+/** Slots that QEMU gives out itself, from the first on, at most. Among those of disks they would be others in a copy. */
+function ownSlots(params: Params): number {
+  const chipset_and_balloon = 3;
+  const cdrom = params['cdrom_disk_type'];
+  const others = [
+    params['vga'] || params['vnc_bind_address'] || params['spice_bind'],
+    [params['disk_type'], cdrom].some((type) => String(type).startsWith('scsi')),
+    params['usb_mouse'] || params['usb_devices'],
+    params['use_guest_agent'] || params['spice_bind'],
+    ...soundCards(String(params['soundhw'] ?? '')),
+    ...(cdrom === 'paravirtual' ? [params['cdrom_image_path'], params['cdrom2_image_path']] : []),
+  ];
+  // Revision 2 always has a display, and a controller for each of the two agents.
+  if (params['hardware_revision']) others.push(!others[0], params['use_guest_agent'] && params['spice_bind']);
+  return chipset_and_balloon + others.filter(Boolean).length;
+}
+
+function firstSlot(params: Params): number {
+  return Math.max(least_reserved, ownSlots(params), Number(params['kvm_pci_reservations'] ?? 12));
+}
+
+/** The slots that disks and NICs may have, in ascending order. */
+function usableSlots(params: Params): number[] {
+  const claimed = claimedPciSlots(extraOptions(String(params['kvm_extra'] ?? '')));
+  const first = firstSlot(params);
+  return [...Array(slot_count).keys()].filter((slot) => slot >= first && !claimed.includes(slot));
+}
+
+/** Numbers a device in the names that QEMU knows it by. Without slots nothing comes or goes, and its place among the others does. */
+export function numberOf(device: { readonly slot?: number }, index: number): number {
+  return device.slot ?? index;
+}
+
+/** A guest that is about to boot, with slots; as it is where there are too few, or its machine has none. */
+export function withSlots(guest: GuestSpec): GuestSpec {
+  const { hvparams } = guest;
+  const disks = disksHaveSlots(hvparams) ? guest.disks.length : 0;
+  const nics = nicsHaveSlots(hvparams) ? guest.nics.length : 0;
+  const usable = usableSlots(hvparams);
+  if (!busHasSlots(hvparams) || disks + nics > usable.length) return guest;
+  const wanted = guest.nics.map(({ wanted_slot = 0 }, index, all) =>
+    !usable.includes(wanted_slot) || all.findIndex((nic) => nic.wanted_slot === wanted_slot) < index
+      ? null
+      : wanted_slot,
+  );
+  const free = usable.filter((slot) => nics === 0 || !wanted.includes(slot));
+  return {
+    ...guest,
+    disks: disks === 0 ? guest.disks : guest.disks.map((disk) => ({ ...disk, slot: free.shift()! })),
+    nics:
+      nics === 0
+        ? guest.nics
+        : guest.nics.map((nic, index) => ({ ...nic, slot: wanted[index] ?? free.pop()! })),
+  };
+}
+
+/** Slots that nothing has, for disks from the first one, for NICs from the last one. */
+export function freeSlots({ hvparams, disks, nics }: Pick<GuestSpec, 'hvparams'> & Devices): number[] {
+  const taken = new Set([...disks, ...nics].map(({ slot }) => slot));
+  return usableSlots(hvparams).filter((slot) => !taken.has(slot));
+}
+
+/** Why it cannot be while the guest runs; null: it can. */
+export function plugProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugChange): string | null {
+  const { hvparams, disks, nics } = guest;
+  if (!busHasSlots(hvparams))
+    return `machine_version is ${String(hvparams['machine_version'])}, but hotplug needs pc (the default)`;
+  if (isConfined(hvparams)) return 'with use_chroot or security_model, QEMU cannot open new disks or NICs';
+  if (hvparams['acpi'] === false) return 'acpi is off, so the guest would not detect the change';
+  if (change.disks && !disksHaveSlots(hvparams))
+    return `disk_type is ${String(hvparams['disk_type'])}, but hotplug needs paravirtual`;
+  if (change.nics && !nicsHaveSlots(hvparams)) return 'nic_type is ne2k_isa, which does not support hotplug';
+  const own = [...(disksHaveSlots(hvparams) ? disks : []), ...(nicsHaveSlots(hvparams) ? nics : [])];
+  if (own.some(({ slot }) => slot === undefined))
+    return 'its disks and NICs have no fixed PCI slots, because an older release started it or there were too few slots';
+  const free = freeSlots(guest).length;
+  if (free < change.more)
+    return `not enough free PCI slots: ${change.more} needed, ${free} free; kvm_pci_reservations reserves some for other devices`;
+  return null;
+}

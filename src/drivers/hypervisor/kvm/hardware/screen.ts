@@ -1,0 +1,131 @@
+/** A guest's screen by VNC or SPICE: where it listens on this host, and who is let in. */
+import { once } from 'node:events';
+import { rm, writeFile } from 'node:fs/promises';
+import { type AddressInfo, createServer, isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { decodeFile, filledLines, TextError } from '../../../../text/decode.ts';
+import { input_limits } from '../../../../text/input-limits.ts';
+import { filesFor } from '../../../storage/storage-files.ts';
+import { DriverError } from '../../../types.ts';
+import type { GuestSpec } from '../../types.ts';
+import type { GuestFiles } from '../guest-directory.ts';
+import { dh_params } from '../migration/dh-params.ts';
+import type { QmpClient } from '../qmp.ts';
+import { escaped, flag, str } from './guest-devices.ts';
+
+type Params = GuestSpec['hvparams'];
+
+/** What the screen is bound to on this host; '': it has none. @throws DriverError for an interface without an address */
+export function screenAddress(params: Params): string {
+  const name = params['spice_bind'] ? 'spice_bind' : 'vnc_bind_address';
+  const bind = str(params, name);
+  if (bind === '' || bind.startsWith('/') || isIP(bind) !== 0) return bind;
+  const version = name === 'spice_bind' && params['spice_ip_version'];
+  const all = new Map(Object.entries(networkInterfaces())).get(bind) ?? [];
+  const found = all.find(({ family, scopeid }) => !scopeid && (!version || family === `IPv${version}`));
+  if (found !== undefined) return found.address;
+  throw new DriverError(
+    'invalid',
+    `hypervisor parameter ${name}="${bind}": expected an IP address, or an interface of this host that has one${version ? ` of version ${version}` : ''}`,
+    'ip address show',
+  );
+}
+
+/** SPICE does not look for one, as VNC does. Should another take it before QEMU, the start fails. */
+async function freePort(host: string): Promise<number> {
+  const server = createServer((socket) => socket.destroy()).listen(0, host);
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
+}
+
+async function spice(params: Params, address: string, certificates: string): Promise<string> {
+  const port = await freePort(address);
+  const own = join(certificates, 'spice.pem');
+  const tls = {
+    'tls-port': port,
+    'x509-key-file': own,
+    'x509-cert-file': own,
+    'x509-cacert-file': join(certificates, 'spice-ca.pem'),
+    'tls-ciphers': str(params, 'spice_tls_ciphers'),
+  };
+  const options = {
+    addr: address,
+    ...(flag(params, 'spice_use_tls', false) ? tls : { port }),
+    ...(params['spice_password_file'] ? { 'password-secret': 'screenpw' } : { 'disable-ticketing': 'on' }),
+    'image-compression': str(params, 'spice_image_compression'),
+    'jpeg-wan-compression': str(params, 'spice_jpeg_wan_compression'),
+    'zlib-glz-wan-compression': str(params, 'spice_zlib_glz_wan_compression'),
+    'streaming-video': str(params, 'spice_streaming_video'),
+    'playback-compression': flag(params, 'spice_playback_compression', true) ? 'on' : 'off',
+    'agent-mouse': flag(params, 'spice_use_vdagent', true) ? 'on' : 'off',
+  };
+  return Object.entries(options)
+    .flatMap(([key, value]) => (value === '' ? [] : [`${key}=${escaped(String(value))}`]))
+    .join(',');
+}
+
+async function vnc(
+  { name, hvparams }: GuestSpec,
+  address: string,
+  files: GuestFiles,
+): Promise<readonly string[]> {
+  const where = address.startsWith('/')
+    ? `unix:${escaped(join(address, `${name}.vnc`))}`
+    : `${address.includes(':') ? `[${address}]` : address}:0,to=9999`;
+  const plain = hvparams['vnc_password_file'] ? `${where},password-secret=screenpw` : where;
+  if (!flag(hvparams, 'vnc_tls', false)) return ['-vnc', plain];
+  const x509 = str(hvparams, 'vnc_x509_path');
+  if (x509 === '') await writeFile(join(files.directory, 'dh-params.pem'), dh_params);
+  const credentials = {
+    'qom-type': x509 === '' ? 'tls-creds-anon' : 'tls-creds-x509',
+    id: 'vnctls',
+    endpoint: 'server',
+    dir: x509 || files.directory,
+    'verify-peer': flag(hvparams, 'vnc_x509_verify', false),
+  };
+  return ['-object', JSON.stringify(credentials), '-vnc', `${plain},tls-creds=vnctls`];
+}
+
+/** By a copy: QEMU would take the end of the line for a part of the password. */
+async function password(path: string, files: GuestFiles): Promise<readonly string[]> {
+  if (path === '') return [];
+  const text = await decodeFile(filesFor(path), path, input_limits.small_file).catch((error: Error) => {
+    throw error instanceof TextError ? new DriverError('invalid', `"${path}": ${error.message}`) : error;
+  });
+  const line = filledLines(text)[0]?.line ?? '';
+  if (line === '') throw new DriverError('invalid', `"${path}": expected a password in its first line`);
+  await writeFile(files.password, line, { mode: 0o600 });
+  return ['-object', `secret,id=screenpw,file=${escaped(files.password)}`];
+}
+
+/** Writes what QEMU is to read for it, and answers its arguments. @param spice_dir has `spice.pem` and `spice-ca.pem` */
+export async function prepareScreen(
+  guest: GuestSpec,
+  files: GuestFiles,
+  spice_dir: string,
+): Promise<readonly string[]> {
+  const { hvparams } = guest;
+  await rm(files.password, { force: true });
+  const address = screenAddress(hvparams);
+  if (address === '') return [];
+  const by_spice = Boolean(hvparams['spice_bind']);
+  return [
+    ...(await password(str(hvparams, by_spice ? 'spice_password_file' : 'vnc_password_file'), files)),
+    ...(by_spice ? ['-spice', await spice(hvparams, address, spice_dir)] : await vnc(guest, address, files)),
+  ];
+}
+
+/** The TCP port of a guest's screen; null: it has none. */
+export async function screenPort(
+  client: QmpClient,
+  params: Params,
+  timeout_ms: number,
+): Promise<number | null> {
+  if (!params['spice_bind'] && !params['vnc_bind_address']) return null;
+  const command = params['spice_bind'] ? 'query-spice' : 'query-vnc';
+  const said = (await client.execute(command, undefined, timeout_ms)) as Record<string, unknown>;
+  return Number(said['tls-port'] ?? said['port'] ?? said['service']) || null;
+}

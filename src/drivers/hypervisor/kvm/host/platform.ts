@@ -1,0 +1,150 @@
+/**
+ * Whether this host can run a guest's machine type, accelerator and CPU. QEMU itself is asked: a running guest's QEMU
+ * says what the guest has, and a QEMU without disks that never runs says what the same guest would get here.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { mkdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
+import { outputTail, runCommand } from '../../../process/run-command.ts';
+import { DriverError } from '../../../types.ts';
+import type { GuestPlatform, GuestSpec } from '../../types.ts';
+import { command_timeout_ms, pause } from '../guest-monitor.ts';
+import { str } from '../hardware/guest-devices.ts';
+import { connectQmp, type QmpClient } from '../qmp.ts';
+
+type Accel = GuestPlatform['accel'];
+type Params = GuestSpec['hvparams'];
+type Cpu = Pick<GuestPlatform, 'cpu_vendor' | 'cpu_flags'>;
+
+const trial_timeout_ms = 20_000;
+const retry_ms = 20;
+const max_remembered = 64;
+const max_flags_named = 12;
+/** These follow from the number of virtual CPUs, not from the host. */
+const topology_flags: ReadonlySet<string> = new Set(['ht', 'cmp-legacy']);
+
+/**
+ * The vendor and the enabled flags of the first virtual CPU. QEMU expands a model with the options of `-cpu` and of the
+ * machine type, but does not remove what the host lacks. Asking for each flag would take seconds under a busy guest.
+ */
+export async function cpuOf(client: QmpClient): Promise<Cpu> {
+  const cpus = await client.execute('query-cpus-fast', undefined, command_timeout_ms);
+  const path = (cpus as { 'qom-path'?: string }[])[0]?.['qom-path'];
+  const get = (property: string): Promise<unknown> =>
+    client.execute('qom-get', { path, property }, command_timeout_ms);
+  const model = { name: String(await get('type')).replace(/-x86_64-cpu$/, '') };
+  const expanded = await client.execute(
+    'query-cpu-model-expansion',
+    { type: 'static', model },
+    command_timeout_ms,
+  );
+  const asked = (expanded as { model?: { props?: Record<string, unknown> } }).model?.props;
+  const lacking = await get('unavailable-features');
+  if (asked === undefined || !Array.isArray(lacking))
+    throw new DriverError('unsupported', 'QEMU did not report the flags of its virtual CPU');
+  const cpu_flags = Object.keys(asked).filter(
+    (name) => asked[name] === true && !lacking.includes(name) && !topology_flags.has(name),
+  );
+  return { cpu_vendor: String(await get('vendor')), cpu_flags: cpu_flags.sort() };
+}
+
+/** The options that decide on the machine and the CPU. `kvm_extra` comes last on a guest's command line, so it wins. */
+function trialOptions(hvparams: Params, accel: Accel): readonly string[] {
+  const extra = extraOptions(str(hvparams, 'kvm_extra')).findLast(({ name }) => name === '-cpu')?.value;
+  const cpu = extra ?? str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
+  return [
+    ...['-machine', str(hvparams, 'machine_version', 'pc')],
+    ...['-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=1'],
+    ...(cpu === '' ? [] : ['-cpu', cpu]),
+  ];
+}
+
+/** Starts QEMU with stopped CPUs and asks it. Returns what QEMU said if it refused to start. */
+async function trial(argv: readonly string[], run_dir: string): Promise<Cpu | string> {
+  await mkdir(run_dir, { recursive: true, mode: 0o700 });
+  const socket = join(run_dir, `.${randomUUID().slice(0, 8)}`);
+  const monitor = `unix:${socket.replaceAll(',', ',,')},server=on,wait=off`;
+  const bare = ['-S', '-nodefaults', '-no-user-config', '-display', 'none', '-m', '16', '-qmp', monitor];
+  const abort = new AbortController();
+  const options = { timeout_ms: trial_timeout_ms, allow_failure: true, signal: abort.signal };
+  let ended = false;
+  // The timeout program ends this QEMU even if the agent dies first.
+  const process = runCommand(['timeout', '--signal=KILL', '30', ...argv, ...bare], options).finally(() => {
+    ended = true;
+  });
+  process.catch(() => undefined);
+  try {
+    while (!ended) {
+      // Until QEMU is ready there is no socket, and a QEMU that gives up closes it.
+      const client = await connectQmp(socket, { timeout_ms: trial_timeout_ms }).catch(() => null);
+      if (client !== null) return await cpuOf(client).finally(() => client.close());
+      await pause(retry_ms);
+    }
+    const { stderr, code } = await process;
+    return outputTail(stderr, 3).replaceAll('\n', ' ') || `QEMU exited with status ${code}`;
+  } finally {
+    abort.abort();
+    await process.catch(() => undefined);
+    await rm(socket, { force: true });
+  }
+}
+
+/** Why a guest that runs on `running` cannot continue on `here`; null if it can. */
+export function cpuProblem(running: Cpu, here: Cpu): string | null {
+  const advice =
+    'set cpu_type to a model that both nodes support and restart the instance, or use a failover';
+  if (running.cpu_vendor !== here.cpu_vendor)
+    return `the guest has a ${running.cpu_vendor} CPU and would get a ${here.cpu_vendor} CPU here (${advice})`;
+  const missing = running.cpu_flags.filter((flag) => !here.cpu_flags.includes(flag));
+  if (missing.length === 0) return null;
+  const more = missing.length > max_flags_named ? ` and ${missing.length - max_flags_named} more` : '';
+  return `the guest would lose the CPU flags ${missing.slice(0, max_flags_named).join(', ')}${more} (${advice})`;
+}
+
+/** Throws `unsupported` unless this host can run the guest. With `running`, it must also be able to migrate here. */
+export type PlatformCheck = (
+  qemu: string,
+  accel: Accel,
+  hvparams: Params,
+  running?: GuestPlatform,
+) => Promise<void>;
+
+export function createPlatformCheck(run_dir: string): PlatformCheck {
+  /** Trials that succeeded or are under way, by QEMU binary and options. */
+  const trials = new Map<string, Promise<Cpu | string>>();
+
+  async function cpuHere(argv: readonly [string, ...string[]]): Promise<Cpu | string> {
+    const { ino, ctimeMs } = await stat(argv[0]);
+    const key = JSON.stringify([ino, ctimeMs, argv]);
+    if (trials.size >= max_remembered) trials.clear();
+    const answer = trials.get(key) ?? trial(argv, run_dir);
+    trials.set(key, answer);
+    const forget = () => trials.delete(key);
+    answer.then((cpu) => typeof cpu === 'string' && forget(), forget);
+    return await answer;
+  }
+
+  return async (qemu, accel, hvparams, running) => {
+    if (running !== undefined && running.accel !== accel)
+      throw new DriverError(
+        'unsupported',
+        `the guest runs under ${running.accel} and would run under ${accel} here, and a migration cannot change the accelerator`,
+        'use a failover, which restarts the guest',
+      );
+    // Every QEMU has its own default machine and CPU.
+    if (running === undefined && str(hvparams, 'machine_version') === '' && str(hvparams, 'cpu_type') === '')
+      return;
+    const options = trialOptions(hvparams, accel);
+    const here = await cpuHere([qemu, ...options]);
+    if (typeof here === 'string')
+      throw new DriverError(
+        'unsupported',
+        `QEMU does not start with "${options.join(' ')}": ${here}`,
+        'upgrade QEMU on this node, or set machine_version and cpu_type to values that all nodes support and restart the instance',
+      );
+    const problem = running === undefined ? null : cpuProblem(running, here);
+    if (problem !== null) throw new DriverError('unsupported', problem);
+  };
+}

@@ -1,0 +1,221 @@
+/**
+ * Disks that go along with a guest: each is mirrored to the copy's host over NBD, in the same privacy as the memory,
+ * until nothing differs but what the guest writes meanwhile; the rest goes over while it stands still.
+ *
+ * Guarantees: a disk counts as copied only when its mirror has ended without an error after the guest stood still. A host
+ * that does not answer holds up neither the guest's writes (they do not wait for the mirror) nor, for long, QEMU: its
+ * connection is cut (`yank`) before anything that would wait for it.
+ */
+
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
+import { DriverError } from '../../../types.ts';
+import type { MigrationEndpoint, MigrationLimits } from '../../types.ts';
+import type { GuestFiles } from '../guest-directory.ts';
+import { command_timeout_ms, pause, type Talk } from '../guest-monitor.ts';
+import type { QmpClient } from '../qmp.ts';
+
+const connect_timeout_ms = 5_000;
+/** Ganeti's hypervisors take one port; several guests may be on their way to one host. */
+export const ports_tried = 64;
+const job_poll_ms = 20;
+/** For the last of it, while the guest stands still. */
+const finish_timeout_ms = 10_000;
+const end_timeout_ms = 20_000;
+const job_name = /^mirror(\d+)$/;
+
+interface Job {
+  readonly id: string;
+  readonly status: string;
+  readonly 'current-progress': number;
+  readonly 'total-progress': number;
+  readonly error?: string;
+}
+
+export interface Copied {
+  readonly done_bytes: number;
+  readonly total_bytes: number;
+}
+
+const portFile = (files: GuestFiles): string => join(files.migration_key, 'disks-port');
+
+/** Port on which a copy takes its disks in; null: it does not. */
+export async function disksPort(files: GuestFiles): Promise<number | null> {
+  const text = await readFile(portFile(files), 'utf8').catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return '';
+    throw error;
+  });
+  return text === '' ? null : Number(text);
+}
+
+export function freePort(host: string): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const server = createServer();
+    server.on('error', reject);
+    server.listen(0, host, () => {
+      const address = server.address();
+      server.close(() => resolve(typeof address === 'object' && address !== null ? address.port : 0));
+    });
+  });
+}
+
+/**
+ * Lets disks of a copy be written from outside. Once more: nothing.
+ * @param disks names of their block nodes, which are the same on both hosts
+ * @param first the first port that is tried; 0: any
+ */
+export async function takeDisksIn(
+  client: QmpClient,
+  files: GuestFiles,
+  disks: readonly string[],
+  host: string,
+  first: number,
+  credentials: string,
+): Promise<void> {
+  if ((await disksPort(files)) !== null) return;
+  let port = 0;
+  for (let tried = 0; port === 0; tried += 1) {
+    const candidate = first === 0 ? await freePort(host) : first + tried;
+    const addr = { type: 'inet', data: { host, port: String(candidate) } };
+    try {
+      await client.execute('nbd-server-start', { addr, 'tls-creds': credentials }, command_timeout_ms);
+      port = candidate;
+    } catch (error) {
+      const { message } = error as Error;
+      // By an agent that died before it could say on which port.
+      if (/already running/.test(message))
+        await client.execute('nbd-server-stop', undefined, command_timeout_ms);
+      else if (!/in use/.test(message) || tried + 1 >= ports_tried) throw error;
+    }
+  }
+  for (const [at, node] of disks.entries()) {
+    const wanted = { type: 'nbd', id: `export${at}`, 'node-name': node, name: node, writable: true };
+    await client.execute('block-export-add', wanted, command_timeout_ms);
+  }
+  await writeFile(portFile(files), String(port), { mode: 0o600 });
+}
+
+/** All is there, or nothing will come: nobody writes to them from outside any more. */
+export async function closeDisks(client: QmpClient, files: GuestFiles): Promise<void> {
+  if ((await disksPort(files)) === null) return;
+  await client.execute('nbd-server-stop', undefined, command_timeout_ms);
+  await rm(portFile(files), { force: true });
+}
+
+const jobsOf = async (client: QmpClient): Promise<readonly Job[]> =>
+  ((await client.execute('query-jobs', undefined, command_timeout_ms)) as Job[]).filter(({ id }) =>
+    job_name.test(id),
+  );
+
+/** QEMU would stand still while it tries to reach a host that is not there. */
+function reachable(host: string, port: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const socket = connect({ host, port });
+    socket.setTimeout(connect_timeout_ms);
+    const fail = (why: string) => {
+      socket.destroy();
+      reject(new DriverError('failed', `cannot send disks to ${host} port ${port}: ${why}`));
+    };
+    socket.on('timeout', () => fail('no answer'));
+    socket.on('error', (error) => fail(error.message));
+    socket.on('connect', () => {
+      socket.destroy();
+      resolve();
+    });
+  });
+}
+
+/** Begins to mirror those that are not mirrored yet. */
+export async function beginMirrors(
+  talk: Talk,
+  disks: readonly string[],
+  endpoint: MigrationEndpoint,
+  limits: MigrationLimits,
+  credentials: string,
+): Promise<void> {
+  if (endpoint.disks_port === null) return;
+  const { host, disks_port: port } = endpoint;
+  await reachable(host, port);
+  await talk(async (client) => {
+    const begun = new Set((await jobsOf(client)).map(({ id }) => id));
+    for (const [at, device] of disks.entries()) {
+      const id = `mirror${at}`;
+      if (begun.has(id)) continue;
+      const server = { type: 'inet', host, port: String(port) };
+      await client.execute(
+        'blockdev-add',
+        { driver: 'nbd', 'node-name': id, server, export: device, 'tls-creds': credentials },
+        command_timeout_ms,
+      );
+      const mirror = { 'job-id': id, device, target: id, sync: 'full', 'auto-dismiss': false };
+      const speed = limits.bandwidth_mib_s * 1024 * 1024;
+      await client.execute('blockdev-mirror', { ...mirror, speed }, command_timeout_ms);
+    }
+  });
+}
+
+/** How far they are, and whether nothing is left but what the guest writes. @throws DriverError when one has ended */
+export async function pollMirrors(client: QmpClient, disks: number): Promise<Copied & { ready: boolean }> {
+  const jobs = await jobsOf(client);
+  const ended = jobs.find(({ status }) => status === 'concluded' || status === 'aborting');
+  if (ended !== undefined || jobs.length < disks)
+    throw new DriverError('failed', `cannot send a disk: ${ended?.error ?? 'its copy job has disappeared'}`);
+  return {
+    done_bytes: jobs.reduce((sum, job) => sum + job['current-progress'], 0),
+    total_bytes: jobs.reduce((sum, job) => sum + job['total-progress'], 0),
+    ready: jobs.every(({ status }) => status === 'ready'),
+  };
+}
+
+const cut = (client: QmpClient, node: string): Promise<unknown> =>
+  client.executeNow('yank', { instances: [{ type: 'block-node', 'node-name': node }] }, command_timeout_ms);
+
+/** Sends the rest while the guest stands still. @throws DriverError unless all of every disk is there */
+export async function finishMirrors(client: QmpClient): Promise<void> {
+  const jobs = await jobsOf(client);
+  const cuts = setTimeout(() => {
+    // Whoever waits for an answer below hears that it failed.
+    for (const { id } of jobs) cut(client, id).catch(() => client.close());
+  }, finish_timeout_ms);
+  try {
+    for (const { id, status } of jobs)
+      if (status === 'ready') await client.execute('block-job-cancel', { device: id }, end_timeout_ms);
+    const ended = await concluded(client);
+    const failed = ended.find(({ error }) => error !== undefined);
+    if (failed !== undefined)
+      throw new DriverError('failed', `cannot send the last changes of a disk: ${failed.error}`);
+    await dismiss(client, ended);
+  } finally {
+    clearTimeout(cuts);
+  }
+}
+
+/** Mirrors that are of no use any more, whatever became of them. */
+export async function dropMirrors(client: QmpClient): Promise<void> {
+  const jobs = await jobsOf(client);
+  for (const { id, status } of jobs) {
+    if (status === 'concluded') continue;
+    await cut(client, id);
+    await client.execute('block-job-cancel', { device: id, force: true }, end_timeout_ms);
+  }
+  await dismiss(client, await concluded(client));
+}
+
+async function concluded(client: QmpClient): Promise<readonly Job[]> {
+  const deadline_ms = Date.now() + end_timeout_ms;
+  for (;;) {
+    const jobs = await jobsOf(client);
+    if (jobs.every(({ status }) => status === 'concluded')) return jobs;
+    if (Date.now() > deadline_ms)
+      throw new DriverError('timeout', `the disk copy jobs did not stop within ${end_timeout_ms / 1000} s`);
+    await pause(job_poll_ms);
+  }
+}
+
+async function dismiss(client: QmpClient, jobs: readonly Job[]): Promise<void> {
+  for (const { id } of jobs) {
+    await client.execute('job-dismiss', { id }, command_timeout_ms);
+    await client.execute('blockdev-del', { 'node-name': id }, end_timeout_ms);
+  }
+}

@@ -1,0 +1,145 @@
+/** The driver's features `migration` and `postcopy`. They apply migration.ts and postcopy.ts to the guests of this host. */
+import { DriverError } from '../../../types.ts';
+import type { GuestSpec, Migration, Postcopy } from '../../types.ts';
+import { mirrorFromHere } from '../disks/mirroring.ts';
+import { type GuestFiles, needGuestRecord, readGuestRecord, writeGuestRecord } from '../guest-directory.ts';
+import { announce, command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
+import type { GuestProcesses } from '../guest-processes.ts';
+import { diskNames } from '../hardware/guest-devices.ts';
+import { type Networks, nicsArrived } from '../hardware/guest-nics.ts';
+import type { QmpClient } from '../qmp.ts';
+import type { RescueMonitors } from '../rescue-monitor.ts';
+import type { GuestStarter } from '../start.ts';
+import { abort, endpointOf, forgetKey, openEndpoint, send } from './migration.ts';
+import { closeDisks } from './migration-disks.ts';
+import { hasEnded, query } from './migration-info.ts';
+import { isWhole, listenAgain, sendRest } from './postcopy.ts';
+import type { SentGuests } from './sent-guests.ts';
+
+const arrival_poll_ms = 10;
+
+export interface MigrationDeps {
+  readonly sent: SentGuests;
+  readonly guests: GuestProcesses;
+  readonly starter: Pick<GuestStarter, 'incoming'>;
+  readonly rescue: RescueMonitors;
+  readonly networks: Networks;
+  /** For the monitor to answer before mirroring begins. */
+  readonly mirror_timeout_ms: number;
+  /** Emulated guests migrate live too. For tests. */
+  readonly live_emulated: boolean;
+}
+
+/** What an identical guest on another host must be started with. */
+export function describeGuest(guests: GuestProcesses, name: string): Promise<GuestSpec> {
+  return guests.monitor(name, async (client, files) => {
+    const { guest, moves } = await needGuestRecord(files);
+    if (moves)
+      throw new DriverError(
+        'unsupported',
+        `the disks of ${name} are still being converted`,
+        'try again later',
+      );
+    if (guest.helper)
+      throw new DriverError('unsupported', `${name} is running a helper image and cannot be migrated`);
+    // The alias "pc" means a different machine in each version of QEMU.
+    const type = await client.execute('qom-get', { path: '/machine', property: 'type' }, command_timeout_ms);
+    const machine_version = String(type).replace(/-machine$/, '');
+    return { ...guest, hvparams: { ...guest.hvparams, machine_version } };
+  });
+}
+
+/** Turns a migrated guest that has just resumed into an ordinary one, and tells the switches where it is. */
+export async function finishArrival(
+  { rescue, networks }: MigrationDeps,
+  client: QmpClient,
+  files: GuestFiles,
+  onWarning: (text: string) => void,
+): Promise<void> {
+  // During post-copy the key is still needed, in case the connection has to be re-established.
+  if (hasEnded(await query(client))) {
+    rescue.release(files);
+    await forgetKey(files);
+  }
+  const record = await readGuestRecord(files);
+  if (record?.incoming !== true) return;
+  await nicsArrived(networks, record.guest, onWarning);
+  await announce(client, command_timeout_ms);
+  const { incoming: _incoming, ...own } = record;
+  await writeGuestRecord(files, { ...own, paused: false });
+}
+
+export function createMigration(deps: MigrationDeps): Migration {
+  const { guests, starter, rescue } = deps;
+  return {
+    receive: (guest, with_disks, host, port, postcopy = false) =>
+      starter.incoming(guest, async (client, files) => {
+        const disks = with_disks ? diskNames(guest.disks) : [];
+        const multifd = String(guest.hvparams['migration_caps']).includes('multifd');
+        const refusal = await openEndpoint(client, files, disks, host, port, postcopy, multifd);
+        if (postcopy && refusal === null) await rescue.hold(files);
+        return refusal;
+      }),
+    endpoint: (name) => guests.monitor(name, endpointOf),
+    async send(name, endpoint, limits, onProgress, signal) {
+      const record = await guests.record(name);
+      // QEMU's tracking of written pages is unreliable while it emulates the processor, so pages could be lost.
+      const live = limits.live && (record?.accel === 'kvm' || deps.live_emulated);
+      const disks = diskNames(record?.guest.disks ?? []);
+      const result = await send(
+        guests.talkTo(name),
+        guests.files(name),
+        disks,
+        endpoint,
+        { ...limits, live },
+        onProgress,
+        signal,
+      );
+      await deps.sent.note(name);
+      return result;
+    },
+    abort(name) {
+      deps.sent.forget(name);
+      return abort(guests.talkTo(name), guests.files(name));
+    },
+    async arrive(name, timeout_ms, mirrors) {
+      const deadline_ms = Date.now() + timeout_ms;
+      while (
+        (await guests.monitor(name, (client) => queryStatus(client, command_timeout_ms))) === 'inmigrate'
+      ) {
+        if (Date.now() > deadline_ms)
+          throw new DriverError(
+            'timeout',
+            `the incoming migration of ${name} did not complete within ${timeout_ms / 1000} s`,
+          );
+        await pause(arrival_poll_ms);
+      }
+      await guests.monitor(name, closeDisks);
+      if (mirrors.size > 0)
+        await guests.monitor(
+          name,
+          (client, files) => mirrorFromHere(client, files, mirrors),
+          deps.mirror_timeout_ms,
+        );
+    },
+  };
+}
+
+export function createPostcopy({ guests, rescue }: MigrationDeps): Postcopy {
+  return {
+    sendRest: (name, ...given) => sendRest(guests.talkTo(name), guests.files(name), ...given),
+    listenAgain(name) {
+      const files = guests.files(name);
+      // This is out of turn, because whoever holds the turn may be waiting for QEMU's main loop.
+      return listenAgain(async (act) => await act(await rescue.hold(files)), files);
+    },
+    async isWhole(name, timeout_ms) {
+      const is_whole = await isWhole(guests.talkTo(name), timeout_ms);
+      if (is_whole) {
+        rescue.release(guests.files(name));
+        await forgetKey(guests.files(name));
+      }
+      return is_whole;
+    },
+  };
+}

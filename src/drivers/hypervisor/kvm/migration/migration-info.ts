@@ -1,0 +1,124 @@
+/** What QEMU says of a migration, on either side of it, and where the guest is sent to. */
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { DriverError } from '../../../types.ts';
+import type { MigrationProgress } from '../../types.ts';
+import type { GuestFiles } from '../guest-directory.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
+import type { QmpClient } from '../qmp.ts';
+
+export interface MigrationInfo {
+  readonly status?: string;
+  readonly 'error-desc'?: string;
+  readonly 'total-time'?: number;
+  readonly downtime?: number;
+  readonly 'socket-address'?: readonly { readonly host?: string; readonly port?: string }[];
+  readonly ram?: {
+    readonly transferred: number;
+    readonly remaining: number;
+    readonly mbps: number;
+    /** How often it has looked which pages were written since they were sent; the first time is before any is. */
+    readonly 'dirty-sync-count'?: number;
+    readonly 'postcopy-bytes'?: number;
+  };
+}
+
+export const query = async (client: QmpClient): Promise<MigrationInfo> =>
+  ((await client.execute('query-migrate', undefined, command_timeout_ms)) ?? {}) as MigrationInfo;
+
+const ended_statuses: ReadonlySet<string | undefined> = new Set([
+  undefined,
+  'none',
+  'completed',
+  'failed',
+  'cancelled',
+]);
+const known_statuses: ReadonlySet<string | undefined> = new Set([
+  ...ended_statuses,
+  ...['setup', 'active', 'pre-switchover', 'device', 'wait-unplug', 'cancelling', 'failing'],
+  ...['postcopy-device', 'postcopy-active', 'postcopy-paused', 'postcopy-recover-setup', 'postcopy-recover'],
+]);
+
+/** A status that a newer QEMU has added never counts as an end. */
+export const hasEnded = ({ status }: MigrationInfo): boolean => ended_statuses.has(status);
+
+export const isKnown = ({ status }: MigrationInfo): boolean => known_statuses.has(status);
+
+export const unknownStatus = ({ status }: MigrationInfo): DriverError =>
+  new DriverError(
+    'unsupported',
+    `QEMU reports the migration status "${status}", which Skein does not know`,
+    'this version of QEMU may need a newer version of Skein',
+  );
+
+/** A figure that QEMU must report in this status. */
+export function reported(field: string, value: number | undefined): number {
+  if (value !== undefined) return value;
+  throw new DriverError('unsupported', `QEMU's answer to query-migrate lacks the field "${field}"`);
+}
+
+export const uriHost = (host: string): string => (host.includes(':') ? `[${host}]` : host);
+
+export interface SentTo {
+  readonly host: string;
+  /** For memory, and for disks if they go along. */
+  readonly ports: readonly number[];
+}
+
+/** For whoever has to cut that off, or to connect once more. */
+export const sentToFile = (files: GuestFiles): string => join(files.migration_key, 'sent-to.json');
+
+/** Rejects with ENOENT where nothing is sent. */
+export const readSentTo = async (files: GuestFiles): Promise<SentTo> =>
+  JSON.parse(await readFile(sentToFile(files), 'utf8')) as SentTo;
+
+export const isTimeout = (error: unknown): boolean =>
+  error instanceof DriverError && error.code === 'timeout';
+
+/** The error for a migration that has ended without success. */
+export const migrationFailure = (what: string, info: MigrationInfo): DriverError =>
+  new DriverError(
+    'failed',
+    `${what} ${info.status ?? 'did not start'}: ${info['error-desc'] ?? 'QEMU gives no reason'}`,
+  );
+
+/** The migration capabilities that this QEMU has, and whether each is enabled. */
+export async function capabilitiesOf(client: QmpClient): Promise<ReadonlyMap<string, boolean>> {
+  const all = await client.execute('query-migrate-capabilities', undefined, command_timeout_ms);
+  return new Map(
+    (all as { capability: string; state: boolean }[]).map(({ capability, state }) => [capability, state]),
+  );
+}
+
+export async function setCapabilities(
+  client: QmpClient,
+  wanted: Readonly<Record<string, boolean>>,
+): Promise<void> {
+  const capabilities = Object.entries(wanted).map(([capability, state]) => ({ capability, state }));
+  await client.execute('migrate-set-capabilities', { capabilities }, command_timeout_ms);
+}
+
+/** Passes on changes in the number of bytes sent, and tells for how long there has been none. */
+export class ProgressWatch {
+  readonly #what: MigrationProgress['what'];
+  readonly #onProgress: (progress: MigrationProgress) => void;
+  #sent_bytes = -1;
+  #changed_at_ms = Date.now();
+
+  constructor(what: MigrationProgress['what'], onProgress: (progress: MigrationProgress) => void) {
+    this.#what = what;
+    this.#onProgress = onProgress;
+  }
+
+  update(sent_bytes: number, left_bytes: number): void {
+    if (sent_bytes === this.#sent_bytes) return;
+    this.#sent_bytes = sent_bytes;
+    this.#changed_at_ms = Date.now();
+    this.#onProgress({ what: this.#what, sent_bytes, left_bytes });
+  }
+
+  get stalled_ms(): number {
+    return Date.now() - this.#changed_at_ms;
+  }
+}

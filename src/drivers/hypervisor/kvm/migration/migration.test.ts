@@ -1,0 +1,249 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import test, { type TestContext } from 'node:test';
+import { createUserNetworkDriver } from '../../../network/user.ts';
+import { findProgram } from '../../../process/program-path.ts';
+import { waitFor } from '../../../testing/wait-for.ts';
+import type { DriverError } from '../../../types.ts';
+import type { MigrationLimits } from '../../types.ts';
+import { bootSector } from '../host/boot-sector.ts';
+import { createKvmDriver } from '../kvm-driver.ts';
+import { consoleOf, type Rig, setUp, stateOn, ticks } from '../testing/migration.ts';
+
+const skip =
+  (await findProgram('qemu-system-x86_64')) === null
+    ? 'needs qemu-system-x86_64 (Debian package qemu-system-x86)'
+    : false;
+const limits: MigrationLimits = { bandwidth_mib_s: 0, downtime_ms: 300, live: true, capabilities: [] };
+const never = new AbortController().signal;
+const nothing = () => undefined;
+const loopback = '127.0.0.1';
+
+test('a guest goes on elsewhere where it stood still here', { skip }, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  assert.match(String(copy.hvparams['machine_version']), /^pc-i440fx-\d/);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  await target.driver.migration.receive(copy, false, loopback, 0); // Twice is once.
+  const door = await target.driver.migration.endpoint(guest.name);
+  assert.equal(await stateOn(target), 'paused');
+
+  await assert.rejects(target.driver.start(copy, { paused: false }), /is waiting for an incoming migration/);
+  const sent = await source.driver.migration.send(guest.name, door, limits, nothing, never);
+  assert.ok(sent.sent_bytes > 0);
+  assert.equal(await stateOn(source), 'paused');
+  // An agent that died in this moment asks again.
+  await source.driver.migration.send(guest.name, door, limits, nothing, never);
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
+  assert.equal(await stateOn(target), 'paused', 'nothing runs before somebody says so');
+
+  await target.driver.resume(guest.name);
+  assert.equal(await stateOn(target), 'running');
+  await ticks(target, guest);
+  assert.doesNotMatch(await consoleOf(target, guest), /BOOTED/, 'it did not begin anew');
+  await target.driver.start(copy, { paused: false }); // A guest like any other now.
+  assert.ok(!existsSync(join(target.dir, guest.name, 'migration-key')), 'the key is forgotten');
+  await source.driver.stop(guest.name, 0);
+  await source.driver.cleanup(guest.name);
+  await ticks(target, guest);
+});
+
+test('a guest that was sent and stays after all goes on here', { skip }, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  await source.driver.migration.send(
+    guest.name,
+    await target.driver.migration.endpoint(guest.name),
+    limits,
+    nothing,
+    never,
+  );
+  await target.driver.stop(guest.name, 0);
+  assert.equal(await source.driver.migration.abort(guest.name), 'paused');
+  await source.driver.resume(guest.name);
+  await ticks(source, guest);
+
+  // Once more, and the first attempt's "completed" is not taken for this one's.
+  await target.driver.cleanup(guest.name);
+  await target.driver.migration.receive({ ...copy, epoch: 3 }, false, loopback, 0);
+  await source.driver.migration.send(
+    guest.name,
+    await target.driver.migration.endpoint(guest.name),
+    limits,
+    nothing,
+    never,
+  );
+  assert.equal(await stateOn(source), 'paused');
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
+  await target.driver.resume(guest.name);
+  await ticks(target, guest);
+});
+
+test('nobody is let in without the key, and the guest runs on', { skip }, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
+  const wrong = { ...door, key: 'ab'.repeat(32) };
+  await assert.rejects(
+    source.driver.migration.send(guest.name, wrong, limits, nothing, never),
+    /migration failed/,
+  );
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
+  await ticks(source, guest);
+});
+
+test('what is told to end ends, and the guest runs on', { skip }, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
+  const end = new AbortController();
+  // So slow that it does not come to its end by itself.
+  const slow = { ...limits, bandwidth_mib_s: 1, downtime_ms: 1 };
+  const sending = source.driver.migration.send(guest.name, door, slow, () => end.abort(), end.signal);
+  await assert.rejects(sending, /migration was canceled/);
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
+  await ticks(source, guest);
+});
+
+test('a host that falls silent in the handshake holds up the guest for seconds, not for ever', {
+  skip: skip || (process.getuid?.() !== 0 && 'cutting connections needs root'),
+}, async (t) => {
+  const { source, guest } = await setUp(t);
+  const silent = createServer((socket) => socket.on('error', () => socket.destroy()));
+  await new Promise<void>((resolve) => silent.listen(0, loopback, resolve));
+  t.after(() => silent.close());
+  const { port } = silent.address() as AddressInfo;
+  const door = { host: loopback, port, disks_port: null, key: 'ab'.repeat(32) };
+  await assert.rejects(
+    source.driver.migration.send(guest.name, door, limits, nothing, never),
+    (error: DriverError) => error.code === 'timeout',
+  );
+  await ticks(source, guest);
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
+});
+
+test('nothing to be sent where nobody waits', { skip }, async (t) => {
+  const { source, guest } = await setUp(t);
+  await assert.rejects(source.driver.migration.endpoint(guest.name), /not waiting for an incoming migration/);
+});
+
+const disk_bytes = 24 << 20;
+
+/** As a storage driver makes it: as long as it is to be, and nothing in it. */
+async function emptyDisk(path: string): Promise<void> {
+  const file = await open(path, 'w');
+  await file.truncate(disk_bytes);
+  await file.close();
+}
+
+/** A guest whose disks are its host's own, two of them, and the paths of both sides. */
+async function setUpLocal(t: TestContext): Promise<Rig & { paths: readonly (readonly [string, string])[] }> {
+  const rig = await setUp(t);
+  const { source, target, guest } = rig;
+  await source.driver.stop(guest.name, 0);
+  await source.driver.cleanup(guest.name);
+  const paths: (readonly [string, string])[] = [];
+  for (const at of [0, 1]) {
+    const own = join(source.dir, `disk${at}.img`);
+    const copy = join(target.dir, `disk${at}.img`);
+    const boot = bootSector('BOOTED\r\n', 'tick');
+    await Promise.all([source, target].map(({ dir }) => mkdir(dir, { recursive: true })));
+    await writeFile(own, Buffer.concat([boot, randomBytes(disk_bytes - boot.length)]));
+    await emptyDisk(copy);
+    paths.push([own, copy]);
+  }
+  const disks = paths.map(([path], at) => ({
+    path,
+    mode: 'rw' as const,
+    uuid: `1111111${at}-2222-3333-4444-555555555555`,
+  }));
+  const local = { ...guest, epoch: 3, disks };
+  await source.driver.start(local, { paused: false });
+  await waitFor('boot', 20_000, async () => (await consoleOf(source, guest)).includes('BOOTED'));
+  const described = await source.driver.describe(guest.name);
+  const there = described.disks.map((disk, at) => ({ ...disk, path: paths[at]![1] }));
+  return { ...rig, guest: local, copy: { ...described, epoch: 4, disks: there }, paths };
+}
+
+test('what is on the disks of its host goes along', { skip }, async (t) => {
+  const { source, target, guest, copy, paths } = await setUpLocal(t);
+  await target.driver.migration.receive(copy, true, loopback, 0);
+  await target.driver.migration.receive(copy, true, loopback, 0); // Twice is once.
+  const seen = new Set<string>();
+  const note = ({ what }: { readonly what: string }) => void seen.add(what);
+  const door = await target.driver.migration.endpoint(guest.name);
+  assert.ok(Number(door.disks_port) > 0);
+  await source.driver.migration.send(guest.name, door, { ...limits, bandwidth_mib_s: 64 }, note, never);
+  await source.driver.migration.send(guest.name, door, limits, note, never);
+  assert.deepEqual([...seen], ['disks', 'memory']);
+  assert.equal(await stateOn(source), 'paused');
+  await target.driver.migration.arrive(guest.name, 10_000, new Map());
+  await target.driver.resume(guest.name);
+  await ticks(target, guest);
+  await source.driver.stop(guest.name, 0);
+  for (const [own, other] of paths)
+    assert.ok((await readFile(own)).equals(await readFile(other)), `${other} is as ${own}`);
+});
+
+test('when the other host goes away while disks are sent, the guest runs on and can be sent once more', {
+  skip,
+}, async (t) => {
+  const { source, target, guest, copy, paths } = await setUpLocal(t);
+  await target.driver.migration.receive(copy, true, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
+  const slow = { ...limits, bandwidth_mib_s: 1 };
+  const gone = () => void target.driver.stop(guest.name, 0);
+  await assert.rejects(
+    source.driver.migration.send(guest.name, door, slow, gone, never),
+    /cannot send (the last changes of )?a disk/,
+  );
+  assert.equal(await source.driver.migration.abort(guest.name), 'running');
+  await ticks(source, guest);
+
+  const end = new AbortController();
+  await target.driver.migration.receive({ ...copy, epoch: 5 }, true, loopback, 0);
+  const again = await target.driver.migration.endpoint(guest.name);
+  const ending = source.driver.migration.send(guest.name, again, slow, () => end.abort(), end.signal);
+  await assert.rejects(ending, /migration was canceled/);
+  await ticks(source, guest);
+  await target.driver.stop(guest.name, 0);
+
+  await target.driver.migration.receive({ ...copy, epoch: 6 }, true, loopback, 0);
+  const third = await target.driver.migration.endpoint(guest.name);
+  await source.driver.migration.send(guest.name, third, limits, nothing, never);
+  // Sent, and stays after all: its own disks are what counts.
+  await target.driver.stop(guest.name, 0);
+  assert.equal(await source.driver.migration.abort(guest.name), 'paused');
+  await source.driver.resume(guest.name);
+  await ticks(source, guest);
+  assert.equal((await readFile(paths[0]![0])).length, disk_bytes);
+});
+
+test('an emulated guest stands still from the beginning, and runs on when it is not sent after all', {
+  skip,
+}, async (t) => {
+  const { source, target, guest, copy } = await setUp(t);
+  const { dir: run_dir, keeper } = source;
+  const network = new Map([['user', createUserNetworkDriver()]]);
+  const careful = createKvmDriver({ run_dir, keeper, network, accel: 'tcg' });
+  await target.driver.migration.receive(copy, false, loopback, 0);
+  const door = await target.driver.migration.endpoint(guest.name);
+  const end = new AbortController();
+  const slow = { ...limits, bandwidth_mib_s: 1 };
+  // Once: a second look would overtake the first, with what was known before.
+  let state: Promise<string | undefined> | undefined;
+  const look = () => {
+    state ??= stateOn(source).finally(() => end.abort());
+  };
+  await assert.rejects(
+    careful.migration.send(guest.name, door, slow, look, end.signal),
+    /migration was canceled/,
+  );
+  assert.equal(await state, 'paused');
+  assert.equal(await careful.migration.abort(guest.name), 'paused');
+  await careful.resume(guest.name);
+  await ticks(source, guest);
+});

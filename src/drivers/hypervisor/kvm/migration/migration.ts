@@ -1,0 +1,405 @@
+/**
+ * Live migration as QEMU does it: the state goes from process to process over TLS with a key of its own for each
+ * migration (TLS-PSK), and the copy starts with stopped CPUs and untouched disks.
+ *
+ * Guarantees: a guest counts as sent only when QEMU says `completed` *and* that it stands still for that reason
+ * (`postmigrate`): from there nothing but a `cont` of ours lets it go on. QEMU starts a guest again by itself when a
+ * migration fails before that, which is why nobody else may be given it before.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { postcopy_capability } from '../../../../config/hypervisors/common-parameters.ts';
+import { send_capabilities } from '../../../../config/hypervisors/kvm-values.ts';
+import { requireProgram } from '../../../process/program-path.ts';
+import { runCommand } from '../../../process/run-command.ts';
+import { DriverError } from '../../../types.ts';
+import type { MigrationEndpoint, MigrationLimits, MigrationProgress, MigrationResult } from '../../types.ts';
+import { handIn, takeBack } from '../confinement.ts';
+import type { GuestFiles } from '../guest-directory.ts';
+import { command_timeout_ms, pause, queryStatus, type Talk } from '../guest-monitor.ts';
+import type { QmpClient } from '../qmp.ts';
+import { dh_params } from './dh-params.ts';
+import {
+  beginMirrors,
+  disksPort,
+  dropMirrors,
+  finishMirrors,
+  pollMirrors,
+  ports_tried,
+  takeDisksIn,
+} from './migration-disks.ts';
+import {
+  capabilitiesOf,
+  hasEnded,
+  isKnown,
+  isTimeout,
+  type MigrationInfo,
+  migrationFailure,
+  ProgressWatch,
+  query,
+  readSentTo,
+  reported,
+  sentToFile,
+  setCapabilities,
+  unknownStatus,
+  uriHost,
+} from './migration-info.ts';
+import { isHandedOver, isPostcopy, isTimeForPostcopy, postcopyRefusal, preparePostcopy } from './postcopy.ts';
+
+const credentials = 'migration-tls';
+const user = 'skein';
+const key_pattern = /^[0-9a-f]{64}$/;
+/** Between two polls of a migration; shorter near its end, where the guest is paused. */
+const most_poll_ms = 250;
+const least_poll_ms = 5;
+/** Without a byte of memory sent for so long it is given up: the other host is gone. The guest may stand still for it. */
+const stalled_ms = 10_000;
+/** The same for disks, of which QEMU sends up to 16 MiB at a time. The guest runs meanwhile. */
+const stalled_disks_ms = 30_000;
+const end_timeout_ms = 30_000;
+/** For QEMU to end a migration by itself; then its connections are cut. */
+const cancel_timeout_ms = 1_000;
+const unlimited_mib_s = 1_000_000;
+
+/**
+ * With a return path two of QEMU's threads use one TLS session, and GnuTLS can crash when TLS 1.3 renews an AES key after
+ * about 64 GB (QEMU issue 1937). ChaCha20 keys are not renewed. It is slower, so other migrations keep AES.
+ */
+const without_aes = 'NORMAL:-AES-256-GCM:-AES-128-GCM:-AES-128-CCM';
+
+const isUnderWay = (info: MigrationInfo): boolean => !hasEnded(info) && info.status !== 'postcopy-paused';
+
+const keyFile = (files: GuestFiles): string => join(files.migration_key, 'keys.psk');
+
+/**
+ * Cuts the connections to the other host from outside QEMU. It shakes hands and sends the last of the state in its main
+ * loop: should the other host fall silent then, the guest stands still and no monitor answers, for as long as TCP waits;
+ * `yank` does not know of a connection before its handshake is over.
+ */
+async function cutConnections(files: GuestFiles): Promise<void> {
+  const sent_to = await readSentTo(files).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return null;
+    throw error;
+  });
+  if (sent_to === null) return;
+  const { host, ports } = sent_to;
+  const ss = await requireProgram('ss');
+  for (const port of ports) {
+    const filter = ['dst', uriHost(host), 'and', 'dport', '=', `:${port}`];
+    await runCommand([ss, '--tcp', '--numeric', '--kill', ...filter], { timeout_ms: command_timeout_ms });
+  }
+}
+
+async function readKey(files: GuestFiles): Promise<string | null> {
+  const text = await readFile(keyFile(files), 'utf8').catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return '';
+    throw error;
+  });
+  const key = text.trim().slice(user.length + 1);
+  return key_pattern.test(key) ? key : null;
+}
+
+/** Once a migration is over, one way or the other. */
+export async function forgetKey(files: GuestFiles): Promise<void> {
+  await takeBack(files);
+  await rm(files.migration_key, { recursive: true, force: true });
+}
+
+/** Gives QEMU the key, from a file of its own that nobody else may read. */
+async function useKey(
+  client: QmpClient,
+  files: GuestFiles,
+  key: string,
+  endpoint: 'server' | 'client',
+  return_path: boolean,
+): Promise<void> {
+  await mkdir(files.migration_key, { recursive: true, mode: 0o700 });
+  await writeFile(keyFile(files), `${user}:${key}\n`, { mode: 0o600 });
+  await writeFile(join(files.migration_key, 'dh-params.pem'), dh_params);
+  const objects = (await client.execute('qom-list', { path: '/objects' }, command_timeout_ms)) as {
+    name: string;
+  }[];
+  if (objects.some((object) => object.name === credentials))
+    await client.execute('object-del', { id: credentials }, command_timeout_ms);
+  await client.execute(
+    'object-add',
+    {
+      'qom-type': 'tls-creds-psk',
+      id: credentials,
+      endpoint,
+      dir: await handIn(files, files.migration_key, ['keys.psk', 'dh-params.pem']),
+      ...(return_path ? { priority: without_aes } : {}),
+      ...(endpoint === 'client' ? { username: user } : {}),
+    },
+    command_timeout_ms,
+  );
+  await client.execute('migrate-set-parameters', { 'tls-creds': credentials }, command_timeout_ms);
+}
+
+/**
+ * Opens the endpoint of a copy that was just started; once more: nothing.
+ * @param disks names of those that come along
+ * @param postcopy its memory may come after it. Resolves with why that is impossible; null: it is not, or not asked for
+ */
+export async function openEndpoint(
+  client: QmpClient,
+  files: GuestFiles,
+  disks: readonly string[],
+  host: string,
+  port: number,
+  postcopy: boolean,
+  multifd: boolean,
+): Promise<string | null> {
+  if ((await query(client))['socket-address'] !== undefined)
+    return postcopy ? await postcopyRefusal(client) : null;
+  await useKey(client, files, randomBytes(32).toString('hex'), 'server', postcopy);
+  // What the copy's disks hold is looked at when it goes on, not before: until then they are the other host's.
+  await setCapabilities(client, { 'late-block-activate': true, multifd: multifd && !postcopy });
+  const refusal = postcopy ? await preparePostcopy(client, files, host, port) : null;
+  const first_for_disks = port === 0 ? 0 : port + ports_tried;
+  if (disks.length > 0) await takeDisksIn(client, files, disks, host, first_for_disks, credentials);
+  const range = port === 0 ? '0' : `${port},to=${Math.min(65_535, port + ports_tried - 1)}`;
+  await client.execute('migrate-incoming', { uri: `tcp:${uriHost(host)}:${range}` }, command_timeout_ms);
+  return refusal;
+}
+
+/** @throws DriverError when nothing waits there */
+export async function endpointOf(client: QmpClient, files: GuestFiles): Promise<MigrationEndpoint> {
+  const [address] = (await query(client))['socket-address'] ?? [];
+  const key = await readKey(files);
+  const port = Number(address?.port);
+  if (address?.host === undefined || !Number.isInteger(port) || key === null)
+    throw new DriverError('not-found', 'the guest is not waiting for an incoming migration');
+  const multifd = (await capabilitiesOf(client)).get('multifd') === true;
+  return { host: address.host, port, disks_port: await disksPort(files), key, multifd };
+}
+
+async function begin(client: QmpClient, endpoint: MigrationEndpoint, limits: MigrationLimits): Promise<void> {
+  const known = await capabilitiesOf(client);
+  // Not every QEMU has all of them: that is an error only for one that is asked for.
+  const wanted = send_capabilities
+    .map((name) => [name, limits.capabilities.includes(name)] as const)
+    .filter(([name, asked]) => asked || known.has(name));
+  // Between the guest's standing still and its end there the last of the disks is sent.
+  const pause_before = { 'pause-before-switchover': endpoint.disks_port !== null };
+  // Both ends must agree, whatever is configured by now.
+  const multifd = endpoint.multifd === true;
+  await setCapabilities(client, { ...Object.fromEntries(wanted), ...pause_before, multifd });
+  const bytes_s = (limits.bandwidth_mib_s || unlimited_mib_s) * 1024 * 1024;
+  await client.execute(
+    'migrate-set-parameters',
+    {
+      'max-bandwidth': bytes_s,
+      // What the guest waits for is sent at once all the same.
+      'max-postcopy-bandwidth': bytes_s,
+      'downtime-limit': limits.downtime_ms,
+    },
+    command_timeout_ms,
+  );
+  if (!limits.live) await client.execute('stop', undefined, command_timeout_ms);
+  await client.execute(
+    'migrate',
+    { uri: `tcp:${uriHost(endpoint.host)}:${endpoint.port}` },
+    command_timeout_ms,
+  );
+}
+
+interface Snapshot {
+  readonly info: MigrationInfo;
+  readonly status: string;
+}
+
+const snapshot = async (client: QmpClient): Promise<Snapshot> => ({
+  info: await query(client),
+  status: await queryStatus(client, command_timeout_ms),
+});
+
+const isSent = ({ info, status }: Snapshot): boolean =>
+  info.status === 'completed' && status === 'postmigrate';
+
+/**
+ * Half of what is left to send, at the speed of now. But empty pages count as left and take no time, and the guest stands still
+ * until the end is seen: so never more than a tenth of the time so far.
+ */
+function untilNextPoll(info: MigrationInfo): number {
+  const { remaining = 0, mbps = 0 } = info.ram ?? {};
+  const left_ms = mbps > 0 ? (remaining * 8) / (mbps * 1000) : most_poll_ms;
+  const soon_ms = Math.min(left_ms / 2, (info['total-time'] ?? 0) / 10);
+  return Math.min(most_poll_ms, Math.max(least_poll_ms, soon_ms));
+}
+
+/** Until nothing is left but what the guest writes meanwhile. */
+async function sendDisks(
+  talk: Talk,
+  files: GuestFiles,
+  disks: readonly string[],
+  endpoint: MigrationEndpoint,
+  limits: MigrationLimits,
+  onProgress: (progress: MigrationProgress) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  if (endpoint.disks_port === null) return;
+  await beginMirrors(talk, disks, endpoint, limits, credentials);
+  const progress = new ProgressWatch('disks', onProgress);
+  for (;;) {
+    const now = await talk((client) => pollMirrors(client, disks.length));
+    if (now.ready) return;
+    progress.update(now.done_bytes, now.total_bytes - now.done_bytes);
+    const stalled = progress.stalled_ms > stalled_disks_ms;
+    if (signal.aborted || stalled) {
+      await abort(talk, files);
+      throw new DriverError(
+        'failed',
+        stalled
+          ? `no disk data could be sent for ${stalled_disks_ms / 1000} s`
+          : 'the migration was canceled',
+      );
+    }
+    await pause(most_poll_ms);
+  }
+}
+
+/** As {@link import('../../types.ts').Migration.send}. */
+export async function send(...given: Parameters<typeof sendAll>): Promise<MigrationResult> {
+  try {
+    return await sendAll(...given);
+  } catch (error) {
+    // At once, not when somebody comes to take it back: the guest may stand still for it.
+    if (isTimeout(error)) await cutConnections(given[1]);
+    throw error;
+  }
+}
+
+async function sendAll(
+  talk: Talk,
+  files: GuestFiles,
+  disks: readonly string[],
+  endpoint: MigrationEndpoint,
+  limits: MigrationLimits,
+  onProgress: (progress: MigrationProgress) => void,
+  signal: AbortSignal,
+): Promise<MigrationResult> {
+  // An agent that died may have begun this one, or an earlier one that is of no use any more.
+  const same = (await readKey(files)) === endpoint.key;
+  if (!same) await abort(talk, files);
+  const first = await talk(snapshot);
+  if (!same || !(isUnderWay(first.info) || isSent(first))) {
+    const return_path = [postcopy_capability, 'return-path'].some((name) =>
+      limits.capabilities.includes(name),
+    );
+    await talk((client) => useKey(client, files, endpoint.key, 'client', return_path));
+    const ports = endpoint.disks_port === null ? [endpoint.port] : [endpoint.port, endpoint.disks_port];
+    await writeFile(sentToFile(files), JSON.stringify({ host: endpoint.host, ports }));
+    await sendDisks(talk, files, disks, endpoint, limits, onProgress, signal);
+    await talk((client) => begin(client, endpoint, limits));
+  }
+  const progress = new ProgressWatch('memory', onProgress);
+  let ends_ahead_ms: number | null = null;
+  for (;;) {
+    const now = await talk(snapshot);
+    if (isHandedOver(now.info, now.status)) {
+      const total_ms = reported('total-time', now.info['total-time']);
+      // Since it was asked to stand still, at most; an agent that died had asked.
+      const stood_ms = limits.live ? Date.now() - (ends_ahead_ms ?? Date.now()) : total_ms;
+      return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred), postcopy: true };
+    }
+    if (isSent(now)) {
+      const total_ms = reported('total-time', now.info['total-time']);
+      const stood_ms = limits.live ? reported('downtime', now.info.downtime) : total_ms;
+      return { total_ms, stood_ms, sent_bytes: reported('ram', now.info.ram?.transferred) };
+    }
+    // Giving up once post-copy may have begun could cost the guest, so then an unknown status counts as under way.
+    if (!isKnown(now.info) && ends_ahead_ms === null && !isPostcopy(now.info)) throw unknownStatus(now.info);
+    // "completed" a moment before the guest's own state says so is seen again with the next poll.
+    if (!isUnderWay(now.info) && now.info.status !== 'completed')
+      throw migrationFailure('migration', now.info);
+    const { transferred = 0, remaining = 0 } = now.info.ram ?? {};
+    progress.update(transferred, remaining);
+    if (now.info.status === 'pre-switchover') {
+      await talk(async (client) => {
+        await finishMirrors(client);
+        await client.execute('migrate-continue', { state: 'pre-switchover' }, command_timeout_ms);
+      });
+      continue;
+    }
+    if (signal.aborted) {
+      await abort(talk, files);
+      throw new DriverError('failed', 'the migration was canceled');
+    }
+    const may_follow = limits.capabilities.includes(postcopy_capability);
+    if (may_follow && ends_ahead_ms === null && isTimeForPostcopy(now.info, limits.live)) {
+      await talk((client) => client.execute('migrate-start-postcopy', undefined, command_timeout_ms));
+      ends_ahead_ms = Date.now();
+    }
+    if (progress.stalled_ms > stalled_ms) {
+      await abort(talk, files);
+      throw new DriverError(
+        'timeout',
+        `the migration stalled: no data could be sent to ${endpoint.host} port ${endpoint.port} for ${stalled_ms / 1000} s`,
+      );
+    }
+    await pause(untilNextPoll(now.info));
+  }
+}
+
+/**
+ * False if QEMU refuses, as QEMU 10 does in post-copy. Cutting the connection would then cost the guest. So the rest is
+ * sent at full speed: the copy has not run, and the guest can continue here once the migration has completed.
+ */
+async function cancel(client: QmpClient): Promise<boolean> {
+  try {
+    await client.execute('migrate_cancel', undefined, command_timeout_ms);
+    return true;
+  } catch (error) {
+    if (isTimeout(error)) throw error;
+    const info = await query(client);
+    if (!isPostcopy(info) && !hasEnded(info)) throw error;
+    await client.execute('migrate-set-parameters', { 'max-postcopy-bandwidth': 0 }, command_timeout_ms);
+    return false;
+  }
+}
+
+/** As {@link import('../../types.ts').Migration.abort}. */
+export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 'paused' | 'lost'> {
+  let begun_ms = Date.now();
+  let asked = false;
+  /** Bytes sent so far by a post-copy that QEMU refused to cancel; null: it has not refused. */
+  let finishing: number | null = null;
+  let cut = false;
+  let postcopy = false;
+  for (;;) {
+    try {
+      const { info, status, refused } = await talk(async (client) => {
+        const now = await snapshot(client);
+        return { ...now, refused: isUnderWay(now.info) && !asked && !(await cancel(client)) };
+      });
+      const sent_bytes = info.ram?.transferred ?? 0;
+      if (refused || (finishing !== null && sent_bytes !== finishing)) {
+        finishing = sent_bytes;
+        begun_ms = Date.now();
+      }
+      postcopy ||= isPostcopy(info);
+      if (info.status === 'postcopy-paused') return 'lost';
+      if (!isUnderWay(info)) {
+        await talk(dropMirrors);
+        await forgetKey(files);
+        return status === 'running' ? 'running' : 'paused';
+      }
+      asked = true;
+    } catch (error) {
+      if (cut || !isTimeout(error)) throw error;
+    }
+    const waited_ms = Date.now() - begun_ms;
+    if (!cut && waited_ms > (finishing === null ? cancel_timeout_ms : stalled_ms)) {
+      await cutConnections(files);
+      cut = true;
+    }
+    // QEMU ends no post-copy whose connection broke in the meantime.
+    if (waited_ms > end_timeout_ms && postcopy) return 'lost';
+    if (waited_ms > end_timeout_ms)
+      throw new DriverError('timeout', `QEMU did not cancel the migration within ${end_timeout_ms / 1000} s`);
+    await pause(20);
+  }
+}

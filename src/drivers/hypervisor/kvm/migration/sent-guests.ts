@@ -1,0 +1,53 @@
+/**
+ * Lets the source of a finished migration close its Ceph images before it is killed. A killed QEMU keeps the exclusive lock of
+ * an image for 30 s, and the guest could not write on the target for that long. Every other guest is killed without delay.
+ */
+
+import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
+import type { GuestProcesses } from '../guest-processes.ts';
+
+export interface SentGuests {
+  /** All of the guest's state was sent, and it is paused. */
+  note(name: string): Promise<void>;
+  forget(name: string): void;
+  /** Never rejects. The caller must kill the guest afterwards. */
+  quit(name: string): Promise<void>;
+}
+
+const quit_timeout_ms = 2_000;
+const poll_ms = 20;
+
+export function createSentGuests(guests: GuestProcesses): SentGuests {
+  const pids = new Map<string, number>();
+
+  async function quit(name: string, pid: number): Promise<void> {
+    const lives = async () => (await guests.find(name))?.pid === pid;
+    const deadline_ms = Date.now() + quit_timeout_ms;
+    const asked = await guests
+      .monitor(name, async (client) => {
+        if (!(await lives()) || (await queryStatus(client, command_timeout_ms)) !== 'postmigrate')
+          return false;
+        // QEMU may close the monitor before it answers.
+        await client.execute('quit', undefined, command_timeout_ms).catch(() => undefined);
+        return true;
+      })
+      .catch(() => true);
+    while (asked && Date.now() < deadline_ms && (await lives())) await pause(poll_ms);
+  }
+
+  return {
+    async note(name) {
+      const [record, process] = await Promise.all([guests.record(name), guests.find(name)]);
+      if (process && record?.guest.disks.some(({ path }) => path.startsWith('rbd:')))
+        pids.set(name, process.pid);
+    },
+    forget: (name) => void pids.delete(name),
+    async quit(name) {
+      const pid = pids.get(name);
+      if (pid === undefined) return;
+      // The guard and the migration's own clean-up stop the guest at the same time, and both must wait.
+      await Promise.race([quit(name, pid).catch(() => undefined), pause(quit_timeout_ms)]);
+      pids.delete(name);
+    },
+  };
+}

@@ -1,0 +1,83 @@
+/** Binds the threads of a QEMU process to CPUs, with `taskset`, until the kernel says that all of them are. */
+import { readdir, readFile } from 'node:fs/promises';
+import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
+import { allowedCpus } from '../../../process/cpu-topology.ts';
+import { requireProgram } from '../../../process/program-path.ts';
+import { runCommand } from '../../../process/run-command.ts';
+import { DriverError } from '../../../types.ts';
+
+export interface ThreadBinding {
+  readonly all: CpuSet;
+  /** By virtual CPU, where they have CPUs of their own. */
+  readonly vcpus: readonly CpuSet[];
+}
+
+const taskset_timeout_ms = 5_000;
+/** A thread that is made by one which is not bound yet is found by the next look. */
+const most_attempts = 5;
+
+/** null: it has ended. */
+async function ifThere<T>(read: Promise<T>): Promise<T | null> {
+  try {
+    return await read;
+  } catch (error) {
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
+    throw error;
+  }
+}
+
+/** Where a process may run; nowhere once it has ended. */
+export async function cpusOfProcess(pid: number): Promise<CpuSet> {
+  const status = await ifThere(readFile(`/proc/${pid}/status`, 'latin1'));
+  return status === null ? [] : allowedCpus(status);
+}
+
+interface WrongThread {
+  readonly thread: string;
+  readonly now: string;
+  readonly wanted: string;
+}
+
+async function wrongThreads(
+  pid: number,
+  { all, vcpus }: ThreadBinding,
+  online: CpuSet,
+): Promise<readonly WrongThread[]> {
+  const wrong: WrongThread[] = [];
+  for (const thread of (await ifThere(readdir(`/proc/${pid}/task`))) ?? []) {
+    const status = await ifThere(readFile(`/proc/${pid}/task/${thread}/status`, 'latin1'));
+    if (status === null) continue;
+    // QEMU names the threads of virtual CPUs `CPU 0/KVM` (debug-threads=on).
+    const vcpu = /^Name:\s+CPU (\d+)\//.exec(status)?.[1];
+    const wanted = showCpuList(vcpus[Number(vcpu)] ?? all);
+    // The kernel also lists CPUs that are switched off.
+    const now = showCpuList(allowedCpus(status).filter((cpu) => online.includes(cpu)));
+    if (now !== wanted) wrong.push({ thread, now, wanted });
+  }
+  return wrong;
+}
+
+/** Resolves when each thread is bound, or the process has ended. @param online CPUs that are switched on */
+export async function bindThreads(pid: number, binding: ThreadBinding, online: CpuSet): Promise<void> {
+  let said = '';
+  for (let look = 0; ; look++) {
+    const wrong = await wrongThreads(pid, binding, online);
+    const [first] = wrong;
+    if (first === undefined) return;
+    if (look === most_attempts) {
+      const text = `thread ${first.thread} of process ${pid} cannot be pinned to CPUs ${first.wanted}; it is on CPUs ${first.now}`;
+      const hint = 'check whether a cpuset cgroup excludes these CPUs';
+      throw new DriverError('failed', said === '' ? text : `${text}: ${said}`, hint);
+    }
+    const taskset = await requireProgram('taskset');
+    const calls =
+      binding.vcpus.length === 0
+        ? [['-a', '-c', '-p', first.wanted, `${pid}`]]
+        : wrong.map(({ thread, wanted }) => ['-c', '-p', wanted, thread]);
+    for (const call of calls) {
+      // Judged by the next look: threads come and go.
+      const options = { timeout_ms: taskset_timeout_ms, allow_failure: true };
+      said = (await runCommand([taskset, ...call], options)).stderr.trim();
+    }
+  }
+}

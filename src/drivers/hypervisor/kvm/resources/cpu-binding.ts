@@ -1,0 +1,190 @@
+/**
+ * Binds the guests of this host to CPUs: by their `cpu_mask`, or to whole cores that no other guest runs on
+ * (`cpu-plan.ts`). Nothing is written down: what an exclusive guest has is what its process is bound to, which outlives
+ * the agent and ends with the guest. A guest is bound before its CPUs run, and others have left its cores by then.
+ */
+import {
+  type CpuSet,
+  cpuMaskProblem,
+  parseCpuMask,
+  showCpuList,
+} from '../../../../config/hypervisors/cpu-mask.ts';
+import { type CpuTopology, numaMemory, readCpuTopology } from '../../../process/cpu-topology.ts';
+import { requireProgram } from '../../../process/program-path.ts';
+import { createTurns } from '../../../process/turns.ts';
+import { DriverError } from '../../../types.ts';
+import type { GuestSpec } from '../../types.ts';
+import { bindThreads, cpusOfProcess, type ThreadBinding } from './bind-threads.ts';
+import { type CpuGuest, type OwnCpus, planCpus } from './cpu-plan.ts';
+
+export type BoundGuest = Pick<GuestSpec, 'name' | 'vcpus' | 'memory_mib' | 'hvparams' | 'exclusive'>;
+
+export interface CpuBindingOptions {
+  /** Every guest that has a process here. */
+  readonly running: () => Promise<readonly { readonly pid: number; readonly guest: BoundGuest }[]>;
+  readonly onWarning: (text: string) => void;
+  readonly topology?: () => CpuTopology;
+}
+
+export interface CpuBinding {
+  /**
+   * Chooses CPUs for a guest that is about to start, and keeps them for it until {@link unclaim}.
+   * @returns what its command line has to begin with
+   * @throws DriverError when this host cannot give it what it is to have
+   */
+  claim(guest: BoundGuest): Promise<readonly string[]>;
+  /** It is bound, or there is no process of it. */
+  unclaim(name: string): void;
+  /** Before a guest's CPUs run: binds all guests. @throws DriverError unless this one has what it is to have */
+  bind(guest: BoundGuest): Promise<void>;
+  /** Somebody has listed the guests: binds them anew, in the background, if one has come or gone. */
+  follow(processes: readonly { readonly pid: number }[]): void;
+}
+
+const retry_ms = 60_000;
+const queue = 'all guests';
+
+/** @throws DriverError when `cpu_mask` names a CPU that this host does not have */
+export function checkNamedCpus(hvparams: BoundGuest['hvparams'], { online }: CpuTopology): void {
+  const named = maskOf({ hvparams }).flatMap((entry) => (entry === 'all' ? [] : entry));
+  const missing = [...new Set(named)].filter((cpu) => !online.includes(cpu)).sort((a, b) => a - b);
+  if (missing.length === 0) return;
+  const problem = `this host has no CPU ${showCpuList(missing)}; its CPUs are ${showCpuList(online)}`;
+  throw new DriverError('invalid', `hypervisor parameter cpu_mask="${hvparams['cpu_mask']}": ${problem}`);
+}
+
+function maskOf({ hvparams }: Pick<BoundGuest, 'hvparams'>): readonly (CpuSet | 'all')[] {
+  return parseCpuMask(String(hvparams['cpu_mask'] || 'all')) ?? ['all'];
+}
+
+/** Where a guest may run by its `cpu_mask`. */
+function allowedBy(guest: BoundGuest, { online, cores }: CpuTopology): ThreadBinding {
+  const everywhere = cores.flatMap(({ cpus }) => cpus).sort((a, b) => a - b);
+  const entries = maskOf(guest).map((entry) => {
+    const cpus = entry === 'all' ? everywhere : entry.filter((cpu) => online.includes(cpu));
+    // As the kernel does when the last CPU that a process may use is switched off.
+    return cpus.length === 0 ? everywhere : cpus;
+  });
+  return entries.length === 1 ? { all: entries[0]!, vcpus: [] } : { all: everywhere, vcpus: entries };
+}
+
+function cpuGuest(guest: BoundGuest, held: CpuSet, topology: CpuTopology): CpuGuest {
+  const { name, vcpus, memory_mib, exclusive = null } = guest;
+  const allowed = allowedBy(guest, topology);
+  const parts = exclusive !== null && allowed.vcpus.length > 0 ? [] : [allowed.all];
+  return { name, vcpus, memory_mib, exclusive, masks: [...parts, ...allowed.vcpus], held };
+}
+
+/** What is left of its mask once some CPUs belong to somebody alone, be it the guest itself. */
+function bindingOf(guest: BoundGuest, own: OwnCpus, topology: CpuTopology): ThreadBinding {
+  const mine = own.get(guest.name);
+  const given = new Set([...own.values()].flat());
+  const narrow = (mask: CpuSet): CpuSet => {
+    if (mine === undefined) return mask.filter((cpu) => !given.has(cpu));
+    const both = mask.filter((cpu) => mine.includes(cpu));
+    return both.length === 0 ? mine : both;
+  };
+  const { all, vcpus } = allowedBy(guest, topology);
+  return { all: narrow(all), vcpus: vcpus.map(narrow) };
+}
+
+export function createCpuBinding({
+  running,
+  onWarning,
+  topology: topologyNow = readCpuTopology,
+}: CpuBindingOptions): CpuBinding {
+  const turns = createTurns();
+  /** Guests that are being started, and what was chosen for them. */
+  const claims = new Map<string, { readonly guest: BoundGuest; readonly held: CpuSet }>();
+  /** By process, what all of its threads were bound to. */
+  let bound = new Map<number, string>();
+  let followed = '';
+  let retry_at_ms = Number.POSITIVE_INFINITY;
+
+  async function plan(
+    topology: CpuTopology,
+    guests: Awaited<ReturnType<CpuBindingOptions['running']>>,
+  ): Promise<OwnCpus> {
+    const here = [...claims.values()].map(({ guest, held }) => cpuGuest(guest, held, topology));
+    for (const { guest, pid } of guests) {
+      if (claims.has(guest.name)) continue;
+      const held = guest.exclusive === undefined ? [] : await cpusOfProcess(pid);
+      here.push(cpuGuest(guest, held, topology));
+    }
+    const own = planCpus(topology, here, numaMemory);
+    for (const [name, { guest }] of claims) claims.set(name, { guest, held: own.get(name) ?? [] });
+    return own;
+  }
+
+  /** Who could not be bound, and why. */
+  function bindAll(): Promise<ReadonlyMap<string, unknown>> {
+    return turns.take(queue, async () => {
+      const topology = topologyNow();
+      const guests = await running();
+      const own = await plan(topology, guests);
+      const failed = new Map<string, unknown>();
+      const now: typeof bound = new Map();
+      for (const { guest, pid } of guests) {
+        const binding = bindingOf(guest, own, topology);
+        const text = [binding.all, ...binding.vcpus].map(showCpuList).join(':');
+        try {
+          if (bound.get(pid) !== text) await bindThreads(pid, binding, topology.online);
+          now.set(pid, text);
+        } catch (error) {
+          failed.set(guest.name, error);
+        }
+      }
+      bound = now;
+      return failed;
+    });
+  }
+
+  async function bindLater(): Promise<void> {
+    try {
+      const failed = await bindAll();
+      for (const [name, error] of failed) onWarning(`cannot pin ${name} to its CPUs: ${String(error)}`);
+      if (failed.size === 0) return;
+    } catch (error) {
+      onWarning(`cannot pin guests to their CPUs: ${String(error)}`);
+    }
+    retry_at_ms = Date.now() + retry_ms;
+  }
+
+  return {
+    claim: (guest) =>
+      turns.take(queue, async () => {
+        const topology = topologyNow();
+        const problem = cpuMaskProblem(guest.hvparams['cpu_mask'], guest.vcpus);
+        if (problem !== null) throw new DriverError('invalid', `hypervisor parameter ${problem}`);
+        checkNamedCpus(guest.hvparams, topology);
+        claims.set(guest.name, { guest, held: [] });
+        try {
+          const own = await plan(topology, await running());
+          const { all } = bindingOf(guest, own, topology);
+          const everywhere = topology.cores.flatMap(({ cpus }) => cpus);
+          if (everywhere.length === all.length && everywhere.every((cpu) => all.includes(cpu))) return [];
+          return [await requireProgram('taskset'), '-c', showCpuList(all)];
+        } catch (error) {
+          claims.delete(guest.name);
+          throw error;
+        }
+      }),
+
+    unclaim: (name) => void claims.delete(name),
+
+    async bind({ name, exclusive }) {
+      const failed = await bindAll();
+      // One that cannot be bound is in the way of an exclusive one only.
+      const [error] = failed.has(name) ? [failed.get(name)] : exclusive === undefined ? [] : failed.values();
+      if (error !== undefined) throw error;
+    },
+
+    follow(processes) {
+      const now = processes.map(({ pid }) => pid).join();
+      if (now === followed && Date.now() < retry_at_ms) return;
+      followed = now;
+      retry_at_ms = Number.POSITIVE_INFINITY;
+      void bindLater();
+    },
+  };
+}
