@@ -297,6 +297,7 @@ async function sendAll(
   }
   const progress = new ProgressWatch('memory', onProgress);
   let ends_ahead_ms: number | null = null;
+  let continued = false;
   for (;;) {
     const now = await talk(snapshot);
     if (isHandedOver(now.info, now.status)) {
@@ -317,7 +318,9 @@ async function sendAll(
       throw migrationFailure('migration', now.info);
     const { transferred = 0, remaining = 0 } = now.info.ram ?? {};
     progress.update(transferred, remaining);
-    if (now.info.status === 'pre-switchover') {
+    // QEMU reports this status until its migration thread wakes up, and refuses a second command once it has.
+    if (now.info.status === 'pre-switchover' && !continued) {
+      continued = true;
       await talk(async (client) => {
         await finishMirrors(client);
         await client.execute('migrate-continue', { state: 'pre-switchover' }, command_timeout_ms);
