@@ -13,7 +13,8 @@ import { cluster_parameter_list } from './cluster-parameters.ts';
 import type { Command } from './commands.ts';
 import { setsLimits } from './disk-limits.ts';
 import { templateOf } from './disk-templates.ts';
-import type { Cluster, TableName } from './model.ts';
+import { hypervisorTraits } from './hypervisors/index.ts';
+import type { Cluster, Instance, TableName } from './model.ts';
 import { hasLinkLocalGateway } from './pool.ts';
 
 export interface KnownLevels {
@@ -120,6 +121,34 @@ export function checkTemplateLevels(
   }
 }
 
+type Requirement = readonly [what: string, level: number];
+
+function hypervisorRequirements({ hypervisor, hvparams }: HypervisorUse): readonly Requirement[] {
+  const { level = 1, params = {} } = hypervisorTraits(hypervisor) ?? {};
+  const names = Object.keys(hvparams).filter((name) => Object.hasOwn(params, name));
+  return [
+    [`hypervisor ${hypervisor}`, level],
+    ...names.map((name): Requirement => [`hypervisor parameter ${name}`, params[name]?.level ?? 1]),
+  ];
+}
+
+type HypervisorUse = Pick<Instance, 'hypervisor' | 'hvparams'>;
+
+/** The enabled hypervisors, and every set of hypervisor parameters that instances inherit. */
+export function hypervisorUses(
+  cluster: Pick<Cluster, 'enabled_hypervisors' | 'hvparams' | 'os_hvp'>,
+): readonly HypervisorUse[] {
+  const layers = [cluster.hvparams, ...Object.values(cluster.os_hvp)];
+  return cluster.enabled_hypervisors.flatMap((hypervisor) =>
+    layers.map((layer) => ({ hypervisor, hvparams: layer[hypervisor] ?? {} })),
+  );
+}
+
+/** Refuses hypervisors and hypervisor parameters that the feature level does not have. */
+export function checkHypervisorLevels(uses: readonly HypervisorUse[], level: number): void {
+  for (const [what, needed] of uses.flatMap(hypervisorRequirements)) requireLevel(what, needed, level);
+}
+
 /** Refuses a level below which something in the state does not exist. */
 export function checkLowerLevel(draft: Draft, level: number): void {
   const refuseFor = (what: string): never =>
@@ -132,6 +161,9 @@ export function checkLowerLevel(draft: Draft, level: number): void {
     for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
       if (setsLimits(diskparams)) refuseFor('I/O limits in disk parameters');
   }
+  const uses = [...hypervisorUses(draft.cluster()), ...draft.values('instances')];
+  for (const [what, needed] of uses.flatMap(hypervisorRequirements))
+    if (level < needed) refuse('in-use', `feature level ${level} does not support ${what}; remove it first`);
   for (const [name, { level: needed = 1 }] of cluster_parameter_list) {
     if (needed > 1 && level < needed && name in draft.cluster())
       refuse(

@@ -9,7 +9,15 @@ import type { Command } from '../commands.ts';
 import { templateOf } from '../disk-templates.ts';
 import { checkIPolicy, fillIPolicy } from '../ipolicy.ts';
 import { cluster_key, meta_key } from '../keys.ts';
-import { checkLevel, checkLowerLevel, checkTemplateLevels, forgetAbove, requireLevel } from '../levels.ts';
+import {
+  checkHypervisorLevels,
+  checkLevel,
+  checkLowerLevel,
+  checkTemplateLevels,
+  forgetAbove,
+  hypervisorUses,
+  requireLevel,
+} from '../levels.ts';
 import type { Cluster, NodeGroup } from '../model.ts';
 import { cluster as clusterShape } from '../object-schemas.ts';
 import { withoutMemoryAlias } from '../params.ts';
@@ -35,6 +43,7 @@ export function applyClusterInit(draft: Draft, command: Of<'cluster-init'>): str
     );
   }
   checkTemplateLevels(cluster);
+  checkHypervisorLevels(hypervisorUses(cluster), cluster.feature_level);
   checkDrbdEnabled(cluster);
   checkVolumeGroup(cluster);
   refuseBadPolicies(cluster, [group]);
@@ -98,6 +107,7 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
     }
   }
   checkTemplateLevels(after);
+  checkHypervisorLevels(hypervisorUses(after), after.feature_level);
   checkDrbdEnabled(after);
   checkVolumeGroup(after);
   refuseBadPolicies(after, draft.values('groups'));

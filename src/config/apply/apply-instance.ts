@@ -8,7 +8,7 @@ import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
 import { isToBeGuarded } from '../ha/protected.ts';
 import { isActive } from '../job-status.ts';
 import { jobKey } from '../keys.ts';
-import { checkLevel } from '../levels.ts';
+import { checkHypervisorLevels, checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../model.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
@@ -39,6 +39,7 @@ export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Own
   checkNewDisks(draft, command);
 
   if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
+  checkHypervisorLevels([instance], cluster.feature_level);
   if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
   // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
   const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
@@ -77,6 +78,7 @@ export function applyInstanceSet(draft: Draft, command: Of<'instance-set'>): nul
   const after: Instance = { ...rest, ...changes, ...(home === null ? {} : { home }) };
   const beparams = withoutMemoryAlias(after.beparams);
   if (command.changes.beparams !== undefined) checkBeParams(fillBeParams(draft.cluster(), { beparams }));
+  checkHypervisorLevels([after], draft.cluster().feature_level);
   if (after.forthcoming && after.admin_state !== 'down')
     refuse('invalid', `instance ${before.name} is only a reservation (forthcoming) and cannot be started`);
   if (after.admin_state === 'offline' && before.admin_state === 'up') {

@@ -20,12 +20,22 @@ export interface HypervisorParameter extends ValueRule {
   readonly default: Value;
   /** One line of plain English, with units. */
   readonly help: string;
+  /** The feature level that introduced it, if that is not the first. */
+  readonly level?: number;
 }
 
 export type ParameterTable = Readonly<Record<string, HypervisorParameter>>;
 
 export function parameter(rule: ValueRule, default_value: Value, help: string): HypervisorParameter {
   return { ...rule, default: default_value, help };
+}
+
+/**
+ * A parameter that older releases refuse. It is absent unless it is set, so that other guests can still start on and
+ * migrate to their hosts.
+ */
+export function parameterSince(level: number, rule: ValueRule, help: string): HypervisorParameter {
+  return { ...parameter(rule, null, help), level };
 }
 
 /** A rule for text that `accepts` approves. */

@@ -22,6 +22,8 @@ export interface Conflict {
 export interface HypervisorTraits {
   /** One line of plain English. */
   readonly help: string;
+  /** The feature level that introduced it, if that is not the first. */
+  readonly level?: number;
   readonly params: ParameterTable;
   readonly features: readonly HypervisorFeature[];
   /** @param params with defaults filled in */
