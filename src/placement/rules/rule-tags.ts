@@ -177,13 +177,14 @@ export function hasLabel({ tags }: { readonly tags: readonly string[] }): boolea
   });
 }
 
-/** What an instance with these tags has to itself of its host's CPUs; a whole NUMA node has its cores with it. */
+/** What an instance has to itself of its host's CPUs. @param tags its own, and those of its node's group */
 export function exclusiveCpus(tags: readonly string[]): 'cpu' | 'numa' | null {
-  const asked = tags.flatMap((tag) => {
-    const read = readRuleTag(tag, 'instance');
-    return read !== null && 'rule' in read && read.rule.kind === 'exclusive' ? [read.rule.what] : [];
-  });
-  return (['numa', 'cpu'] as const).find((what) => asked.includes(what)) ?? null;
+  return (['numa', 'cpu'] as const).find((what) => tags.includes(`skein:${what}:exclusive`)) ?? null;
+}
+
+/** Whether an instance's memory is never overcommitted or ballooned. @param tags its own, and those of its node's group */
+export function hasExclusiveMemory(tags: readonly string[]): boolean {
+  return tags.includes('skein:memory:exclusive') || tags.includes('skein:numa:exclusive');
 }
 
 /** `LEVEL:DOMAIN`, as tags and {@link PlacementNode.failure_domains} name a failure domain. */
