@@ -93,6 +93,8 @@ export interface LiveNode extends DiskSpace {
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
   readonly sockets?: number;
+  /** Absent if the node has only one NUMA node, or runs an older release. */
+  readonly numa?: readonly import('../drivers/hypervisor/types.ts').NumaResources[];
   /** The node's own {@link DiskSpace} is that of the file storage directory. Absent: no enabled template uses a volume group, or it is not measured yet. */
   readonly volume_group?: DiskSpace & {
     /** With exclusive storage: its physical volumes, and the empty ones. */
@@ -112,6 +114,7 @@ export interface LiveNode extends DiskSpace {
     readonly accel?: 'kvm' | 'tcg';
     /** Where VNC or SPICE listens. */
     readonly screen_port?: number;
+    readonly assignment?: import('../drivers/hypervisor/types.ts').Assignment;
     /** Disks, by index, that are full: it stands still until there is room. */
     readonly full_disks?: readonly number[];
   }[];

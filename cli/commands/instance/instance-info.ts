@@ -107,6 +107,8 @@ export function instanceInfoLines(row: Row): readonly string[] {
     ...section('Hypervisor', [
       ['Type', row.hypervisor],
       ['Accelerator', row.accelerator],
+      ['Exclusive CPUs', row.exclusive_cpus],
+      ['NUMA node', joined(list(row.numa_nodes).map(String))],
       ['Console port', row.network_port],
     ]),
     // KVM has some sixty parameters: with all of them, the first lines would scroll off the screen.

@@ -1,7 +1,7 @@
 /** The resources of a hypervisor whose guests are processes of this Linux system. */
 import { readFileSync } from 'node:fs';
-import { countSockets, readCpuTopology } from '../process/cpu-topology.ts';
-import type { HostResources } from './types.ts';
+import { countSockets, freeHugeMib, knownCpuTopology, numaMemory } from '../process/cpu-topology.ts';
+import type { HostResources, NumaResources } from './types.ts';
 
 type Cpus = Pick<HostResources, 'cpus' | 'topology'>;
 
@@ -9,7 +9,7 @@ type Cpus = Pick<HostResources, 'cpus' | 'topology'>;
 let known_cpus: Cpus | undefined;
 
 function readCpus(): Cpus {
-  const { cores, online } = readCpuTopology();
+  const { cores, online } = knownCpuTopology();
   return {
     cpus: cores.flatMap(({ cpus }) => cpus).length,
     topology: {
@@ -20,11 +20,24 @@ function readCpus(): Cpus {
   };
 }
 
+function readNuma(): readonly NumaResources[] {
+  return [...Map.groupBy(knownCpuTopology().cores, ({ numa }) => numa)].map(([id, cores]) => {
+    const { total, free } = numaMemory(id);
+    const cpus = cores.flatMap((core) => core.cpus).length;
+    return { id, cpus, total_mib: total, free_mib: free, free_huge_mib: freeHugeMib(id) };
+  });
+}
+
 export async function linuxResources(): Promise<HostResources> {
   known_cpus ??= readCpus();
   // Synchronous, so that a lease renewal never waits for a thread pool that hanging storage has used up.
   const text = readFileSync('/proc/meminfo', 'latin1');
   const mib = (name: string): number =>
     Math.floor(Number(new RegExp(`^${name}:\\s+(\\d+) kB`, 'm').exec(text)?.[1] ?? 0) / 1024);
-  return { total_memory_mib: mib('MemTotal'), free_memory_mib: mib('MemAvailable'), ...known_cpus };
+  return {
+    total_memory_mib: mib('MemTotal'),
+    free_memory_mib: mib('MemAvailable'),
+    ...known_cpus,
+    ...((known_cpus.topology?.numa_nodes ?? 1) > 1 && { numa: readNuma() }),
+  };
 }

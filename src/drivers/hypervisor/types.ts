@@ -50,6 +50,8 @@ export interface GuestSpec {
   readonly protected: boolean;
   /** The guest gets whole cores or NUMA nodes to itself. Undefined if it shares them. */
   readonly exclusive?: 'cpu' | 'numa';
+  /** All memory is allocated at the start. With `exclusive`, it comes from the NUMA nodes of the guest's cores. */
+  readonly exclusive_memory?: true;
   /** The cluster's UID pool, for `security_model=pool`. */
   readonly uid_pool?: readonly (readonly [first: number, last: number])[];
   readonly helper?: Helper;
@@ -94,6 +96,27 @@ export interface HostResources {
     readonly numa_nodes: number;
     readonly sockets: number;
   };
+  /** Undefined if the host has only one NUMA node. */
+  readonly numa?: readonly NumaResources[];
+}
+
+export interface NumaResources {
+  readonly id: number;
+  readonly cpus: number;
+  readonly total_mib: number;
+  /** Includes memory that can be reclaimed, but no huge pages. */
+  readonly free_mib: number;
+  /** In huge pages of all sizes. */
+  readonly free_huge_mib: number;
+}
+
+/** What a running guest has to itself. */
+export interface Assignment {
+  /** A list such as `2-3,10-11`. */
+  readonly cpus: string;
+  readonly numa_nodes: readonly number[];
+  /** The kind of pages that it holds on those NUMA nodes. Undefined if its memory is not bound to them. */
+  readonly memory?: 'normal' | 'huge';
 }
 
 export interface GuestInfo {
@@ -108,6 +131,8 @@ export interface GuestInfo {
   readonly accel?: Accelerator['accel'];
   /** Where VNC or SPICE listens. */
   readonly screen_port?: number;
+  /** Undefined if the guest shares its CPUs. */
+  readonly assignment?: Assignment;
   /** The indexes of disks that ran out of space. The guest is paused until {@link HypervisorDriver.retryWrites} succeeds. */
   readonly full_disks?: readonly number[];
   /** The uuids of mirrored disks with {@link MirrorJob.own_failed}. */

@@ -81,3 +81,29 @@ export function numaMemory(
     free: Math.floor((kib('MemFree') + Math.max(0, cached)) / 1024),
   };
 }
+
+/** MiB in the free huge pages of a NUMA node. @param page_kib only pages of this size count; by default all do */
+export function freeHugeMib(node: number, page_kib?: number, sys = '/sys/devices/system'): number {
+  const directory = join(sys, 'node', `node${node}`, 'hugepages');
+  let free_kib = 0;
+  for (const name of existsSync(directory) ? readdirSync(directory) : []) {
+    const size_kib = Number(/\d+/.exec(name)?.[0]);
+    if (size_kib === (page_kib ?? size_kib))
+      free_kib += size_kib * Number(readFileSync(join(directory, name, 'free_hugepages'), 'latin1'));
+  }
+  return Math.floor(free_kib / 1024);
+}
+
+/** The NUMA nodes that these CPUs are in, in ascending order. */
+export function numaNodesOf({ cores }: CpuTopology, cpus: CpuSet): readonly number[] {
+  const used = cores.filter((core) => core.cpus.some((cpu) => cpus.includes(cpu)));
+  return [...new Set(used.map(({ numa }) => numa))].sort((a, b) => a - b);
+}
+
+let first_topology: CpuTopology | undefined;
+
+/** For reports. It is read once, because that takes several files per CPU. */
+export function knownCpuTopology(): CpuTopology {
+  first_topology ??= readCpuTopology();
+  return first_topology;
+}

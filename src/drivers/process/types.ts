@@ -22,6 +22,13 @@ export interface ProcessKeeper {
   ): void;
 }
 
+/** Lists as the kernel writes them, such as `0-3,8`. An empty list means all. */
+export interface Cpuset {
+  readonly cpus: string;
+  /** The NUMA nodes that memory may come from. */
+  readonly mems: string;
+}
+
 export interface ProcessSpec {
   readonly name: string;
   /** Carried along and reported: an instance's `uuid:epoch`. */
@@ -35,6 +42,8 @@ export interface ProcessSpec {
   readonly protected: boolean;
   /** It may send its listening sockets to the keeper: the next one of its name is given them, as `--fd N=PATH`. */
   readonly holds_sockets?: boolean;
+  /** Ignored by old keepers, and on hosts without the cpuset controller. */
+  readonly cpuset?: Cpuset;
   /** It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one could not find it. */
   readonly untied?: boolean;
 }

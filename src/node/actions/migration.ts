@@ -11,6 +11,7 @@ import type { HypervisorDriver, MigrationEndpoint } from '../../drivers/hypervis
 import type { NicSpec } from '../../drivers/network/types.ts';
 import { clusterOf } from '../../ops/opcodes/common/lookup.ts';
 import { isRunningAs } from '../../ops/opcodes/instance/retired-devices.ts';
+import { exclusiveOn } from '../../ops/planning/exclusive.ts';
 import { activateDisk, deactivateInstance, heldDisks } from '../guests/disk-activation.ts';
 import { diskSpecs, nicSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
@@ -74,7 +75,15 @@ export const receiveInstance: Actions['instance.receive'] = async (
   }));
   const nics = nicsHere(world, instance, guest.nics);
   const { uid_pool = [] } = clusterOf(world.state);
-  const copy = { ...guest, disks, nics, ...(guest.uid_pool && { uid_pool }) };
+  // This node's group may have other tags than that of the source.
+  const { exclusive: _cpus, exclusive_memory: _memory, ...shared } = guest;
+  const copy = {
+    ...shared,
+    ...exclusiveOn(world.state, instance, world.node_uuid),
+    disks,
+    nics,
+    ...(guest.uid_pool && { uid_pool }),
+  };
   const driver = hypervisorOf(world.drivers, hypervisor);
   const refusal = await featureOf(driver, 'migration').receive(copy, with_disks, address, port, postcopy);
   // The copy stays paused until after this step.

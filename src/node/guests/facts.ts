@@ -84,6 +84,7 @@ export function createFacts(
           state: guest.state,
           memory_mib: guest.memory_mib,
           vcpus: guest.vcpus,
+          ...(guest.assignment && { assignment: guest.assignment }),
           ...(guest.accel && { accel: guest.accel }),
           ...(guest.screen_port === undefined ? {} : { screen_port: guest.screen_port }),
           ...(guest.full_disks === undefined ? {} : { full_disks: guest.full_disks }),

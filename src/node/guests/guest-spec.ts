@@ -11,7 +11,7 @@ import { volumeSpec } from '../../config/volume.ts';
 import type { GuestMirror, GuestSpec } from '../../drivers/hypervisor/types.ts';
 import type { NicNetwork, NicSpec } from '../../drivers/network/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
-import { exclusiveCpus } from '../../placement/rules/rule-tags.ts';
+import { exclusiveOn } from '../../ops/planning/exclusive.ts';
 
 export type FilledParams = Record<string, string | number | boolean | null>;
 
@@ -80,7 +80,6 @@ export function guestSpec(
   const cluster = state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
   const backend = fillBeParams(cluster, instance);
-  const exclusive = exclusiveCpus(instance.tags);
   return {
     uuid: instance.uuid,
     name: instance.name,
@@ -101,6 +100,6 @@ export function guestSpec(
     tags: instance.tags,
     protected: instance.guarded,
     ...(cluster.uid_pool && { uid_pool: cluster.uid_pool }),
-    ...(exclusive === null ? {} : { exclusive }),
+    ...exclusiveOn(state, instance, instance.owner.node),
   };
 }

@@ -94,11 +94,19 @@ function moveKernelThreadsOut(dir: string): void {
   for (const pid of groupMembers({ dir })) {
     if (procStat(pid)?.is_kernel_thread !== true) continue;
     try {
-      writeFileSync(join(dirname(dir), 'cgroup.procs'), String(pid));
+      writeFileSync(join(kernelThreadsGroup(dirname(dir)), 'cgroup.procs'), String(pid));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
     }
   }
+}
+
+/** The kernel allows no process in a cgroup that passes a controller on to the guests. */
+function kernelThreadsGroup(base: string): string {
+  if (readFileSync(join(base, 'cgroup.subtree_control'), 'latin1').trim() === '') return base;
+  const dir = join(base, 'kernel-threads');
+  mkdirSync(dir, { recursive: true });
+  return dir;
 }
 
 /** The agent calls this for a keeper that does not move kernel threads itself. Such a keeper has its groups at the root. */

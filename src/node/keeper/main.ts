@@ -7,6 +7,7 @@
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { bootTimeMs, readBootId } from './boot-clock.ts';
+import { enableCpusets } from './cpusets.ts';
 import { readFenceTest } from './fence-test.ts';
 import { detectFreezer, type Freezer, sweepGroups } from './freezer.ts';
 import { Keeper } from './keeper.ts';
@@ -93,12 +94,14 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
   const freezer = detectFreezer(data_dir, process.getuid?.() ?? -1, delegatedCgroup());
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
   const swept = sweepLeftovers(freezer, isLeftRunning(path));
+  const cpusets = enableCpusets(freezer);
   const watchdog = findWatchdog(path, watchdogSeconds(process.env));
   log('keeper started', {
     pid: process.pid,
     boot: boot.file.boot,
     freezer: freezer.kind,
     cgroup: freezer.base,
+    cpusets,
     swept,
     watchdog: watchdog.device?.facts ?? watchdog.reason,
   });

@@ -3,7 +3,7 @@
  * nothing and is named in the answer.
  */
 import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
-import type { ProcessSpec } from '../../drivers/process/types.ts';
+import type { Cpuset, ProcessSpec } from '../../drivers/process/types.ts';
 import type { KeeperInput } from './protocol-more.ts';
 
 export type ParsedInput =
@@ -123,8 +123,14 @@ function processSpec(value: unknown): ProcessSpec {
     log_file: string(fields, 'log_file'),
     protected: boolean(fields, 'protected'),
     ...(fields.untied === undefined ? {} : { untied: boolean(fields, 'untied') }),
+    ...(fields.cpuset === undefined ? {} : { cpuset: cpuset(fields.cpuset) }),
     holds_sockets: fields.holds_sockets !== undefined && boolean(fields, 'holds_sockets'),
   };
+}
+
+function cpuset(value: unknown): Cpuset {
+  const fields = object(value, 'cpuset');
+  return { cpus: string(fields, 'cpus'), mems: string(fields, 'mems') };
 }
 
 function object(value: unknown, key: string): Fields {

@@ -8,6 +8,7 @@ import { type ChildProcess, spawn as spawnChild } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import type { KeptProcess, ProcessSpec } from '../../drivers/process/types.ts';
 import { watchAdopted } from './adopted.ts';
+import { setCpuset } from './cpusets.ts';
 import type { FenceProcess } from './fence-action.ts';
 import * as group from './freezer.ts';
 import { HeldSockets } from './held-sockets.ts';
@@ -152,6 +153,7 @@ export class ProcessTable {
     const freezer_group = group.createGroup(this.#options.freezer, spec.name);
     let child: ChildProcess;
     try {
+      setCpuset(freezer_group.dir, spec.cpuset);
       child = spawnChild(setpriv, launchArguments(process.pid, freezer_group.dir, [...spec.argv, ...argv]), {
         cwd: spec.cwd,
         env: { ...env, ...spec.env },

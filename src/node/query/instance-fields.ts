@@ -84,6 +84,22 @@ const identity: readonly Field<InstanceRow>[] = [
     (row) => row.ofGuest(({ accel }) => accel ?? null),
     live,
   ),
+  field(
+    'exclusive_cpus',
+    'ExclusiveCPUs',
+    'text',
+    'Host CPUs that the guest has to itself',
+    (row) => row.ofGuest(({ assignment }) => assignment?.cpus ?? null),
+    live,
+  ),
+  field(
+    'numa_nodes',
+    'NUMANodes',
+    'other',
+    "NUMA nodes of the guest's exclusive CPUs",
+    (row) => row.ofGuest(({ assignment }) => assignment?.numa_nodes ?? null),
+    live,
+  ),
   field('os', 'OS', 'text', 'Operating system', ({ instance }) => instance.os),
 ];
 

@@ -7,7 +7,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { findProgram } from '../../../src/drivers/process/program-path.ts';
 
@@ -22,6 +22,7 @@ const modules = [
   'ipmi_si',
   'ipmi_watchdog',
 ];
+export const systemd = '/lib/systemd/systemd';
 const status_marker = 'emulated host: the command ended with status ';
 
 export interface HostRun {
@@ -29,6 +30,29 @@ export interface HostRun {
   readonly status: number | null;
   /** Everything that was written to its console. */
   readonly output: string;
+}
+
+export interface HostOptions {
+  /** Two NUMA nodes, each with half of the memory. With several threads per core, the CPU is Intel's and has no KVM. */
+  readonly numa?: { readonly cores_each: number; readonly threads_per_core: number };
+  /** The first process is systemd. It knows only the units in /run/units, and runs the command as one of them. */
+  readonly with_systemd?: boolean;
+}
+
+function hardware({ numa }: HostOptions): readonly string[] {
+  const amd = ['-cpu', 'EPYC,+svm,+npt'];
+  if (numa === undefined) return amd;
+  const { cores_each, threads_per_core } = numa;
+  const each = cores_each * threads_per_core;
+  return [
+    // QEMU cannot emulate the threads of an AMD processor.
+    ...(threads_per_core > 1 ? ['-cpu', 'Nehalem'] : amd),
+    ...['-smp', `${2 * each},sockets=2,cores=${cores_each},threads=${threads_per_core}`],
+    ...[0, 1].flatMap((node) => [
+      ...['-object', `memory-backend-ram,id=ram${node},size=1024M`],
+      ...['-numa', `node,nodeid=${node},memdev=ram${node},cpus=${node * each}-${(node + 1) * each - 1}`],
+    ]),
+  ];
 }
 
 /** Why no emulated host can be started on this machine; false if one can. */
@@ -75,8 +99,24 @@ function kernelDirectory(): string {
   return dir;
 }
 
-function initScript(argv: readonly string[]): string {
+const command_unit = `[Unit]
+DefaultDependencies=no
+[Service]
+ExecStart=/bin/sh /run/command
+StandardOutput=tty
+`;
+
+function commandScript(argv: readonly string[]): string {
   const words = argv.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ');
+  return `export PATH=${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin TMPDIR=/run HOME=/run
+${words} 2>&1
+echo "${status_marker}$?"
+exec busybox poweroff -f
+`;
+}
+
+function initScript({ with_systemd }: HostOptions): string {
+  const first = with_systemd ? `${systemd} --unit=command.service` : '/bin/sh /run/command';
   return `#!/busybox sh
 for module in /modules/*; do /busybox insmod "$module"; done
 /busybox mkdir /host
@@ -87,8 +127,11 @@ for module in /modules/*; do /busybox insmod "$module"; done
 /busybox mount -t devtmpfs devtmpfs /host/dev
 /busybox mount -t tmpfs tmpfs /host/run
 /busybox ip link set lo up
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin TMPDIR=/run HOME=/run
-exec /busybox switch_root /host /bin/sh -c '"$@" 2>&1; echo "${status_marker}$?"; exec busybox poweroff -f' sh ${words}
+/busybox mkdir /host/run/units
+/busybox cp /command /host/run
+/busybox cp /command.service /host/run/units
+export SYSTEMD_UNIT_PATH=/run/units SYSTEMD_GENERATOR_PATH=/run/none
+exec /busybox switch_root /host ${first}
 `;
 }
 
@@ -97,13 +140,16 @@ export async function runInEmulatedHost(
   argv: readonly string[],
   timeout_ms: number,
   onLine: (line: string) => void = () => undefined,
+  options: HostOptions = {},
 ): Promise<HostRun> {
   const kernel = kernelDirectory();
   const dir = fs.mkdtempSync(join(tmpdir(), 'emulated-host-'));
   try {
     fs.cpSync(join(kernel, 'modules'), join(dir, 'modules'), { recursive: true });
     fs.copyFileSync((await findProgram('busybox')) ?? '', join(dir, 'busybox'));
-    fs.writeFileSync(join(dir, 'init'), initScript(argv), { mode: 0o755 });
+    fs.writeFileSync(join(dir, 'command'), commandScript(argv));
+    fs.writeFileSync(join(dir, 'command.service'), command_unit);
+    fs.writeFileSync(join(dir, 'init'), initScript(options), { mode: 0o755 });
     const input = fs.readdirSync(dir, { recursive: true }).join('\n');
     execFileSync('cpio', ['--quiet', '-o', '-H', 'newc', '-O', 'initrd'], {
       cwd: dir,
@@ -114,7 +160,7 @@ export async function runInEmulatedHost(
       'setpriv',
       [
         ...['--pdeathsig', 'KILL', 'qemu-system-x86_64', '-nodefaults', '-no-user-config', '-no-reboot'],
-        ...['-accel', 'tcg', '-cpu', 'EPYC,+svm,+npt', '-m', '2048', '-display', 'none', '-serial', 'stdio'],
+        ...['-accel', 'tcg', ...hardware(options), '-m', '2048', '-display', 'none', '-serial', 'stdio'],
         ...['-kernel', join(kernel, 'vmlinuz'), '-initrd', join(dir, 'initrd')],
         ...['-append', 'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests'],
         ...['-virtfs', 'local,path=/,mount_tag=root,security_model=none,readonly=on,multidevs=remap'],

@@ -99,7 +99,9 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
     const nics = given.nics.map((nic) => ({ ...nic, mode: 'user' }));
     // The stand-ins may be on a file system without direct I/O.
     const buffered = { ...hvparams, disk_cache: 'default', disk_aio: 'threads' };
-    const guest = withSlots(withHardware({ ...given, hvparams: buffered, disks, nics }));
+    // Exclusive memory would be allocated in full.
+    const { exclusive_memory: _allocated, ...shared } = given;
+    const guest = withSlots(withHardware({ ...shared, hvparams: buffered, disks, nics }));
     const qemu = await choice.qemu(guest.hvparams);
     const { accel } = await choice.accelerator(qemu, guest.hvparams);
     const files = guestFiles(dir, 'guest');

@@ -33,6 +33,7 @@ import { forgetKey } from './migration/migration.ts';
 import type { createPoolUsers } from './pool-users.ts';
 import type { QmpClient } from './qmp.ts';
 import type { CpuBinding } from './resources/cpu-binding.ts';
+import { allocationMs } from './resources/exclusive-memory.ts';
 import { checkFiles, checkSize } from './start-checks.ts';
 import type { GuestStatus } from './status.ts';
 import { validateKvmParameters } from './validate.ts';
@@ -135,14 +136,14 @@ export class GuestStarter {
     const incoming = record.incoming === true;
     const uid = guest.hvparams['security_model'] === 'pool' ? await users.claim(guest) : null;
     if (uid !== null) await writeGuestRecord(files, { ...record, uid });
-    const bound = await cpus.claim(guest);
+    const { prefix, cpuset } = await cpus.claim(guest);
     const taps = await nicsUp(networks, guest, incoming);
     const confined = await confine(qemu, guest.hvparams, files, uid);
     const screen = await prepareScreen(guest, files, spice_dir);
     await guests.spawn(guest.name, {
       tag: `${guest.uuid}:${guest.epoch}`,
       argv: [
-        ...bound,
+        ...prefix,
         ...kvmArguments({ qemu, accel, guest, files, taps, incoming }),
         ...screen,
         ...confined,
@@ -150,6 +151,7 @@ export class GuestStarter {
       env: { PATH: default_path, LC_ALL: 'C' },
       cwd: isConfined(guest.hvparams) ? files.jail : '/',
       log_file: files.qemu_log,
+      cpuset,
       protected: guest.protected,
       untied: changesUser(guest.hvparams),
     });
@@ -158,7 +160,9 @@ export class GuestStarter {
   async #finish<T>(guest: GuestSpec, finish: Finish<T>): Promise<T> {
     const { guests, cpus, timeout_ms } = this.#deps;
     const files = guests.files(guest.name);
-    const client = await firstContact(files, timeout_ms, () => guests.exists(guest.name));
+    const client = await firstContact(files, timeout_ms + allocationMs(guest), () =>
+      guests.exists(guest.name),
+    );
     try {
       await cpus.bind(guest);
       // If the start is repeated, only the record has the disks and slots of the process.

@@ -10,6 +10,7 @@ import { type GuestProcesses, guestIdentity, guestName } from './guest-processes
 import { screenPort } from './hardware/screen.ts';
 import type { QmpClient } from './qmp.ts';
 import { memoryOf } from './resources/balloon.ts';
+import { assignmentOf } from './resources/cpu-binding.ts';
 
 const console_check_interval_ms = 60_000;
 
@@ -100,6 +101,7 @@ export class GuestStatus {
     const state = process.frozen ? 'paused' : await this.currentState(name, record);
     if (!process.frozen) this.#note(name, { state });
     const { memory_mib = 0, vcpus = 0 } = record?.guest ?? {};
+    const assignment = record && (await assignmentOf(process.pid, record.guest));
     const { details, full_disks, failed_disks } = this.#observed.get(name) ?? {};
     return {
       name,
@@ -110,6 +112,7 @@ export class GuestStatus {
       pid: process.pid,
       ...(record && { accel: record.accel }),
       ...details,
+      ...(assignment && { assignment }),
       ...(full_disks && { full_disks }),
       ...(failed_disks && { failed_disks }),
       ...(process.held && { held: true }),

@@ -73,6 +73,8 @@ function processor(input: KvmArguments): readonly string[] {
     ...['-smp', `${guest.vcpus}${topology.join('')}`],
     ...['-m', `size=${guest.memory_mib}M`],
     ...(str(hvparams, 'mem_path') === '' ? [] : ['-mem-path', str(hvparams, 'mem_path'), '-mem-prealloc']),
+    // The kernel would otherwise share equal pages with other guests, also across NUMA nodes.
+    ...(guest.exclusive_memory ? ['-mem-prealloc', '-machine', 'mem-merge=off'] : []),
   ];
 }
 

@@ -17,11 +17,11 @@ const taskset_timeout_ms = 5_000;
 const most_attempts = 5;
 
 /** null: it has ended. */
-async function ifThere<T>(read: Promise<T>): Promise<T | null> {
+export async function ifThere<T>(read: Promise<T>): Promise<T | null> {
   try {
     return await read;
   } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
+    if (['ENOENT', 'ESRCH', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
     throw error;
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Binds the guests of this host to CPUs: by their `cpu_mask`, or to whole cores that no other guest runs on
  * (`cpu-plan.ts`). Nothing is written down: what an exclusive guest has is what its process is bound to, which outlives
- * the agent and ends with the guest. A guest is bound before its CPUs run, and others have left its cores by then.
+ * the agent and ends with the guest. A guest is bound before its CPUs run, and others have left its cores by then. The
+ * affinity of its threads binds it on every host, and its cpuset does too where the keeper provides one.
  */
 import {
   type CpuSet,
@@ -9,15 +10,28 @@ import {
   parseCpuMask,
   showCpuList,
 } from '../../../../config/hypervisors/cpu-mask.ts';
-import { type CpuTopology, numaMemory, readCpuTopology } from '../../../process/cpu-topology.ts';
+import {
+  type CpuTopology,
+  freeHugeMib,
+  knownCpuTopology,
+  numaMemory,
+  numaNodesOf,
+  readCpuTopology,
+} from '../../../process/cpu-topology.ts';
 import { requireProgram } from '../../../process/program-path.ts';
 import { createTurns } from '../../../process/turns.ts';
+import type { Cpuset } from '../../../process/types.ts';
 import { DriverError } from '../../../types.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { Assignment, GuestSpec } from '../../types.ts';
 import { bindThreads, cpusOfProcess, type ThreadBinding } from './bind-threads.ts';
-import { type CpuGuest, type OwnCpus, planCpus } from './cpu-plan.ts';
+import { type CpuGuest, type NumaMemory, type OwnCpus, planCpus } from './cpu-plan.ts';
+import { hugePageKib, unallocatedMib } from './exclusive-memory.ts';
+import { setCpusetCpus } from './guest-cpuset.ts';
 
-export type BoundGuest = Pick<GuestSpec, 'name' | 'vcpus' | 'memory_mib' | 'hvparams' | 'exclusive'>;
+export type BoundGuest = Pick<
+  GuestSpec,
+  'name' | 'vcpus' | 'memory_mib' | 'hvparams' | 'exclusive' | 'exclusive_memory'
+>;
 
 export interface CpuBindingOptions {
   /** Every guest that has a process here. */
@@ -29,10 +43,10 @@ export interface CpuBindingOptions {
 export interface CpuBinding {
   /**
    * Chooses CPUs for a guest that is about to start, and keeps them for it until {@link unclaim}.
-   * @returns what its command line has to begin with
+   * @returns what its command line has to begin with, and its first cpuset
    * @throws DriverError when this host cannot give it what it is to have
    */
-  claim(guest: BoundGuest): Promise<readonly string[]>;
+  claim(guest: BoundGuest): Promise<{ readonly prefix: readonly string[]; readonly cpuset: Cpuset }>;
   /** It is bound, or there is no process of it. */
   unclaim(name: string): void;
   /** Before a guest's CPUs run: binds all guests. @throws DriverError unless this one has what it is to have */
@@ -68,11 +82,53 @@ function allowedBy(guest: BoundGuest, { online, cores }: CpuTopology): ThreadBin
   return entries.length === 1 ? { all: entries[0]!, vcpus: [] } : { all: everywhere, vcpus: entries };
 }
 
+/** The kind of pages that a guest takes from the NUMA nodes of its cores; undefined if its memory may be anywhere. */
+function boundMemory(guest: BoundGuest, { cores }: CpuTopology): Assignment['memory'] {
+  if (guest.exclusive === undefined) return undefined;
+  const pages = hugePageKib(guest.hvparams) > 0 ? 'huge' : guest.exclusive_memory && 'normal';
+  if (pages === undefined || guest.exclusive === 'numa') return pages;
+  // Such an instance cannot be configured any more, but one that exists must still start.
+  const is_too_large = [...Map.groupBy(cores, ({ numa }) => numa)].every(
+    ([numa, own]) =>
+      own.flatMap(({ cpus }) => cpus).length < guest.vcpus || numaMemory(numa).total < guest.memory_mib,
+  );
+  return is_too_large ? undefined : pages;
+}
+
+/** What a running guest has to itself, according to the kernel; undefined if it shares its CPUs or has ended. */
+export async function assignmentOf(pid: number, guest: BoundGuest): Promise<Assignment | undefined> {
+  const cpus = guest.exclusive === undefined ? [] : await cpusOfProcess(pid);
+  if (cpus.length === 0) return undefined;
+  const topology = knownCpuTopology();
+  const memory = boundMemory(guest, topology);
+  return { cpus: showCpuList(cpus), numa_nodes: numaNodesOf(topology, cpus), ...(memory && { memory }) };
+}
+
+const cpusIn = ({ all, vcpus }: ThreadBinding): CpuSet =>
+  [...new Set([all, ...vcpus].flat())].sort((a, b) => a - b);
+
+function cpusetOf(guest: BoundGuest, binding: ThreadBinding, topology: CpuTopology): Cpuset {
+  const cpus = cpusIn(binding);
+  const nodes = boundMemory(guest, topology) === undefined ? [] : numaNodesOf(topology, cpus);
+  return { cpus: showCpuList(cpus), mems: showCpuList(nodes.filter((node) => numaMemory(node).total > 0)) };
+}
+
 function cpuGuest(guest: BoundGuest, held: CpuSet, topology: CpuTopology): CpuGuest {
   const { name, vcpus, memory_mib, exclusive = null } = guest;
   const allowed = allowedBy(guest, topology);
   const parts = exclusive !== null && allowed.vcpus.length > 0 ? [] : [allowed.all];
-  return { name, vcpus, memory_mib, exclusive, masks: [...parts, ...allowed.vcpus], held };
+  const bound = boundMemory(guest, topology) !== undefined;
+  const huge_page_kib = bound ? hugePageKib(guest.hvparams) : 0;
+  return {
+    name,
+    vcpus,
+    memory_mib,
+    exclusive,
+    bound,
+    huge_page_kib,
+    masks: [...parts, ...allowed.vcpus],
+    held,
+  };
 }
 
 /** What is left of its mask once some CPUs belong to somebody alone, be it the guest itself. */
@@ -86,6 +142,24 @@ function bindingOf(guest: BoundGuest, own: OwnCpus, topology: CpuTopology): Thre
   };
   const { all, vcpus } = allowedBy(guest, topology);
   return { all: narrow(all), vcpus: vcpus.map(narrow) };
+}
+
+/** A guest that is being started, and the memory that it has yet to allocate. */
+type Starting = CpuGuest & { readonly unallocated_mib: number };
+
+/** Free memory, without what other guests that start at the same time are about to take. */
+function memoryBeside(starting: readonly Starting[], topology: CpuTopology): NumaMemory {
+  return (numa, { name, huge_page_kib }) => {
+    const { total, free } = numaMemory(numa);
+    const promised_mib = starting
+      .filter((other) => other.name !== name && other.bound && other.huge_page_kib === huge_page_kib)
+      .filter(({ held }) => numaNodesOf(topology, held).includes(numa))
+      .reduce((sum, { unallocated_mib }) => sum + unallocated_mib, 0);
+    return {
+      total,
+      free: Math.max(0, (huge_page_kib ? freeHugeMib(numa, huge_page_kib) : free) - promised_mib),
+    };
+  };
 }
 
 export function createCpuBinding({
@@ -105,13 +179,21 @@ export function createCpuBinding({
     topology: CpuTopology,
     guests: Awaited<ReturnType<CpuBindingOptions['running']>>,
   ): Promise<OwnCpus> {
-    const here = [...claims.values()].map(({ guest, held }) => cpuGuest(guest, held, topology));
+    const starting: Starting[] = [];
+    for (const [name, { guest, held }] of claims) {
+      const pid = guests.find((one) => one.guest.name === name)?.pid;
+      starting.push({
+        ...cpuGuest(guest, held, topology),
+        unallocated_mib: await unallocatedMib(guest, pid),
+      });
+    }
+    const here: CpuGuest[] = [...starting];
     for (const { guest, pid } of guests) {
-      if (claims.has(guest.name)) continue;
+      if (starting.some(({ name }) => name === guest.name)) continue;
       const held = guest.exclusive === undefined ? [] : await cpusOfProcess(pid);
       here.push(cpuGuest(guest, held, topology));
     }
-    const own = planCpus(topology, here, numaMemory);
+    const own = planCpus(topology, here, memoryBeside(starting, topology));
     for (const [name, { guest }] of claims) claims.set(name, { guest, held: own.get(name) ?? [] });
     return own;
   }
@@ -128,8 +210,13 @@ export function createCpuBinding({
         const binding = bindingOf(guest, own, topology);
         const text = [binding.all, ...binding.vcpus].map(showCpuList).join(':');
         try {
-          if (bound.get(pid) !== text) await bindThreads(pid, binding, topology.online);
-          now.set(pid, text);
+          if (bound.get(pid) !== text) {
+            // This comes first, because the kernel allows no affinity outside the cpuset.
+            await setCpusetCpus(pid, cpusIn(binding));
+            await bindThreads(pid, binding, topology.online);
+          }
+          // A starting guest may not have entered its cgroup or run `taskset` yet.
+          if (!claims.has(guest.name)) now.set(pid, text);
         } catch (error) {
           failed.set(guest.name, error);
         }
@@ -160,10 +247,13 @@ export function createCpuBinding({
         claims.set(guest.name, { guest, held: [] });
         try {
           const own = await plan(topology, await running());
-          const { all } = bindingOf(guest, own, topology);
+          const binding = bindingOf(guest, own, topology);
+          const { all } = binding;
+          const cpuset = cpusetOf(guest, binding, topology);
           const everywhere = topology.cores.flatMap(({ cpus }) => cpus);
-          if (everywhere.length === all.length && everywhere.every((cpu) => all.includes(cpu))) return [];
-          return [await requireProgram('taskset'), '-c', showCpuList(all)];
+          if (everywhere.length === all.length && everywhere.every((cpu) => all.includes(cpu)))
+            return { prefix: [], cpuset };
+          return { prefix: [await requireProgram('taskset'), '-c', showCpuList(all)], cpuset };
         } catch (error) {
           claims.delete(guest.name);
           throw error;

@@ -1,9 +1,11 @@
 /**
  * Which CPUs of a host belong to which of its guests: a pure function of what runs there. An exclusive guest has whole
- * cores or whole NUMA nodes, all others share what is left. Who has cores keeps them, unless a guest needs the whole NUMA
- * node that they are in: so there is room whenever the sums of placement (`src/placement/rules/rule-capacity.ts`) say so.
+ * cores or whole NUMA nodes, and all others share what is left. A guest whose memory is bound never moves. One that has
+ * only cores keeps them, unless another guest needs their whole NUMA node. Placement predicts these choices in
+ * `src/placement/rules/numa-fit.ts`.
  */
 import { type CpuSet, showCpuList } from '../../../../config/hypervisors/cpu-mask.ts';
+import { counted } from '../../../../text/quantities.ts';
 import type { CpuTopology } from '../../../process/cpu-topology.ts';
 import { DriverError } from '../../../types.ts';
 
@@ -12,6 +14,10 @@ export interface CpuGuest {
   readonly vcpus: number;
   readonly memory_mib: number;
   readonly exclusive: 'cpu' | 'numa' | null;
+  /** Its memory comes from the NUMA nodes of its cores. */
+  readonly bound?: boolean;
+  /** The size of its huge pages; 0 or undefined for ordinary memory. */
+  readonly huge_page_kib?: number;
   /** Where it may run, or each part of it. */
   readonly masks: readonly CpuSet[];
   /** What an exclusive one is bound to by now. */
@@ -21,8 +27,8 @@ export interface CpuGuest {
 /** By name of the guest, what it has alone. */
 export type OwnCpus = ReadonlyMap<string, CpuSet>;
 
-/** MiB of a NUMA node. */
-export type NumaMemory = (numa: number) => { readonly total: number; readonly free: number };
+/** MiB of a NUMA node. Only pages of the kind that the guest uses count as free. */
+export type NumaMemory = (numa: number, guest: CpuGuest) => { readonly total: number; readonly free: number };
 
 /** What is given away as a whole: a core, or a NUMA node. */
 interface Unit {
@@ -34,80 +40,142 @@ const cpusOf = (units: readonly Unit[]): CpuSet => units.flatMap(({ cpus }) => c
 
 /** @throws DriverError when not every guest can have what it is promised; says who has what */
 export function planCpus({ cores }: CpuTopology, guests: readonly CpuGuest[], memory: NumaMemory): OwnCpus {
-  const own = new Map<string, CpuSet>();
-  const given = new Set<number>();
   const byName = [...guests].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const others = byName.filter(({ exclusive }) => exclusive === null);
-  const mib = (units: readonly Unit[], what: 'total' | 'free'): number =>
-    units.reduce((sum, { numa }) => sum + memory(numa)[what], 0);
-  const isEnough = ({ vcpus, memory_mib, exclusive }: CpuGuest, units: readonly Unit[]): boolean =>
-    cpusOf(units).length >= vcpus && (exclusive === 'cpu' || mib(units, 'total') >= memory_mib);
-  const isFree = ({ cpus }: Unit): boolean => !cpus.some((cpu) => given.has(cpu));
-  /** Every other guest still has a CPU to run on. */
-  const isAvailable = (guest: CpuGuest, unit: Unit, chosen: readonly Unit[]): boolean => {
-    const gone = new Set([...given, ...cpusOf([...chosen, unit])]);
-    return (
-      isFree(unit) &&
-      unit.cpus.every((cpu) => guest.masks.some((mask) => mask.includes(cpu))) &&
-      others.every(({ masks }) => masks.every((mask) => mask.some((cpu) => !gone.has(cpu))))
-    );
-  };
+  const shared = byName.filter(({ exclusive }) => exclusive === null);
+  const plan = new Plan(cores, shared, memory);
+  const whole = byName.filter(({ exclusive }) => exclusive === 'numa');
+  const bound = byName.filter(({ exclusive, bound }) => exclusive === 'cpu' && bound);
+  const movable = byName.filter(({ exclusive, bound }) => exclusive === 'cpu' && !bound);
 
-  function give({ name }: CpuGuest, units: readonly Unit[]): void {
-    own.set(name, cpusOf(units));
-    for (const cpu of cpusOf(units)) given.add(cpu);
-  }
+  const new_whole = whole.filter((guest) => !plan.keep(guest));
+  const new_bound = bound.filter((guest) => !plan.keep(guest));
+  for (const guest of new_whole) plan.giveNodes(guest);
+  const new_movable = movable.filter((guest) => !plan.keep(guest));
+  for (const guest of new_bound) plan.giveCoresAndMemory(guest);
+  for (const guest of new_movable) plan.giveCores(guest);
 
-  function choose(guest: CpuGuest, free: readonly Unit[]): readonly Unit[] {
-    const chosen: Unit[] = [];
-    for (const unit of free)
-      if (!isEnough(guest, chosen) && isAvailable(guest, unit, chosen)) chosen.push(unit);
-    const { name, vcpus, memory_mib, exclusive } = guest;
-    if (isEnough(guest, chosen) && (exclusive === 'cpu' || mib(chosen, 'free') >= memory_mib)) return chosen;
-    const [what, there] =
-      exclusive === 'cpu'
-        ? [`whole cores for ${vcpus} virtual CPUs`, '']
-        : [
-            `whole NUMA nodes for ${vcpus} virtual CPUs and ${memory_mib} MiB of memory`,
-            ` with ${mib(chosen, 'free')} MiB of free memory`,
-          ];
-    const cpus = chosen.length === 0 ? 'none' : `only CPUs ${showCpuList(cpusOf(chosen))}${there}`;
-    const text = `${name} needs ${what} (skein:${exclusive}:exclusive), but ${cpus} are available`;
-    throw new DriverError('failed', `${text}${whoHas(own)}`);
+  for (const { name, masks } of shared) {
+    const lost = masks.find((mask) => mask.every((cpu) => plan.given.has(cpu)));
+    if (lost !== undefined) plan.refuse(`none of the CPUs ${showCpuList(lost)} is available for ${name}`);
   }
-
-  const ids = [...new Set(cores.map(({ numa }) => numa))];
-  const nodes = ids.map((numa) => ({ numa, cpus: cpusOf(cores.filter((core) => core.numa === numa)) }));
-  for (const [kind, units, order] of [
-    ['numa', nodes, () => byFreeMemory(memory)],
-    ['cpu', cores, (guest: CpuGuest) => packed(guest, cores.filter(isFree))],
-  ] as const) {
-    const without = byName.filter((guest) => {
-      if (guest.exclusive !== kind) return false;
-      const held = units.filter(({ cpus }) => cpus.every((cpu) => guest.held.includes(cpu)));
-      // One that is bound to nothing yet seems to hold all there are.
-      const keeps = held.every(isFree) && isEnough(guest, held) && !isEnough(guest, held.slice(1));
-      if (keeps) give(guest, held);
-      return !keeps;
-    });
-    for (const guest of without) give(guest, choose(guest, units.filter(isFree).sort(order(guest))));
-  }
-
-  for (const { name, masks } of others) {
-    const lost = masks.find((mask) => mask.every((cpu) => given.has(cpu)));
-    if (lost === undefined) continue;
-    throw new DriverError(
-      'failed',
-      `none of the CPUs ${showCpuList(lost)} is available for ${name}${whoHas(own)}`,
-    );
-  }
-  return own;
+  return plan.own;
 }
 
-const byFreeMemory =
-  (memory: NumaMemory) =>
-  (a: Unit, b: Unit): number =>
-    memory(b.numa).free - memory(a.numa).free || b.numa - a.numa;
+class Plan {
+  readonly own = new Map<string, CpuSet>();
+  readonly given = new Set<number>();
+  readonly #cores: readonly Unit[];
+  readonly #nodes: readonly Unit[];
+  readonly #shared: readonly CpuGuest[];
+  readonly #memory: NumaMemory;
+
+  constructor(cores: readonly Unit[], shared: readonly CpuGuest[], memory: NumaMemory) {
+    this.#cores = cores;
+    this.#nodes = [...Map.groupBy(cores, ({ numa }) => numa)].map(([numa, all]) => ({
+      numa,
+      cpus: cpusOf(all),
+    }));
+    this.#shared = shared;
+    this.#memory = memory;
+  }
+
+  /** Gives a guest what it holds already, if that is still right for it. */
+  keep(guest: CpuGuest): boolean {
+    const units = guest.exclusive === 'numa' ? this.#nodes : this.#cores;
+    const held = units.filter(({ cpus }) => cpus.every((cpu) => guest.held.includes(cpu)));
+    // One that is bound to nothing yet seems to hold all there are.
+    const is_right = this.#isEnough(guest, held) && !this.#isEnough(guest, held.slice(1));
+    if (!is_right || this.#free(held).length < held.length) return false;
+    this.#give(guest, held);
+    return true;
+  }
+
+  giveNodes(guest: CpuGuest): void {
+    const free = (unit: Unit): number => this.#mib(guest, [unit], 'free');
+    const nodes = this.#free(this.#nodes).sort((a, b) => free(b) - free(a) || b.numa - a.numa);
+    const chosen = this.#choose(guest, nodes);
+    const free_mib = this.#mib(guest, chosen, 'free');
+    if (!this.#isEnough(guest, chosen) || free_mib < guest.memory_mib)
+      this.refuse(
+        `${guest.name} needs whole NUMA nodes for ${sizeOf(guest)} (skein:numa:exclusive), but ${onlyCpus(chosen, ` with ${free_mib} MiB of free ${pagesOf(guest)}`)} are available`,
+      );
+    this.#give(guest, chosen);
+  }
+
+  /** It takes cores of several NUMA nodes only if no single one has enough. */
+  giveCores(guest: CpuGuest): void {
+    const free = this.#free(this.#cores);
+    const chosen = this.#choose(guest, free.toSorted(packed(guest, free)));
+    if (!this.#isEnough(guest, chosen))
+      this.refuse(
+        `${guest.name} needs whole cores for ${guest.vcpus} virtual CPUs (skein:cpu:exclusive), but ${onlyCpus(chosen)} are available`,
+      );
+    this.#give(guest, chosen);
+  }
+
+  giveCoresAndMemory(guest: CpuGuest): void {
+    const free = this.#free(this.#cores);
+    const by_node = Map.groupBy(free.toSorted(packed(guest, free)), ({ numa }) => numa);
+    // A running guest has its memory already. On a host with one NUMA node, the check of the host's free memory suffices.
+    const is_checked = guest.held.length === 0 && (this.#nodes.length > 1 || Boolean(guest.huge_page_kib));
+    for (const [numa, cores] of by_node) {
+      const chosen = this.#choose(guest, cores);
+      if (!this.#isEnough(guest, chosen)) continue;
+      if (is_checked && this.#memory(numa, guest).free < guest.memory_mib) continue;
+      this.#give(guest, chosen);
+      return;
+    }
+    const has = this.#nodes.map(
+      ({ numa }) =>
+        `NUMA node ${numa} has ${counted(cpusOf(by_node.get(numa) ?? []).length, 'CPU')} and ${this.#memory(numa, guest).free} MiB free`,
+    );
+    this.refuse(`${guest.name} needs ${sizeOf(guest)} on one NUMA node, but ${has.join(', and ')}`);
+  }
+
+  refuse(text: string): never {
+    throw new DriverError('failed', `${text}${whoHas(this.own)}`);
+  }
+
+  /** The first units that suffice and that leave every shared guest a CPU; too few if there are no such units. */
+  #choose(guest: CpuGuest, free: readonly Unit[]): readonly Unit[] {
+    const chosen: Unit[] = [];
+    for (const unit of free) {
+      if (this.#isEnough(guest, chosen)) break;
+      const gone = new Set([...this.given, ...cpusOf([...chosen, unit])]);
+      const is_available =
+        unit.cpus.every((cpu) => guest.masks.some((mask) => mask.includes(cpu))) &&
+        this.#shared.every(({ masks }) => masks.every((mask) => mask.some((cpu) => !gone.has(cpu))));
+      if (is_available) chosen.push(unit);
+    }
+    return chosen;
+  }
+
+  #isEnough(guest: CpuGuest, units: readonly Unit[]): boolean {
+    if (cpusOf(units).length < guest.vcpus) return false;
+    return guest.exclusive === 'cpu' || this.#mib(guest, units, 'total') >= guest.memory_mib;
+  }
+
+  #mib(guest: CpuGuest, nodes: readonly Unit[], what: 'total' | 'free'): number {
+    return nodes.reduce((sum, { numa }) => sum + this.#memory(numa, guest)[what], 0);
+  }
+
+  #free(units: readonly Unit[]): Unit[] {
+    return units.filter(({ cpus }) => !cpus.some((cpu) => this.given.has(cpu)));
+  }
+
+  #give({ name }: CpuGuest, units: readonly Unit[]): void {
+    this.own.set(name, cpusOf(units));
+    for (const cpu of cpusOf(units)) this.given.add(cpu);
+  }
+}
+
+const pagesOf = ({ huge_page_kib }: CpuGuest): string => (huge_page_kib ? 'huge pages' : 'memory');
+
+const sizeOf = (guest: CpuGuest): string =>
+  `${counted(guest.vcpus, 'virtual CPU')} and ${guest.memory_mib} MiB of ${pagesOf(guest)}`;
+
+const onlyCpus = (units: readonly Unit[], more = ''): string =>
+  units.length === 0 ? 'none' : `only CPUs ${showCpuList(cpusOf(units))}${more}`;
 
 /** In one NUMA node if one has room, the fullest of these; from its end, since the first CPUs have the host's own work. */
 function packed({ vcpus }: CpuGuest, free: readonly Unit[]): (a: Unit, b: Unit) => number {

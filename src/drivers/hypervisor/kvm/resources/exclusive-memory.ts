@@ -1,0 +1,39 @@
+/**
+ * The memory of exclusive guests: allocated in full at the start, and on the NUMA nodes of their cores if they have cores
+ * of their own. The cpuset binds it, not a memory backend, so the RAM blocks are those of any guest and it can migrate
+ * between hosts with and without exclusive resources.
+ */
+import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import type { GuestSpec } from '../../types.ts';
+import { ifThere } from './bind-threads.ts';
+
+type Guest = Pick<GuestSpec, 'memory_mib' | 'hvparams' | 'exclusive_memory'>;
+
+/** The kernel clears about 1 GiB per second and thread. */
+const allocation_ms_per_mib = 1;
+
+/** The page size of the hugetlbfs that `mem_path` is on; 0 for ordinary memory. */
+export function hugePageKib(hvparams: Guest['hvparams'], mounts?: string): number {
+  const path = String(hvparams['mem_path'] ?? '');
+  if (path === '') return 0;
+  const [, , type, options = ''] =
+    (mounts ?? readFileSync('/proc/self/mounts', 'utf8'))
+      .split('\n')
+      .map((line) => line.split(' '))
+      .findLast(([, mount_point]) => `${path}/`.startsWith(`${mount_point}/`)) ?? [];
+  const [, size, unit] = /\bpagesize=(\d+)([KM])/.exec(options) ?? [];
+  return type === 'hugetlbfs' && size !== undefined ? Number(size) * (unit === 'M' ? 1024 : 1) : 0;
+}
+
+/** How much longer QEMU may take to start because it allocates all memory first. */
+export function allocationMs({ memory_mib, hvparams, exclusive_memory }: Guest): number {
+  return exclusive_memory || hvparams['mem_path'] ? memory_mib * allocation_ms_per_mib : 0;
+}
+
+/** What a starting guest has not allocated yet. @param pid undefined if it has no process yet */
+export async function unallocatedMib({ memory_mib }: Guest, pid: number | undefined): Promise<number> {
+  const status = pid === undefined ? null : await ifThere(readFile(`/proc/${pid}/status`, 'latin1'));
+  const sizes = [...(status ?? '').matchAll(/^(?:RssAnon|RssShmem|HugetlbPages):\s+(\d+) kB/gm)];
+  return Math.max(0, memory_mib - Math.floor(sizes.reduce((sum, [, kib]) => sum + Number(kib), 0) / 1024));
+}
