@@ -74,6 +74,8 @@ async function connect(session: Session, network: string, groups: string[], opti
     mode = 'bridged',
     link = 'br0',
     vlan = '',
+    rate_in,
+    rate_out,
     ...rest
   } = parseKeyValues(options.nicParameters ?? '', '--nic-parameters');
   const [unknown] = Object.keys(rest);
@@ -90,6 +92,8 @@ async function connect(session: Session, network: string, groups: string[], opti
       network_mode: mode,
       network_link: link,
       network_vlan: vlan,
+      ...(rate_in === undefined ? {} : { skein_rate_in: rate_in }),
+      ...(rate_out === undefined ? {} : { skein_rate_out: rate_out }),
       ...(options.conflictsCheck ? {} : { conflicts_check: false }),
     },
   ]);
@@ -182,7 +186,7 @@ function registerChanges(network: Command, wrap: Wrap): void {
     .argument('[groups...]')
     .option(
       '--nic-parameters <params>',
-      'how NICs attach to the network in these groups (default: mode=bridged,link=br0)',
+      'how NICs attach to the network in these groups (default: mode=bridged,link=br0); also vlan, rate_in and rate_out',
     )
     .option('--no-conflicts-check', 'do not check for instances outside the network that use its addresses')
     .action(wrap(connect));

@@ -124,8 +124,9 @@ export const cluster_parameters = {
     type: structured,
     default: {},
     title: 'NodeParameters',
-    help: 'Default node parameters, such as oob_program=PATH',
+    help: 'Default node parameters, such as oob_program=PATH or ovs=yes,ovs_link=eth1',
     flag: '--node-parameters <params>',
+    init: 'also',
   },
   diskparams: {
     type: structured,

@@ -1,9 +1,11 @@
 /**
  * What parameters are when nobody has set them: the lowest layer of inheritance. Ganeti's values, except where noted.
  */
+
 import { template_names, templateOf } from './disk-templates.ts';
 import { type HaValues, ha_parameter_list } from './ha-parameters.ts';
 import type { Balancing, HaParams, Params } from './model.ts';
+import type { RateParams } from './nic-rates.ts';
 
 export interface BeParams {
   /** MiB */
@@ -16,7 +18,7 @@ export interface BeParams {
   readonly spindle_use: number;
 }
 
-export interface NicParams {
+export interface NicParams extends RateParams {
   /** `bridged`, `routed`, `openvswitch`; `user` is QEMU's user-mode network, for hosts without root (not Ganeti's). */
   readonly mode: string;
   readonly link: string;

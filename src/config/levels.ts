@@ -15,6 +15,7 @@ import { setsLimits } from './disk-limits.ts';
 import { templateOf } from './disk-templates.ts';
 import { hypervisorTraits } from './hypervisors/index.ts';
 import type { Cluster, Instance, TableName } from './model.ts';
+import { namesRates } from './nic-rates.ts';
 import { hasLinkLocalGateway } from './pool.ts';
 
 export interface KnownLevels {
@@ -149,6 +150,17 @@ export function checkHypervisorLevels(uses: readonly HypervisorUse[], level: num
   for (const [what, needed] of uses.flatMap(hypervisorRequirements)) requireLevel(what, needed, level);
 }
 
+/** Refuses rate limits among these sets of NIC parameters if the feature level does not have them. */
+export function checkRateLevel(sets: readonly { readonly nicparams: object }[], level: number): void {
+  if (sets.some(({ nicparams }) => namesRates(nicparams))) requireLevel('a rate limit of a NIC', 3, level);
+}
+
+function allNicParams(draft: Draft): readonly object[] {
+  const nics = [...draft.values('instances')].flatMap((instance) => instance.nics);
+  const connections = [...draft.values('groups')].flatMap(({ networks = {} }) => Object.values(networks));
+  return [...[draft.cluster(), ...nics].map(({ nicparams }) => nicparams), ...connections];
+}
+
 /** Refuses a level below which something in the state does not exist. */
 export function checkLowerLevel(draft: Draft, level: number): void {
   const refuseFor = (what: string): never =>
@@ -160,6 +172,7 @@ export function checkLowerLevel(draft: Draft, level: number): void {
       if (hasLinkLocalGateway(network)) refuseFor('link-local IPv6 gateways');
     for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
       if (setsLimits(diskparams)) refuseFor('I/O limits in disk parameters');
+    if (allNicParams(draft).some(namesRates)) refuseFor('the NIC parameters rate_in and rate_out');
   }
   const uses = [...hypervisorUses(draft.cluster()), ...draft.values('instances')];
   for (const [what, needed] of uses.flatMap(hypervisorRequirements))

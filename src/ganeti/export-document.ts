@@ -19,6 +19,7 @@ import type {
   NodeGroup,
   Params,
 } from '../config/model.ts';
+import { ratesIn, withoutRates } from '../config/nic-rates.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../config/params.ts';
 import { addressesInUse, prefixesOf, reservedRanges } from '../config/pool.ts';
 import { createNotes, type Note, type Notes } from './notes.ts';
@@ -140,7 +141,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     enabled_disk_templates: [...new Set(cluster.enabled_disk_templates.map(templateThere))],
     hvparams: Object.fromEntries(hvparams),
     beparams: { default: fillBeParams(cluster, { beparams: {} }) },
-    nicparams: { default: fillNicParams(cluster, { nicparams: {} }) },
+    nicparams: { default: withoutRates({ ...fillNicParams(cluster, { nicparams: {} }) }) },
     ndparams: { ...default_ndparams, ...cluster.ndparams },
     diskparams: {},
     ipolicy: policyThere(fillIPolicy(cluster, null), cluster.enabled_disk_templates),
@@ -196,7 +197,7 @@ function groupThere(
     diskparams: {},
     ipolicy: policyThere(group.ipolicy ?? {}, cluster.enabled_disk_templates),
     ...stateThere(group, `node group ${group.name}`, notes),
-    networks: Object.fromEntries(connections),
+    networks: Object.fromEntries(connections.map(([uuid, set]) => [uuid, withoutRates(set)])),
   };
 }
 
@@ -257,6 +258,8 @@ function instanceThere(
     nics: instance.nics.map(({ uuid, name, mac, ip, network, nicparams, more_ips = [] }) => {
       if (more_ips.length > 0)
         notes.add(about, `its NIC is exported with only the address ${ip}: a NIC in Ganeti has one address`);
+      if (ratesIn(fillNicParams(cluster, { network, nicparams }, group)))
+        notes.add(about, 'the rate limits of its NIC are not exported: Ganeti has none');
       const there = network !== null && networks.has(network);
       // Ganeti copies them from the network when the NIC is made, and never looks there again.
       const own: Params =
@@ -264,7 +267,7 @@ function instanceThere(
       return {
         uuid,
         mac,
-        nicparams: own,
+        nicparams: withoutRates(own),
         ...(name === null ? {} : { name }),
         ...(ip === null ? {} : { ip }),
         ...(there ? { network } : {}),

@@ -114,9 +114,9 @@ export function takeNicParams(given: Params, about: string, notes: Notes): Param
 /** What Ganeti does with them, and nobody does here. */
 const idle_ndparams: { readonly [key: string]: string } = {
   exclusive_storage: 'set it again once all local disks are plain and have spindles',
-  ovs: 'create Open vSwitch bridges when you set up the host',
-  ovs_name: 'create Open vSwitch bridges when you set up the host',
-  ovs_link: 'create Open vSwitch bridges when you set up the host',
+  ovs: 'existing switches are kept; set it again to have Skein create them',
+  ovs_name: 'existing switches are kept; set it again to have Skein create them',
+  ovs_link: 'existing switches are kept; set it again to have Skein create them',
 };
 
 export function takeNdParams(given: Params, about: string, notes: Notes): Params {

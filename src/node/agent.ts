@@ -142,7 +142,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   };
   const host_methods = new Map<string, ApiHandler>([
     ['status', () => agentStatus(view)],
-    ['host.check', hostCheckMethod(deps, () => member?.state.get('cluster', 'cluster'))],
+    ['host.check', hostCheckMethod(deps, () => member)],
     ['node.log', logMethod(host, options.name, () => member)],
     ...membershipMethods({ ...view, restarting: () => restarting, begin, leave }),
     ...recoverMethods(recovery),

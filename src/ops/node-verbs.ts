@@ -1,6 +1,7 @@
 import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { Params } from '../config/model.ts';
+import type { NodeSwitch } from '../config/node-switch.ts';
 import type { LogicalId } from '../config/value-types.ts';
 import type { StorageProblem } from '../drivers/health/types.ts';
 import type { HookReport } from '../drivers/hooks/types.ts';
@@ -305,6 +306,10 @@ export interface NodeVerbs {
     /** `os_problem`: why the OS definition cannot be installed there. Absent: it can; `os_untrusted`: by a helper guest only. */
     result: { problems: string[]; os_problem?: string; os_untrusted?: true; free_memory_mib: number };
   };
+  /** Why the node cannot have this Open vSwitch bridge; null if it can. */
+  'switch.check': { args: { wanted: NodeSwitch }; result: { problem: string | null } };
+  /** Sets up the switch that the node's parameters ask for now. */
+  'switch.create': { args: Record<string, never>; result: null };
   /** What a host name is there; null: nothing. `probe`: also whether its address is in use. */
   'node.look-up': {
     args: { name: string; probe: boolean };

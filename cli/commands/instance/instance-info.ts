@@ -93,6 +93,7 @@ function nics(row: Row): readonly Fact[] {
       [`NIC ${at}`, joined([mac, labelled('mode', of('modes')), ...link, labelled('name', of('names'))])],
       ['  Network', of('networks.names')],
       ['  Addresses', String(of('addresses') ?? '').replaceAll('+', ', ')],
+      ['  Rate limits', joined([labelled('in', of('rates_in')), labelled('out', of('rates_out'))])],
       ['  UUID', of('uuids')],
     ];
   });

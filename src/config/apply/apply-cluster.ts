@@ -13,6 +13,7 @@ import {
   checkHypervisorLevels,
   checkLevel,
   checkLowerLevel,
+  checkRateLevel,
   checkTemplateLevels,
   forgetAbove,
   hypervisorUses,
@@ -107,6 +108,7 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
     }
   }
   checkTemplateLevels(after);
+  checkRateLevel([after], after.feature_level);
   checkHypervisorLevels(hypervisorUses(after), after.feature_level);
   checkDrbdEnabled(after);
   checkVolumeGroup(after);

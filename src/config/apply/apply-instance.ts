@@ -8,7 +8,7 @@ import { hasDisks, isLocal, isShared } from '../disk-templates.ts';
 import { isToBeGuarded } from '../ha/protected.ts';
 import { isActive } from '../job-status.ts';
 import { jobKey } from '../keys.ts';
-import { checkHypervisorLevels, checkLevel } from '../levels.ts';
+import { checkHypervisorLevels, checkLevel, checkRateLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../model.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
@@ -40,6 +40,7 @@ export function applyInstanceAdd(draft: Draft, command: Of<'instance-add'>): Own
 
   if (instance.name.includes('_')) checkLevel('an underscore in an instance name', cluster.feature_level);
   checkHypervisorLevels([instance], cluster.feature_level);
+  checkRateLevel(instance.nics, cluster.feature_level);
   if (instance.forthcoming) checkLevel('a forthcoming instance', cluster.feature_level);
   // Nothing runs under a reservation's epoch, and it must come back when its making fails because the host restarts.
   const boot = instance.forthcoming ? draft.node(instance.primary_node).boot : command.boot;
@@ -92,6 +93,7 @@ export function applyInstanceSet(draft: Draft, command: Of<'instance-set'>): nul
 export function applyInstanceNics(draft: Draft, command: Of<'instance-nics'>): readonly Nic[] {
   const before = draft.instance(command.uuid);
   const after = { ...before, nics: command.nics };
+  checkRateLevel(command.nics, draft.cluster().feature_level);
   refuseTakenMacs(draft, after);
   const group = draft.group(draft.node(before.owner.node).group);
   refuseUnreached(draft, after, group);

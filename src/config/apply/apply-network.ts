@@ -7,9 +7,10 @@
 import { canonical, parseRange } from '../addresses.ts';
 import type { Command } from '../commands.ts';
 import { cluster_key } from '../keys.ts';
-import { checkLevel } from '../levels.ts';
+import { checkLevel, checkRateLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Instance, Network, Nic, NodeGroup } from '../model.ts';
+import { rate_names } from '../nic-rates.ts';
 import {
   addressesInUse,
   addressesOf,
@@ -106,6 +107,7 @@ export function applyNetworkConnect(draft: Draft, command: Of<'network-connect'>
   const { uuid, nicparams, time } = command;
   const network = draft.network(uuid);
   const group = draft.group(command.group);
+  checkRateLevel([command], draft.cluster().feature_level);
   const before = group.networks?.[uuid];
   if (before !== undefined) {
     const same = ['mode', 'link', 'vlan'].every((key) => before[key] === nicparams[key]);
@@ -114,7 +116,8 @@ export function applyNetworkConnect(draft: Draft, command: Of<'network-connect'>
         'exists',
         `node group ${group.name} is already connected to network ${network.name}, with ${shown(before)}`,
       );
-    return null;
+    // Only the rate limits of a connection can change.
+    if (rate_names.every((key) => before[key] === nicparams[key])) return null;
   }
   const networks = { ...group.networks, [uuid]: nicparams };
   draft.put('groups', group.uuid, touched({ ...group, networks }, time));

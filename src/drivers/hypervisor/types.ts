@@ -395,6 +395,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   growDisk?(name: string, disk: string, size_bytes: number): Promise<void>;
   /** Replaces the I/O limits of a running guest's disks, by uuid. Other disks keep theirs. */
   limitDisks?(name: string, limits: ReadonlyMap<string, DiskLimits | undefined>): Promise<void>;
+  /** Replaces the rate limits of a running guest's NICs, by uuid. Other NICs keep theirs. */
+  limitNics?(name: string, rates: ReadonlyMap<string, NicSpec['rates']>): Promise<void>;
   /** The end of a guest's serial console output on this host, also after it has stopped. */
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
   /** Whether a guest was started `paused` and has not run since. */

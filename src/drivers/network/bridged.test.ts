@@ -9,7 +9,8 @@ import { inNamespaces } from '../testing/in-namespace.ts';
 import type { DriverError } from '../types.ts';
 import { parseVlans } from '../vlan.ts';
 import { createBridgedNetworkDriver } from './bridged.ts';
-import { listed, tapName } from './tap.ts';
+import { listed } from './host-commands.ts';
+import { tapName } from './tap.ts';
 import { createUserNetworkDriver } from './user.ts';
 
 const nic = nicSpec({ mode: 'bridged', link: 'br-test' });

@@ -1,7 +1,8 @@
 /** NIC mode `bridged`: a tap on an existing bridge, in the VLANs that the NIC names. It never makes a bridge. */
 import { DriverError } from '../types.ts';
 import { type Vlans, vlanIds } from '../vlan.ts';
-import { createTapDriver, listed, run, type TapOptions, vlansOf } from './tap.ts';
+import { listed, run } from './host-commands.ts';
+import { createTapDriver, isGuestInterface, type TapOptions, vlansOf } from './tap.ts';
 import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 
 interface Link {
@@ -47,11 +48,11 @@ async function joinVlans(tap: string, bridge: string, vlans: Vlans): Promise<voi
   for (const id of await vlansOn(tap)) await change('del', tap, id);
   if (vlans.untagged !== null) await change('add', tap, vlans.untagged, 'pvid', 'untagged');
   for (const id of vlans.tagged) await change('add', tap, id);
-  for (const { ifname, linkinfo } of await listed<Link>('ip', '-d', 'link', 'show', 'master', bridge)) {
-    if (linkinfo?.info_kind === 'tun') continue;
+  for (const port of await listed<Link>('ip', '-d', 'link', 'show', 'master', bridge)) {
+    if (isGuestInterface(port)) continue;
     // Added again, a VLAN that an uplink carries untagged would become tagged, and cut the host off.
-    const has = await vlansOn(ifname);
-    for (const id of vlanIds(vlans)) if (!has.includes(id)) await change('add', ifname, id);
+    const has = await vlansOn(port.ifname);
+    for (const id of vlanIds(vlans)) if (!has.includes(id)) await change('add', port.ifname, id);
   }
 }
 

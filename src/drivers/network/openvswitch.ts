@@ -1,9 +1,10 @@
 /** NIC mode `openvswitch`: a tap as a port of an existing switch, in the VLANs that the NIC names. */
 import { DriverError } from '../types.ts';
-import { createTapDriver, run, type TapOptions, vlansOf } from './tap.ts';
+import { listed, run } from './host-commands.ts';
+import { createTapDriver, type TapOptions, vlansOf } from './tap.ts';
 import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 
-async function check({ link }: NicLink): Promise<void> {
+async function checkExists(link: string): Promise<void> {
   const names = (await run('ovs-vsctl', 'list-br')).split('\n').filter((name) => name !== '');
   if (names.includes(link)) return;
   throw new DriverError(
@@ -13,12 +14,24 @@ async function check({ link }: NicLink): Promise<void> {
   );
 }
 
+async function check({ link, rates }: NicLink): Promise<void> {
+  await checkExists(link);
+  if (rates?.out_bit_s === undefined) return;
+  // That datapath reads packets from the tap before the kernel can queue them.
+  const parent = (await run('ovs-vsctl', 'br-to-parent', link)).trim();
+  if ((await run('ovs-vsctl', 'get', 'Bridge', parent, 'datapath_type')).trim() === 'netdev')
+    throw new DriverError(
+      'unsupported',
+      `rate_out is not possible on the switch "${link}", which uses the userspace datapath`,
+    );
+}
+
 async function forget(tap: string): Promise<void> {
   await run('ovs-vsctl', '--if-exists', 'del-port', tap);
 }
 
 async function attach(tap: string, nic: NicSpec): Promise<void> {
-  await check(nic);
+  await checkExists(nic.link);
   const { untagged, tagged } = vlansOf(nic);
   const columns = [
     ...(untagged === null ? [] : [`tag=${untagged}`]),
@@ -27,6 +40,11 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
     ...(untagged !== null && tagged.length > 0 ? ['vlan_mode=native-untagged'] : []),
   ];
   await forget(tap);
+  // A switch takes the lowest MTU of its ports, so a new tap would end jumbo frames for the host.
+  const own = (await listed<{ ifname: string; mtu: number }>('ip', 'link', 'show')).find(
+    ({ ifname }) => ifname === nic.link,
+  );
+  if (own !== undefined) await run('ip', 'link', 'set', 'dev', tap, 'mtu', String(own.mtu));
   // In one transaction: a port without them is in every VLAN.
   await run('ovs-vsctl', 'add-port', nic.link, tap, ...columns);
   await run('ip', 'link', 'set', 'dev', tap, 'up');

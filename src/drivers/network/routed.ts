@@ -6,7 +6,8 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { DriverError } from '../types.ts';
-import { createTapDriver, listed, run, type TapOptions } from './tap.ts';
+import { listed, run } from './host-commands.ts';
+import { createTapDriver, type TapOptions } from './tap.ts';
 import {
   communication_address,
   communication_link,
@@ -51,6 +52,21 @@ async function attachToHost(tap: string, addresses: readonly string[]): Promise<
     await run('ip', 'route', 'replace', address, 'dev', tap, 'proto', 'static');
 }
 
+/** The guest's IPv6 router on every host. */
+const link_local_gateway = 'fe80::1';
+
+/** Unlike proxy ARP, the NDP proxy answers only for addresses that it has been given. */
+async function answerAsGateway6(tap: string, { network }: NicSpec): Promise<void> {
+  await writeFile(`/proc/sys/net/ipv6/conf/${tap}/accept_ra`, '0');
+  // While the tap's own address is being checked for duplicates, the host could not ask for the guest's MAC address.
+  await run('ip', 'address', 'replace', `${link_local_gateway}/64`, 'dev', tap, 'nodad');
+  const gateway = network?.gateway6 ?? link_local_gateway;
+  if (gateway === link_local_gateway) return;
+  if (/^fe[89ab].:/i.test(gateway))
+    await run('ip', 'address', 'replace', `${gateway}/64`, 'dev', tap, 'nodad');
+  else await run('ip', '-6', 'neighbour', 'replace', 'proxy', gateway, 'dev', tap);
+}
+
 async function attach(tap: string, nic: NicSpec): Promise<void> {
   const addresses = [nic.ip ?? [], nic.more_ips ?? []].flat();
   if (addresses.length === 0)
@@ -62,6 +78,7 @@ async function attach(tap: string, nic: NicSpec): Promise<void> {
     for (const setting of [proxy, 'forwarding']) await writeFile(`${conf}/${tap}/${setting}`, '1');
   }
   await run('ip', 'link', 'set', 'dev', tap, 'up');
+  if (addresses.some((address) => address.includes(':'))) await answerAsGateway6(tap, nic);
   for (const address of addresses)
     await run('ip', 'route', 'replace', address, 'dev', tap, 'table', nic.link || 'main', 'proto', 'static');
 }

@@ -4,14 +4,13 @@
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { findProgram, requireProgram } from '../process/program-path.ts';
-import { runCommand } from '../process/run-command.ts';
+import { findProgram } from '../process/program-path.ts';
 import { DriverError } from '../types.ts';
 import { parseVlans, type Vlans, vlan_grammar } from '../vlan.ts';
+import { interfaceExists, removeInterface, run } from './host-commands.ts';
+import { checkCanLimit, forgetLimits, limitInterface } from './rate-limit.ts';
 import type { NetworkDriver, NicLink, NicSpec } from './types.ts';
 import { runVifScript } from './vif-script.ts';
-
-const timeout_ms = 5_000;
 
 /** What a mode does with a tap. Each may be done twice. */
 export interface Wiring {
@@ -42,14 +41,12 @@ export function tapName(nic_uuid: string): string {
 /** High, since a bridge takes the lowest of its ports; the same on every host, since a routed guest remembers it. */
 const tapMac = (nic_uuid: string): string => `fe${digest(nic_uuid).slice(0, 10).replace(/../g, ':$&')}`;
 
-/** What a program of the host's network prints. */
-export async function run(program: string, ...args: readonly string[]): Promise<string> {
-  return (await runCommand([await requireProgram(program), ...args], { timeout_ms })).stdout;
-}
-
-/** What a program of iproute2 lists. */
-export async function listed<T>(program: string, ...args: readonly string[]): Promise<readonly T[]> {
-  return JSON.parse((await run(program, '-j', ...args)) || '[]') as T[];
+/** Whether an interface leads to a guest: a tap, or a backend of Xen. */
+export function isGuestInterface(link: {
+  readonly ifname: string;
+  readonly linkinfo?: { readonly info_kind?: string };
+}): boolean {
+  return link.linkinfo?.info_kind === 'tun' || /^(sk[0-9a-f]{12}|vif\d+\.\d+)$/.test(link.ifname);
 }
 
 /** @throws DriverError `invalid` */
@@ -59,14 +56,10 @@ export function vlansOf({ vlan = '' }: NicLink): Vlans {
   return vlans;
 }
 
-async function exists(tap: string): Promise<boolean> {
-  return (await listed<{ ifname: string }>('ip', 'link', 'show')).some(({ ifname }) => ifname === tap);
-}
-
 async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
   const tap = tapName(nic.uuid);
   const queues = nic.queues === undefined ? [] : ['multi_queue'];
-  if (!(await exists(tap))) await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap', ...queues);
+  if (!(await interfaceExists(tap))) await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap', ...queues);
   const alias = `skein ${instance_name} nic ${nic.index}`;
   await run('ip', 'link', 'set', 'dev', tap, 'address', tapMac(nic.uuid), 'alias', alias);
   // A guest on a switch must not reach the host through a link-local address on the tap.
@@ -74,29 +67,28 @@ async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly 
   return { ifname: tap };
 }
 
-async function removeTap(tap: string): Promise<void> {
-  if (!(await exists(tap))) return;
-  try {
-    await run('ip', 'link', 'del', 'dev', tap);
-  } catch (error) {
-    // Removed by somebody else between the look and the act is what we wanted.
-    if (await exists(tap)) throw error;
-  }
-}
-
 /** The driver of a mode. Needs root and /dev/net/tun. */
 export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDriver {
   const ownScript = async () => (options.script === undefined ? null : findProgram(options.script));
 
-  async function down(_instance_name: string, nic: NicSpec): Promise<void> {
-    const tap = tapName(nic.uuid);
-    await removeTap(tap);
-    // Without its tap that carries nothing, and is replaced at the next start: no reason for a stop to fail.
-    await wiring
-      .forget?.(tap)
-      .catch((error: Error) =>
-        options.onWarning?.(`the cleanup of tap ${tap} may be incomplete: ${error.message}`),
+  async function connect(ifname: string, instance_name: string, nic: NicSpec, tags: readonly string[]) {
+    const script = await ownScript();
+    if (script === null) await wiring.attach(ifname, nic);
+    else await runVifScript(script, ifname, instance_name, nic, tags);
+    await limitInterface(ifname, nic.rates);
+  }
+
+  async function disconnect(ifname: string): Promise<void> {
+    // What is left carries nothing without its interface, so a stop must not fail for it.
+    for (const forget of [wiring.forget, forgetLimits])
+      await forget?.(ifname).catch((error: Error) =>
+        options.onWarning?.(`the cleanup of tap ${ifname} may be incomplete: ${error.message}`),
       );
+  }
+
+  async function down(_instance_name: string, nic: NicSpec): Promise<void> {
+    await removeInterface(tapName(nic.uuid));
+    await disconnect(tapName(nic.uuid));
   }
 
   return {
@@ -110,15 +102,14 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
     async check(link) {
       // What a link means to a script only the script knows.
       if ((await ownScript()) === null) await wiring.check(link);
+      if (link.rates !== undefined) await checkCanLimit();
     },
     ...(wiring.attracts ? { prepare: makeTap } : {}),
     async up(instance_name, nic, tags) {
-      const script = await ownScript();
-      const was_there = await exists(tapName(nic.uuid));
+      const was_there = await interfaceExists(tapName(nic.uuid));
       try {
         const { ifname } = await makeTap(instance_name, nic);
-        if (script === null) await wiring.attach(ifname, nic);
-        else await runVifScript(script, ifname, instance_name, nic, tags);
+        await connect(ifname, instance_name, nic, tags);
         return { ifname };
       } catch (error) {
         // One that QEMU has open cannot be replaced at the next attempt.
@@ -127,5 +118,8 @@ export function createTapDriver(wiring: Wiring, options: TapOptions): NetworkDri
       }
     },
     down,
+    connect,
+    disconnect,
+    limit: limitInterface,
   };
 }

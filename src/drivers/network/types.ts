@@ -1,6 +1,10 @@
 /** The driver interface for guests' NICs. */
 
+import type { NicRates } from '../../config/nic-rates.ts';
+import type { NodeSwitch } from '../../config/node-switch.ts';
 import type { Capabilities } from '../types.ts';
+
+export type { NicRates };
 
 /** A network as scripts are told of it. */
 export interface NicNetwork {
@@ -29,6 +33,8 @@ export interface NicSpec {
   readonly mode: string;
   readonly link: string;
   readonly vlan: string;
+  /** Absent if its traffic is not limited. */
+  readonly rates?: NicRates;
   /** As that of a disk. */
   readonly slot?: number;
   /** Where it is to be at the next start, if the guest's bus has slots. */
@@ -38,7 +44,7 @@ export interface NicSpec {
 }
 
 /** What a NIC is connected to. */
-export type NicLink = Pick<NicSpec, 'mode' | 'link'> & Partial<Pick<NicSpec, 'vlan'>>;
+export type NicLink = Pick<NicSpec, 'mode' | 'link'> & Partial<Pick<NicSpec, 'vlan' | 'rates'>>;
 
 export interface NetworkDriver {
   readonly mode: string;
@@ -54,6 +60,20 @@ export interface NetworkDriver {
     tags: readonly string[],
   ): Promise<{ readonly ifname: string | null }>;
   down(instance_name: string, nic: NicSpec): Promise<void>;
+  /** Connects and limits an interface that a hypervisor has created. This and the next two are absent in mode `user`. */
+  connect?(ifname: string, instance_name: string, nic: NicSpec, tags: readonly string[]): Promise<void>;
+  /** Removes what {@link connect} leaves behind once the interface is gone. It never rejects. */
+  disconnect?(ifname: string): Promise<void>;
+  /** Replaces the rate limits of a connected interface. */
+  limit?(ifname: string, rates: NicRates | undefined): Promise<void>;
+}
+
+/** The Open vSwitch bridge of this host. Both calls reject with a DriverError if the switch is unsafe or impossible. */
+export interface SwitchDriver {
+  /** Changes nothing. */
+  check(wanted: NodeSwitch): Promise<void>;
+  /** Creates or changes the switch and its uplink. It may be repeated. */
+  create(wanted: NodeSwitch): Promise<void>;
 }
 
 /** A host name as a resolver has it. */

@@ -4,7 +4,7 @@
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { listed } from '../network/tap.ts';
+import { listed } from '../network/host-commands.ts';
 import { communication_address } from '../network/types.ts';
 import { DriverError } from '../types.ts';
 

@@ -34,6 +34,7 @@ const debian_packages: Readonly<Record<string, string>> = {
   ss: 'iproute2',
   syslinux: 'syslinux',
   taskset: 'util-linux',
+  tc: 'iproute2',
   unshare: 'util-linux',
 };
 

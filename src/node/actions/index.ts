@@ -46,7 +46,7 @@ import {
   stayInstance,
   unreceiveInstance,
 } from './migration.ts';
-import { checkNode, delay, storageOfNode, verifyNode } from './node.ts';
+import { checkNode, checkSwitch, createSwitch, delay, storageOfNode, verifyNode } from './node.ts';
 import { writeOsImage } from './os-image.ts';
 import { rebootNode, runOutOfBand, testFence } from './power.ts';
 import { extendVolume, reopenDisks } from './provider-disks.ts';
@@ -128,6 +128,8 @@ const actions: Actions = {
   'instance.arrive': arriveInstance,
   'node.check': checkNode,
   'node.look-up': ({ measures }, { name, probe }) => measures.lookUpName(name, probe),
+  'switch.check': checkSwitch,
+  'switch.create': createSwitch,
   'node.storage': storageOfNode,
   'disk.fit': fitDisks,
   'disk.tag': tagDisk,

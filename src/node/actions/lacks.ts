@@ -2,20 +2,28 @@
 
 import { default_nicparams } from '../../config/defaults.ts';
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
+import { type RateParams, ratesIn } from '../../config/nic-rates.ts';
+import { switchOfNode } from '../../config/node-switch.ts';
 import { fillNdParams, fillNicParams, oobProgram } from '../../config/params.ts';
 import type { NicLink } from '../../drivers/network/types.ts';
 import { takesParameter } from '../../drivers/os/os-definition.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { NodeVerifyReport } from '../../ops/node-verbs.ts';
 import { clusterOf, needGroup, needNode } from '../../ops/opcodes/common/lookup.ts';
+import { switchProblem } from '../guests/host-switch.ts';
 import type { ActionWorld } from './types.ts';
 
 /** @throws DriverError when a NIC cannot be connected here */
-export async function checkLink({ drivers }: ActionWorld, hypervisor: string, nic: NicLink): Promise<void> {
+export async function checkLink(
+  { drivers }: ActionWorld,
+  hypervisor: string,
+  nic: NicLink & RateParams,
+): Promise<void> {
   // Ganeti checks bridges even for a hypervisor that connects no NICs.
   if (!hypervisorHas(hypervisor, 'network') && nic.mode !== 'bridged') return;
   const driver = drivers.network.get(nic.mode);
-  if (driver !== undefined) return driver.check(nic);
+  const rates = ratesIn(nic);
+  if (driver !== undefined) return driver.check({ ...nic, ...(rates && { rates }) });
   throw new DriverError(
     'unsupported',
     nic.mode === ''
@@ -55,8 +63,8 @@ async function lackedLinks(world: ActionWorld): Promise<readonly string[]> {
   const { state } = world;
   const cluster = clusterOf(state);
   const group = needGroup(state, needNode(state, world.node_uuid).group);
-  const keyOf = (hypervisor: string, nic: NicLink) =>
-    `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''}`;
+  const keyOf = (hypervisor: string, nic: NicLink & RateParams) =>
+    `${hypervisor} ${nic.mode} ${nic.link} ${nic.vlan === ''} ${Object.keys(ratesIn(nic) ?? {})}`;
   const seen = new Set<string>();
   const found: string[] = [];
   for (const { name, nics, owner, hypervisor } of state.list('instances')) {
@@ -107,8 +115,12 @@ async function lackedOobPrograms({ state, measures }: ActionWorld): Promise<read
 /** For `cluster verify`. */
 export async function lacksOf(world: ActionWorld): Promise<NonNullable<NodeVerifyReport['lacks']>> {
   const node = world.state.get('nodes', world.node_uuid);
+  const no_switch = await switchProblem(world.drivers, switchOfNode(world.state, world.node_uuid));
   return {
-    links: node?.vm_capable ? await lackedLinks(world) : [],
+    links: [
+      ...(no_switch === null ? [] : [`cannot set up its switch: ${no_switch}`]),
+      ...(node?.vm_capable ? await lackedLinks(world) : []),
+    ],
     os: await lackedOs(world),
     oob_programs: node?.master_capable ? await lackedOobPrograms(world) : [],
   };

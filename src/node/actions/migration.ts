@@ -100,8 +100,12 @@ function nicsHere(world: ActionWorld, instance: Instance, nics: readonly NicSpec
       instance.retired?.nics.find((each) => isRunningAs(each, nic)) ??
       instance.nics.find(({ uuid }) => uuid === nic.uuid);
     const [spec] = nicSpecs(world.state, { nics: configured ? [configured] : [] }, world.node_uuid);
-    if (spec?.network === undefined) return nic;
-    return { ...nic, mode: spec.mode, link: spec.link, vlan: spec.vlan };
+    if (spec === undefined) return nic;
+    // The group of this node may have other rate limits too.
+    const { rates: _there, ...rest } = nic;
+    const limited = { ...rest, ...(spec.rates && { rates: spec.rates }) };
+    if (spec.network === undefined) return limited;
+    return { ...limited, mode: spec.mode, link: spec.link, vlan: spec.vlan };
   });
 }
 

@@ -6,12 +6,14 @@ import { join } from 'node:path';
 import { diskLabel } from '../../config/apply/apply-detached.ts';
 import { poolOf, usesProviders, volumePath } from '../../config/disk-templates.ts';
 import { known_levels } from '../../config/levels.ts';
+import { switchOfNode } from '../../config/node-switch.ts';
 import { sharedPoolKey } from '../../config/storage-dirs.ts';
 import { volumeSpec } from '../../config/volume.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { DriverError } from '../../drivers/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { defaultHypervisor, hostAccelerator, hostResources } from '../guests/host-resources.ts';
+import { switchProblem } from '../guests/host-switch.ts';
 import { spaceOfPool } from '../guests/pools.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
@@ -64,6 +66,16 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
     ...(untrusted && { os_untrusted: true as const }),
     free_memory_mib: free,
   };
+};
+
+export const checkSwitch: Actions['switch.check'] = async ({ drivers }, { wanted }) => ({
+  problem: await switchProblem(drivers, wanted),
+});
+
+export const createSwitch: Actions['switch.create'] = async ({ drivers, state, node_uuid }) => {
+  const wanted = switchOfNode(state, node_uuid);
+  if (wanted !== null) await drivers.switches?.create(wanted);
+  return null;
 };
 
 /** A disk whose storage directory does not exist is a missing disk, not the end of the report. */

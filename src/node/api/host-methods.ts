@@ -3,10 +3,13 @@
 import { z } from 'zod';
 import { isPoolEnabled } from '../../config/disk-templates.ts';
 import type { Cluster } from '../../config/model.ts';
-import type { HostCheckSettings } from '../../drivers/host/host-check.ts';
+import { switchOfNode } from '../../config/node-switch.ts';
+import type { Finding, HostCheckSettings } from '../../drivers/host/host-check.ts';
 import type { AgentOptions } from '../agent-options.ts';
+import { switchProblem } from '../guests/host-switch.ts';
 import type { Host } from '../host/host.ts';
 import type { HostDrivers } from '../host/make-drivers.ts';
+import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { default_host_settings } from './api-types.ts';
 
@@ -33,10 +36,17 @@ function settingsOf(cluster: Cluster): HostCheckSettings {
   };
 }
 
-/** @param cluster undefined while this host is not a member */
+async function switchFindings(drivers: HostDrivers, member: Member | null): Promise<readonly Finding[]> {
+  const message = await switchProblem(drivers, member && switchOfNode(member.state, member.node_uuid));
+  if (message === null) return [];
+  const fix = `skein node modify --node-parameters ovs_link=INTERFACE ${member?.state.get('nodes', member.node_uuid)?.name}`;
+  return [{ check: 'switch', status: 'error', message, fix }];
+}
+
+/** @param member null while this host is not a member */
 export function hostCheckMethod(
   { host, options, drivers }: HostCheckDeps,
-  cluster: () => Cluster | undefined,
+  member: () => Member | null,
 ): ApiHandler {
   async function kvmProblem(): Promise<string> {
     const found = await drivers.hypervisors.get('kvm')?.capabilities();
@@ -51,10 +61,11 @@ export function hostCheckMethod(
         z.prettifyError(given.error).replaceAll('\n', ' '),
         'skein host check --help',
       );
-    const joined = cluster();
+    const joined = member()?.state.get('cluster', 'cluster');
     const settings = { ...(joined ? settingsOf(joined) : default_host_settings), ...given.data };
     // A member listens on these ports itself.
     const ports = joined ? [] : [Number(options.listen[0]?.split('/')[4]), options.gate_listen.port];
-    return { findings: (await host.check?.(settings, { ports, kvmProblem })) ?? [] };
+    const findings = (await host.check?.(settings, { ports, kvmProblem })) ?? [];
+    return { findings: [...findings, ...(await switchFindings(drivers, member()))] };
   };
 }

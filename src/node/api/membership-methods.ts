@@ -2,7 +2,9 @@
  * API methods that create, join and leave a cluster. Creating and joining write `member.json` last, so that a crash on
  * the way leaves a host that is in no cluster and can try again.
  */
+
 import type { AgentOptions } from '../agent-options.ts';
+import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
 import type { KeeperClient } from '../keeper/keeper-client.ts';
@@ -23,6 +25,7 @@ export interface MembershipMethodsDeps {
   readonly env: Env;
   readonly host: Host;
   readonly keeper: Pick<KeeperClient, 'boot'>;
+  readonly drivers: Pick<Drivers, 'switches'>;
   member(): Member | null;
   /** The membership of a host whose cluster was recovered without it. */
   stood(): MemberFile | null;
@@ -98,7 +101,7 @@ export function membershipMethods(deps: MembershipMethodsDeps): ReadonlyMap<stri
 
   const initCluster: ApiHandler = (params) =>
     exclusively(async () => {
-      const file = await found({ options, env, host, boot: keeper.boot }, params);
+      const file = await found({ options, env, host, drivers: deps.drivers, boot: keeper.boot }, params);
       const started = await beginNew(file);
       const founded = () => started.state.get('cluster', 'cluster') !== undefined;
       await until(started, init_timeout_ms, founded, 'the cluster to be created');

@@ -6,6 +6,7 @@ import type { StateView } from '../../config/api.ts';
 import { type DiskLimits, limitsIn } from '../../config/disk-limits.ts';
 import { isShared, usesDrbd } from '../../config/disk-templates.ts';
 import type { Instance, Network } from '../../config/model.ts';
+import { ratesIn } from '../../config/nic-rates.ts';
 import { fillBeParams, fillHvParams, fillNicParams, paramsOfDisk } from '../../config/params.ts';
 import { volumeSpec } from '../../config/volume.ts';
 import type { GuestMirror, GuestSpec } from '../../drivers/hypervisor/types.ts';
@@ -47,12 +48,14 @@ export function nicSpecs(
   if (!cluster) throw new Error('this host has no cluster configuration');
   const group = state.get('groups', state.get('nodes', node)?.group ?? '');
   return instance.nics.map((nic, index) => {
-    const { mode, link, vlan } = fillNicParams(cluster, nic, group);
+    const { mode, link, vlan, ...limits } = fillNicParams(cluster, nic, group);
+    const rates = ratesIn(limits);
     const { uuid, name, mac, ip, more_ips, slot } = nic;
     const own = { uuid, index, name, mac, ip, mode, link, vlan };
     const network = nic.network === null ? undefined : state.get('networks', nic.network);
     return {
       ...own,
+      ...(rates && { rates }),
       ...(more_ips === undefined ? {} : { more_ips }),
       ...(slot === undefined ? {} : { wanted_slot: slot }),
       ...(network === undefined ? {} : { network: networkOf(network) }),

@@ -13,11 +13,12 @@ import type { Measures, Space } from '../host/host.ts';
 import { haParams } from '../lease/start.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';
 import { createStallWatch } from '../mirror/stalls.ts';
-import { followDiskLimits } from './disk-limits.ts';
 import type { EndedGuests } from './ended-guests.ts';
 import { createFacts } from './facts.ts';
 import { createFullDisks } from './full-disks.ts';
+import { followGuestLimits } from './guest-limits.ts';
 import { defaultHypervisor } from './host-resources.ts';
+import { followSwitch } from './host-switch.ts';
 import { spaceOfPool, watchVolumeGroup } from './pools.ts';
 import { watchSharedPools } from './shared-pools.ts';
 import { createStorageWatch } from './storage-watch.ts';
@@ -87,7 +88,8 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
   const storageProblems = (): readonly string[] => [...storage.problems(), ...volumes.warnings()];
   const sharedPoolSpace = watchSharedPools({ state, drivers }, node_uuid);
   const tryFullDisks = createFullDisks({ env, state, drivers, node_uuid, boot, mayStart });
-  const limitDisks = followDiskLimits({ env, state, drivers, node_uuid, mayStart });
+  const limitGuests = followGuestLimits({ env, state, drivers, node_uuid, mayStart });
+  const keepSwitch = followSwitch({ env, state, drivers, node_uuid, mayStart });
 
   return {
     async collect() {
@@ -106,7 +108,8 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
         ...(storage_problems.length > 0 && { storage_problems }),
       };
       void tryFullDisks(found.guests);
-      void limitDisks(found.guests);
+      void limitGuests(found.guests);
+      void keepSwitch();
       return progress.length === 0 ? found : { ...found, mirrors: progress };
     },
     storageProblems,

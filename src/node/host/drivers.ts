@@ -8,7 +8,7 @@ import type { HookDriver } from '../../drivers/hooks/types.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { MasterIpDriver } from '../../drivers/master-ip/types.ts';
 import type { MirrorDriver } from '../../drivers/mirror/types.ts';
-import type { NetworkDriver } from '../../drivers/network/types.ts';
+import type { NetworkDriver, SwitchDriver } from '../../drivers/network/types.ts';
 import type { OsDriver } from '../../drivers/os/types.ts';
 import type { PowerDriver } from '../../drivers/power/types.ts';
 import type { ProcessKeeper } from '../../drivers/process/types.ts';
@@ -24,6 +24,8 @@ export interface Drivers {
   readonly takeover?: Takeover;
   /** By NIC mode. Taps are made by the hypervisor's driver. */
   readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check'>>;
+  /** Absent in simulations. */
+  readonly switches?: SwitchDriver;
   readonly mirror: MirrorDriver;
   readonly backup: BackupDriver;
   readonly transfer: TransferDriver;

@@ -14,6 +14,7 @@ import { createMirrorDriver } from '../../drivers/mirror/mirror-driver.ts';
 import { createBridgedNetworkDriver } from '../../drivers/network/bridged.ts';
 import { createOpenvswitchNetworkDriver } from '../../drivers/network/openvswitch.ts';
 import { createRoutedNetworkDriver } from '../../drivers/network/routed.ts';
+import { createSwitchDriver } from '../../drivers/network/switch-driver.ts';
 import type { NetworkDriver } from '../../drivers/network/types.ts';
 import { createUserNetworkDriver } from '../../drivers/network/user.ts';
 import { default_os_paths } from '../../drivers/os/os-definition.ts';
@@ -89,6 +90,7 @@ export function createDrivers(
       storage,
     ),
     network,
+    switches: createSwitchDriver(),
     backup: createBackupDriver(join(options.data_dir, 'export')),
     transfer: createTransferDriver(join(options.data_dir, 'transfer')),
     mirror: createMirrorDriver({

@@ -2,14 +2,18 @@
  * Founding a cluster on this host: everything is checked before anything is written, and `member.json` comes last, so
  * that a crash on the way leaves a host that is in no cluster.
  */
+
 import { z } from 'zod';
 import type { IPolicy } from '../../config/model.ts';
+import { switchOf } from '../../config/node-switch.ts';
 import { createState } from '../../config/state.ts';
 import { normalizeName } from '../../config/validate.ts';
 import { bootstrapLog } from '../../consensus/index.ts';
 import type { AgentOptions } from '../agent-options.ts';
 import { ApiFailure } from '../api/api-server.ts';
 import type { ClusterInitParams } from '../api/api-types.ts';
+import { switchProblem } from '../guests/host-switch.ts';
+import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Host } from '../host/host.ts';
 import { initCommand } from './init-command.ts';
@@ -42,6 +46,8 @@ export interface FoundingDeps {
   readonly env: Env;
   readonly host: Host;
   readonly boot: number;
+  /** Absent in simulations. */
+  readonly drivers?: Pick<Drivers, 'switches'>;
 }
 
 /** Writes what makes this host the first member. @throws ApiFailure `invalid` naming the parameter, with nothing changed. */
@@ -76,6 +82,11 @@ export async function found(deps: FoundingDeps, params: unknown): Promise<Member
   // Applied on trial: what the state would refuse later must change nothing now.
   const trial = createState().apply(1, command);
   if (!trial.ok) throw new ApiFailure('invalid', trial.error.message, 'skein cluster init --help');
+  const no_switch = await switchProblem(
+    deps.drivers ?? {},
+    switchOf(command.cluster, command.group, command.node),
+  );
+  if (no_switch !== null) throw new ApiFailure('invalid', no_switch, 'skein cluster init --help');
   await host.wipe();
   await bootstrapLog(await host.openLogDisk(), {
     voters: [1],

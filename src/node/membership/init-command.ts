@@ -62,7 +62,10 @@ export function haParams(wanted: Readonly<Record<string, string | number>>): HaP
 }
 
 /** @throws ApiFailure `invalid` naming the parameter, its value and what was expected. */
-export function initCommand(params: InitParams, facts: InitFacts): Command {
+export function initCommand(
+  params: InitParams,
+  facts: InitFacts,
+): Extract<Command, { type: 'cluster-init' }> {
   if (isIP(params.primary_ip) === 0) refuse(`primary_ip "${params.primary_ip}": expected an IP address`);
   const { secondary_ip = params.primary_ip } = params;
   if (isIP(secondary_ip) === 0) refuse(`secondary_ip "${secondary_ip}": expected an IP address`);

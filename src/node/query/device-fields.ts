@@ -91,6 +91,18 @@ const nic_properties: readonly Property[] = [
     all: ({ nicparams }) => nicparams.map(({ vlan }) => vlan || null),
   },
   {
+    one: ['nic.rate_in', 'NicRateIn', 'Limit of the traffic to the guest'],
+    kind: 'text',
+    list: ['nic.rates_in', 'NIC_rates_in', `${each_nic} limit of the traffic to the guest`],
+    all: ({ nicparams }) => nicparams.map(({ rate_in = 'none' }) => (rate_in === 'none' ? null : rate_in)),
+  },
+  {
+    one: ['nic.rate_out', 'NicRateOut', 'Limit of the traffic from the guest'],
+    kind: 'text',
+    list: ['nic.rates_out', 'NIC_rates_out', `${each_nic} limit of the traffic from the guest`],
+    all: ({ nicparams }) => nicparams.map(({ rate_out = 'none' }) => (rate_out === 'none' ? null : rate_out)),
+  },
+  {
     one: ['nic.bridge', 'NicBridge', 'Bridge'],
     kind: 'text',
     list: ['nic.bridges', 'NIC_bridges', `${each_nic} bridge`],

@@ -550,6 +550,11 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           unused: [],
         };
       }
+      case 'switch.check': {
+        const { wanted } = args as unknown as NodeVerbs['switch.check']['args'];
+        return { problem: wanted.links.includes('used') ? 'the interface is in use' : null };
+      }
+      case 'switch.create':
       case 'disk.tag':
       case 'lvm.allocatable':
       case 'lvm.repair':

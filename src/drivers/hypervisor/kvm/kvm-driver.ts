@@ -22,6 +22,7 @@ import { GuestProcesses, guestName } from './guest-processes.ts';
 import type { Networks } from './hardware/guest-nics.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
+import { changeNicLimits } from './hardware/nic-limits.ts';
 import { screenAddress } from './hardware/screen.ts';
 import { cpuOf, createPlatformCheck } from './host/platform.ts';
 import { createQemuChoice, type QemuChoice } from './host/qemu-choice.ts';
@@ -217,6 +218,8 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     },
     limitDisks: (name, limits) =>
       guests.monitor(name, (client, files) => changeLimits(client, files, limits)),
+    limitNics: (name, rates) =>
+      guests.turns.take(name, () => changeNicLimits(networks, guests.files(name), rates)),
     console: (name) => consoleOf(guests, starter, name),
     consoleLog: (name, most_bytes) => readConsoleLog(guests.files(name), most_bytes),
     isStartedPaused: (name) => guests.monitor(name, isStartedPaused),

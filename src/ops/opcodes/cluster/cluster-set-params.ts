@@ -10,6 +10,7 @@ import { shrinking } from '../../../config/ha/failover-timeout.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import { least_domain_secret_chars } from '../../../config/limits.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
+import { namesSwitch } from '../../../config/node-switch.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import { checkDirectory } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -51,10 +52,11 @@ import {
 import { changedState, state_params } from '../common/static-state.ts';
 import { needLevelForLimits } from '../disk/own-params.ts';
 import { networkCommands } from '../instance/communication.ts';
-import { checkNicDefaults } from '../instance/nic-check.ts';
+import { checkNicDefaults, checkNicRates } from '../instance/nic-check.ts';
 import { openScreenWarning } from '../instance/open-console.ts';
 import { image_source } from '../instance/os-image.ts';
 import { readMacPrefix } from '../network/network-spec.ts';
+import { changedSwitches, checkSwitches, createSwitches } from '../node/switch-change.ts';
 import { balancingChange, changedBalancing } from './balancing-change.ts';
 import { checkDefaults } from './defaults-check.ts';
 import { checkHa, scalar_parameters } from './parameter-input.ts';
@@ -191,6 +193,10 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     });
     if (Object.keys(changes).length === 0) return null;
     await checkDefaults(ctx, changes, given.force);
+    const switches = namesSwitch(given.ndparams)
+      ? await ctx.learn('switches', () => changedSwitches(ctx.state, { cluster: changes }))
+      : [];
+    await checkSwitches(ctx, switches);
     const { instance_communication_network: network } = changes;
     const before = network ? await ctx.learn('network', () => networkCommands(ctx, network)) : [];
     const cluster = clusterOf(ctx.state);
@@ -205,6 +211,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
     }
     if (given.ha?.['lease_ms'] === undefined && given.ha?.['guard_slack_ms'] === undefined) {
       await ctx.commit('set', [...before, { type: 'cluster-set', time: ctx.wall(), changes }]);
+      await createSwitches(ctx, switches);
       return null;
     }
     const { margin_ms, meanwhile } = await ctx.learn('margin', () => {
@@ -219,6 +226,7 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       ...before,
       { type: 'cluster-set', time: ctx.wall(), changes: { ...changes, ha: { ...changes.ha, ...first } } },
     ]);
+    await createSwitches(ctx, switches);
     if (meanwhile === null) return null;
     ctx.pointOfNoReturn();
     const seconds = Math.ceil(meanwhile.wait_ms / 1000);
@@ -253,6 +261,10 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   };
   merge('beparams', beparams);
   merge('nicparams', nicparams);
+  if (nicparams)
+    checkNicRates({ ...cluster, nicparams: {} }, null, [
+      { nicparams: mergeParams(cluster.nicparams, nicparams), network: null },
+    ]);
   merge('ndparams', ndparams);
   if (hvparams) changes.hvparams = mergeByName(cluster.hvparams, hvparams);
   if (osparams) changes.osparams = mergeByName(cluster.osparams, osparams);

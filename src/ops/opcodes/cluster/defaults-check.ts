@@ -1,6 +1,8 @@
 /** Asks the nodes about new defaults of the cluster: a mistake in them would otherwise show at the next failover. */
+
 import { template_without_disks } from '../../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
+import { ratesIn } from '../../../config/nic-rates.ts';
 import { fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
@@ -27,9 +29,12 @@ function questionsOf(before: Defaults, after: Defaults): readonly Question[] {
     }
   }
   const old = fillNicParams(before, { nicparams: {} });
-  const { mode, link } = fillNicParams(after, { nicparams: {} });
+  const now = fillNicParams(after, { nicparams: {} });
+  const { mode, link } = now;
   if (mode === 'bridged' && (mode !== old.mode || link !== old.link))
     found.set('link', { ...nothing, hypervisor: after.enabled_hypervisors[0]!, nics: [{ mode, link }] });
+  if (ratesIn(now) !== undefined && (now.rate_in !== old.rate_in || now.rate_out !== old.rate_out))
+    found.set('link', { ...nothing, hypervisor: after.enabled_hypervisors[0]!, nics: [now] });
   return [...found.values()];
 }
 

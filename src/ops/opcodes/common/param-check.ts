@@ -23,6 +23,8 @@ import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
 import type { Cluster, Instance, Params } from '../../../config/model.ts';
+import { onlyRates, parseRate, rate_grammar } from '../../../config/nic-rates.ts';
+import { switchParamsProblem } from '../../../config/node-switch.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { checkVolumeGroupName } from '../../../config/validate.ts';
 import { parseVlans, vlan_grammar } from '../../../drivers/vlan.ts';
@@ -193,19 +195,28 @@ export function checkVlan(vlan: string): void {
     throw wrongInput(`nic parameter vlan is ${shorten(vlan)}: expected ${vlan_grammar}`);
 }
 
+function checkRate(value: Scalar, name: string): string {
+  const rate = value === 'default' ? value : parseRate(String(value));
+  if (rate === null) throw wrongInput(`nic parameter ${name} is ${shorten(value)}: expected ${rate_grammar}`);
+  return rate;
+}
+
 export function checkNicParams(given: Params): Params {
-  const checked = checkLike('nic', { ...default_nicparams }, given);
+  const checked = checkLike('nic', { ...default_nicparams, rate_in: '', rate_out: '' }, given);
   const modes = [...nic_modes, 'default'];
   if (checked.mode !== undefined && !modes.includes(String(checked.mode))) {
     throw wrongInput(`nic parameter mode is ${shorten(checked.mode)}: expected one of ${modes.join(', ')}`);
   }
   const { vlan = 'default' } = checked;
   if (vlan !== 'default') checkVlan(String(vlan));
-  return checked;
+  return { ...checked, ...mapValues(onlyRates(checked), checkRate) };
 }
 
 export function checkNdParams(given: Params): Params {
-  return checkLike('node', default_ndparams, given);
+  const checked = checkLike('node', default_ndparams, given);
+  const problem = switchParamsProblem(checked);
+  if (problem !== null) throw wrongInput(problem);
+  return checked;
 }
 
 const most_resync_kib_s = 100 * 1024 * 1024;

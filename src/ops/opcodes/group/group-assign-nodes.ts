@@ -17,6 +17,7 @@ import {
   needNode,
   nodeLock,
 } from '../common/lookup.ts';
+import { changedSwitches, checkSwitches, createSwitches } from '../node/switch-change.ts';
 
 const parse = parser({
   group_name: name,
@@ -66,9 +67,11 @@ export const groupAssignNodes: Opcode<AssignParams> = {
           `the replicas of these instances would be in different groups: ${split.join(', ')}; use --force to continue anyway`,
           'wrong_state',
         );
-      return { group, nodes, split };
+      const switches = changedSwitches(ctx.state, { node: ({ uuid }) => nodes.includes(uuid) && { group } });
+      return { group, nodes, split, ...(switches.length > 0 && { switches }) };
     });
     if (plan.nodes.length === 0) return null;
+    await checkSwitches(ctx, plan.switches);
     await ctx.commit(
       'assign',
       plan.nodes.map((uuid) => ({
@@ -78,6 +81,7 @@ export const groupAssignNodes: Opcode<AssignParams> = {
         changes: { group: plan.group },
       })),
     );
+    await createSwitches(ctx, plan.switches);
     if (plan.split.length > 0)
       await ctx.log(
         `the replicas of these instances are now in different groups: ${plan.split.join(', ')}`,

@@ -21,6 +21,7 @@ import {
 } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
 import { needLevelForLimits } from '../disk/own-params.ts';
+import { changedSwitches, checkSwitches, createSwitches } from '../node/switch-change.ts';
 
 const parse = parser({
   group_name: name,
@@ -78,11 +79,15 @@ export const groupSetParams: Opcode<GroupParams> = {
       const after = violators(ctx.state, cluster, (uuid) =>
         uuid === group.uuid ? { ...group, ...changes } : ctx.state.get('groups', uuid),
       );
-      return { uuid: group.uuid, changes, warning: newViolators(violators(ctx.state, cluster), after) };
+      const switches = changedSwitches(ctx.state, { group: ({ uuid }) => uuid === group.uuid && changes });
+      const warning = newViolators(violators(ctx.state, cluster), after);
+      return { uuid: group.uuid, changes, warning, ...(switches.length > 0 && { switches }) };
     });
+    await checkSwitches(ctx, plan.switches);
     await ctx.commit('set', [
       { type: 'group-set', time: ctx.wall(), uuid: plan.uuid, changes: plan.changes },
     ]);
+    await createSwitches(ctx, plan.switches);
     if (plan.warning !== null) await ctx.log(plan.warning, 'warning');
     return [
       ...(given.alloc_policy === null ? [] : [['alloc_policy', given.alloc_policy] as const]),

@@ -6,6 +6,7 @@
 
 import { isReplicated } from '../../../config/disk-templates.ts';
 import { levelHas } from '../../../config/levels.ts';
+import { isRateName } from '../../../config/nic-rates.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
 import { OpError } from '../../types.ts';
@@ -37,7 +38,8 @@ const down: Plugging = { when: 'down', reconnects: false };
 type PlugChange = NodeVerbs['instance.may-plug']['args']['change'];
 
 const keepsDevice = ({ verb, fields }: DeviceChange): boolean =>
-  verb === 'modify' && Object.keys(fields).every((key) => key === 'name' || appliesAtOnce(key));
+  verb === 'modify' &&
+  Object.keys(fields).every((key) => key === 'name' || appliesAtOnce(key) || isRateName(key));
 
 /** Whether the change needs neither hotplug nor a restart. */
 export const keepsDevices = ({ disks, nics }: Changes): boolean => [...disks, ...nics].every(keepsDevice);

@@ -9,6 +9,7 @@ import type { Attached, Detached } from '../../../config/apply/apply-detached.ts
 import type { Command } from '../../../config/commands.ts';
 import { detachedTemplate, hasDisks, isReplicated, usesDiskGate } from '../../../config/disk-templates.ts';
 import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
+import { namesRates, onlyRates, withoutRates } from '../../../config/nic-rates.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { addressesOf } from '../../../config/pool.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
@@ -47,7 +48,7 @@ import {
   readNic,
 } from './instance-spec.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
-import { checkNics } from './nic-check.ts';
+import { checkNicRates, checkNics } from './nic-check.ts';
 
 export const disk_changes = deviceChanges(
   deviceSchema({ ...disk_fields, uuid: { type: 'string' }, skein_from: { type: 'string' } }),
@@ -83,6 +84,8 @@ export interface DevicePlan {
   readonly second: string | null;
   /** What its host is to be asked for, of the NICs that are new or changed. */
   readonly links: readonly NicLink[];
+  /** The same for NICs of which only the rate limits change. Absent: none. */
+  readonly limited?: readonly NicLink[];
   readonly report: readonly (readonly [string, unknown])[];
   readonly when: Plugging['when'];
   /** uuids of what a guest that runs is to lose before, and to get after the entry. A NIC that changes is both. */
@@ -114,6 +117,9 @@ export function planDevices(
   const new_nics = (nics?.after ?? []).filter((nic) => !hasAsIs(instance.nics, nic));
   const group = groupOfNode(ctx.state, node);
   checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
+  const limits_change = given.nics.some(({ fields }) => namesRates(fields));
+  const limited = limits_change ? (nics?.after ?? []).filter((nic) => !new_nics.includes(nic)) : [];
+  checkNicRates(clusterOf(ctx.state), group, limited);
   const kept = new Set(disks?.after.map(({ uuid }) => uuid));
   const { attach = [], loose = [], sources = {} } = disks ?? {};
   const later = when === 'next-start';
@@ -128,8 +134,10 @@ export function planDevices(
   /** Whether the guest may keep it: to it, only what is at the other end of the cable is another. */
   const stays = (nic: Nic): boolean => {
     const after = new_nics.find(({ uuid }) => uuid === nic.uuid);
-    const bridged = after !== undefined && [nic, after].every((each) => modeOf(each) === 'bridged');
-    return reconnects && bridged && after.mac === nic.mac;
+    const switched = ['bridged', 'openvswitch'].includes(modeOf(nic));
+    return (
+      reconnects && switched && after !== undefined && modeOf(after) === modeOf(nic) && after.mac === nic.mac
+    );
   };
   const uuids = (...devices: readonly { readonly uuid: string }[]): readonly string[] =>
     when === 'now' ? devices.map(({ uuid }) => uuid) : [];
@@ -142,6 +150,7 @@ export function planDevices(
     removed: [...removed.map(({ template, spec }) => ({ template, spec })), ...Object.values(sources)],
     second,
     links: new_nics.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)),
+    ...(limits_change && { limited: limited.map((nic) => fillNicParams(clusterOf(ctx.state), nic, group)) }),
     report: [...(disks?.report ?? []), ...(nics?.report ?? [])],
     when,
     leaving: uuids(...lost.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
@@ -163,7 +172,8 @@ export function planDevices(
 
 /** Whether `nic` is among them, and a guest would see no difference. */
 function hasAsIs(nics: readonly Nic[], nic: Nic): boolean {
-  return nics.some((each) => isDeepStrictEqual({ ...each, name: null }, { ...nic, name: null }));
+  const seen = (each: Nic) => ({ ...each, name: null, nicparams: withoutRates(each.nicparams) });
+  return nics.some((each) => isDeepStrictEqual(seen(each), seen(nic)));
 }
 
 function withoutBirth({ serial_no: _serial, ctime: _born, mtime: _changed, ...disk }: Disk): NewDisk {
@@ -294,7 +304,7 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
       const planned = plan({ ...fieldsOf(ctx, nic, fields), ...fields }, index);
       const place = nic.slot === undefined ? {} : { slot: nic.slot };
       const device: Nic = { ...planned, ...keptName(nic, fields), uuid: nic.uuid, ...place };
-      const { mode, link, vlan } = device.nicparams;
+      const { mode, link, vlan, rate_in = 'default', rate_out = 'default' } = device.nicparams;
       const now = {
         name: device.name,
         mac: device.mac,
@@ -303,6 +313,8 @@ function changeNics(ctx: RunContext, instance: Instance, changes: readonly Devic
         mode,
         link,
         vlan,
+        rate_in,
+        rate_out,
       };
       const shown = Object.entries(now).filter(([key, value]) => key in fields && value !== undefined);
       return { device, shown: Object.fromEntries(shown) as Params };
@@ -316,7 +328,7 @@ function fieldsOf({ state }: RunContext, nic: Nic, fields: Readonly<Record<strin
   const given = fields.network;
   const stays =
     given === undefined || (typeof given === 'string' && findNetwork(state, given)?.uuid === network);
-  if (!stays) return { mac };
+  if (!stays) return { mac, ...onlyRates(nicparams) };
   const { link, ...rest } = nicparams;
   const own = fields.bridge === undefined && link !== undefined ? { ...rest, link } : rest;
   return { ...own, mac, network, ip: addressesOf(nic).join('+') };

@@ -263,7 +263,7 @@ export const instanceSetParams: Opcode<SetParams> = {
               : { ...fillHvParams(clusterOf(ctx.state), { ...instance, ...changes }) },
           paths_of: given.force ? {} : mergeParams({}, hvparams),
           ...osToCheck({ ...instance, ...changes }, given),
-          nics: devices?.links ?? [],
+          nics: [...(devices?.links ?? []), ...(devices?.limited ?? [])],
         },
         up: instance.admin_state === 'up',
         warning: await growthWarning(ctx, instance, changes),

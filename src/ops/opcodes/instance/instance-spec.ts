@@ -7,6 +7,7 @@ import type { StateView } from '../../../config/api.ts';
 import { poolLocation, poolOf, templateOf, usesDrbd } from '../../../config/disk-templates.ts';
 import { limits } from '../../../config/limits.ts';
 import type { Disk, Nic, Params } from '../../../config/model.ts';
+import { withoutRates } from '../../../config/nic-rates.ts';
 import { fillDiskParams } from '../../../config/params.ts';
 import { isWish, withAddresses } from '../../../config/pool.ts';
 import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
@@ -60,6 +61,8 @@ export const nic_fields = {
   link: word('Bridge, switch or routing table'),
   bridge: word('Old name for link'),
   vlan: { type: ['string', 'integer', 'null'], description: 'Such as .10 (untagged) or :20:30 (tagged)' },
+  rate_in: word('Limit of the traffic to the guest, such as 100mbit; none, or default'),
+  rate_out: word('Limit of the traffic from the guest'),
   name: disk_fields.name,
   network: word('Name or UUID of a network, which sets mode, link and vlan'),
 };
@@ -143,13 +146,15 @@ export function readNic(given: Record<string, unknown>, index: number): NicReque
   if (wrong_mac !== null) throw wrongInput(`${what}: ${wrong_mac}`);
   const network = textOrNull(`${what}: network`, given.network);
   const ips = readAddresses(what, given.ip, network !== null);
-  const own = { mode: given.mode, link: given.link ?? given.bridge, vlan: given.vlan };
+  const { mode, vlan, rate_in, rate_out } = given;
+  const own = { mode, link: given.link ?? given.bridge, vlan, rate_in, rate_out };
   const set = Object.fromEntries(
     Object.entries(own).filter(([, value]) => value !== undefined && value !== null && value !== 'default'),
   );
-  if (network !== null && Object.keys(set).length > 0)
+  const connection = Object.keys(withoutRates(set));
+  if (network !== null && connection.length > 0)
     throw wrongInput(
-      `${what}: ${Object.keys(set).join(' and ')} cannot be combined with network, which sets mode, link and vlan`,
+      `${what}: ${connection.join(' and ')} cannot be combined with network, which sets mode, link and vlan`,
     );
   return {
     mac: drawn ? null : mac,

@@ -4,11 +4,12 @@ import { parseRange } from '../../../config/addresses.ts';
 import type { StateView } from '../../../config/api.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Nic, NodeGroup } from '../../../config/model.ts';
+import { namesRates, ratesIn } from '../../../config/nic-rates.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { addressesOf, isInNetwork, isWish, reservedRanges } from '../../../config/pool.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
-import { clusterOf, needNetwork } from '../common/lookup.ts';
+import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
 
 /**
  * Whether an address is another instance's is seen when the NICs are entered.
@@ -32,6 +33,38 @@ export function checkNics(
     for (const ip of conflicts_check ? addressesOf(nic) : [])
       if (!isWish(ip)) checkAddress(state, group, nic, ip);
   }
+  checkNicRates(clusterOf(state), group, nics);
+}
+
+type Limited = Pick<Nic, 'nicparams' | 'network'>;
+
+/** QEMU's own network has no interface on the host that could be limited. */
+function cannotLimit(
+  cluster: Pick<Cluster, 'nicparams'>,
+  group: Pick<NodeGroup, 'networks'> | null,
+  nic: Limited,
+): boolean {
+  const filled = fillNicParams(cluster, nic, group);
+  return filled.mode === 'user' && ratesIn(filled) !== undefined;
+}
+
+/** @throws OpError if a NIC would have a rate limit, its own or an inherited one, that it cannot have */
+export function checkNicRates(
+  cluster: Cluster,
+  group: Pick<NodeGroup, 'networks'> | null,
+  nics: readonly Limited[],
+): void {
+  if (nics.some((nic) => cannotLimit(cluster, group, nic)))
+    throw wrongInput(
+      'a NIC in mode user cannot have a rate limit; add rate_in=none,rate_out=none, or use another mode',
+    );
+  // The log would refuse it too, but only after disks have been created or the NIC has been unplugged.
+  if (cluster.feature_level < 3 && nics.some(({ nicparams }) => namesRates(nicparams)))
+    throw new OpError(
+      'OpPrereqError',
+      `a rate limit of a NIC needs feature level 3, but the cluster is at level ${cluster.feature_level}; run skein cluster upgrade`,
+      'wrong_state',
+    );
 }
 
 function lacksRoute(
@@ -46,7 +79,12 @@ function lacksRoute(
 
 /** New defaults of the cluster must leave every instance able to start. @throws OpError `wrong_input` */
 export function checkNicDefaults(state: StateView, defaults: Pick<Cluster, 'nicparams'>): void {
-  for (const { name, hypervisor, nics } of state.list('instances')) {
+  for (const { name, hypervisor, nics, owner } of state.list('instances')) {
+    const limited = nics.findIndex((nic) => cannotLimit(defaults, groupOfNode(state, owner.node), nic));
+    if (limited >= 0)
+      throw wrongInput(
+        `NIC ${limited} of instance ${name} would have a rate limit in mode user, which is not possible; set its rate_in and rate_out to none first`,
+      );
     // Without a group: a NIC in a network inherits no mode from the cluster.
     const at = nics.findIndex((nic) => lacksRoute(defaults, null, hypervisor, nic));
     if (at >= 0)

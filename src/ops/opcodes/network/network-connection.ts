@@ -2,23 +2,26 @@
 
 import { parseRange } from '../../../config/addresses.ts';
 import type { StateView } from '../../../config/api.ts';
-import type { LockRequest, Network, NodeGroup } from '../../../config/model.ts';
+import type { LockRequest, Network, NodeGroup, Params } from '../../../config/model.ts';
+import { namesRates, onlyRates } from '../../../config/nic-rates.ts';
 import { addressesOf, isInNetwork, prefixesOf } from '../../../config/pool.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { networkHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { connection } from '../../hooks/hook-subjects.ts';
-import { flag, name, oneOf, optional, parser, text } from '../../params.ts';
+import { flag, name, nullable, oneOf, optional, parser, text } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import {
   cluster_shared,
+  clusterOf,
   findGroup,
   groupLock,
   needGroup,
   needNetwork,
   networkLock,
 } from '../common/lookup.ts';
-import { checkVlan, nic_modes } from '../common/param-check.ts';
+import { checkNicParams, checkVlan, mergeParams, nic_modes } from '../common/param-check.ts';
+import { checkNicRates } from '../instance/nic-check.ts';
 
 const both = { group_name: name, network_name: name };
 const parseConnect = parser({
@@ -26,6 +29,8 @@ const parseConnect = parser({
   network_mode: oneOf(...nic_modes),
   network_link: name,
   network_vlan: optional(text, ''),
+  skein_rate_in: nullable(text),
+  skein_rate_out: nullable(text),
   conflicts_check: optional(flag, true),
 });
 const parseDisconnect = parser(both);
@@ -38,6 +43,13 @@ function locks({ group_name, network_name }: Both, state: StateView): readonly L
     groupLock(findGroup(state, group_name)?.uuid ?? group_name, true),
     networkLock(state, network_name, false),
   ];
+}
+
+/** The rate limits that are given. A connection that exists keeps the others. */
+function ratesOf(given: Pick<ReturnType<typeof parseConnect>, 'skein_rate_in' | 'skein_rate_out'>): Params {
+  // A job that an older release has accepted has neither.
+  const { skein_rate_in: rate_in = null, skein_rate_out: rate_out = null } = given;
+  return checkNicParams({ ...(rate_in !== null && { rate_in }), ...(rate_out !== null && { rate_out }) });
 }
 
 export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
@@ -59,22 +71,27 @@ export const networkConnect: Opcode<ReturnType<typeof parseConnect>> = {
   parse(input) {
     const given = parseConnect(input);
     checkVlan(given.network_vlan);
+    ratesOf(given);
     return given;
   },
   summary: ({ network_name }) => summary('OP_NETWORK_CONNECT', network_name),
   locks,
   async run(ctx: RunContext, { group_name, network_name, conflicts_check, ...given }) {
-    const nicparams = { mode: given.network_mode, link: given.network_link, vlan: given.network_vlan };
+    const link = { mode: given.network_mode, link: given.network_link, vlan: given.network_vlan };
     const plan = await ctx.learn('plan', () => {
       const group = needGroup(ctx.state, group_name);
       const network = needNetwork(ctx.state, network_name);
       const before = group.networks?.[network.uuid];
       if (before === undefined && conflicts_check) refuseStrangers(ctx.state, network, group);
-      return { uuid: network.uuid, group: group.uuid, connected: before !== undefined };
+      const rates = mergeParams(onlyRates(before ?? {}), ratesOf(given));
+      checkNicRates(clusterOf(ctx.state), null, [{ nicparams: { ...link, ...rates }, network: null }]);
+      const connected = before !== undefined;
+      return { uuid: network.uuid, group: group.uuid, connected, ...(namesRates(rates) && { rates }) };
     });
     const { uuid, group } = plan;
+    const nicparams = { ...link, ...plan.rates };
     await ctx.commit('connect', [{ type: 'network-connect', time: ctx.wall(), uuid, group, nicparams }]);
-    if (plan.connected)
+    if (plan.connected && !namesRates(ratesOf(given)))
       await ctx.log(`network ${network_name} is already connected to group ${group_name}`, 'warning');
     return null;
   },

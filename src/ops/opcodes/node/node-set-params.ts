@@ -27,6 +27,7 @@ import {
 } from '../common/lookup.ts';
 import { changedParams, checkNdParams, mergeParams } from '../common/param-check.ts';
 import { changedState, type StateChange, state_params } from '../common/static-state.ts';
+import { changedSwitches, checkSwitches, createSwitches } from './switch-change.ts';
 
 const parse = parser({
   ...node_ref,
@@ -113,10 +114,13 @@ export const nodeSetParams: Opcode<NodeParams> = {
       const node = needNode(ctx.state, given.node);
       checkInstances(ctx, node, given);
       checkPower(ctx, node, given);
+      const changes = changesOf(node, given);
+      const switches = changedSwitches(ctx.state, { node: ({ uuid }) => uuid === node.uuid && changes });
       return {
         uuid: node.uuid,
         name: node.name,
-        changes: changesOf(node, given),
+        changes,
+        ...(switches.length > 0 && { switches }),
         heir: heirOf(ctx.state, node, given),
       };
     });
@@ -127,7 +131,9 @@ export const nodeSetParams: Opcode<NodeParams> = {
       changes,
     });
     const promotion = plan.heir ? [set(plan.heir.uuid, { master_candidate: true })] : [];
+    await checkSwitches(ctx, plan.switches);
     await ctx.commit('set', [...promotion, set(plan.uuid, plan.changes)]);
+    await createSwitches(ctx, plan.switches);
     if (plan.heir) await ctx.log(`node ${plan.heir.name} was promoted to master candidate in its place`);
     return [
       ...flags.filter((each) => given[each] !== null).map((each) => [each, given[each]] as const),

@@ -11,7 +11,7 @@ import test, { type TestContext } from 'node:test';
 import { connect } from 'node:tls';
 import { send_capabilities, sound_cards } from '../../../../config/hypervisors/kvm-values.ts';
 import { createBridgedNetworkDriver } from '../../../network/bridged.ts';
-import { run } from '../../../network/tap.ts';
+import { run } from '../../../network/host-commands.ts';
 import { createLocalProcessKeeper } from '../../../process/testing/local-process-keeper.ts';
 import { guestSpec, nicSpec } from '../../../testing/guest-spec.ts';
 import { inNamespaces } from '../../../testing/in-namespace.ts';

@@ -1,13 +1,14 @@
-/** Gives running guests the I/O limits that the configuration has now, whether a disk, its group or the cluster changed. */
+/** Gives running guests the disk and NIC limits that the configuration has now, at whichever level they were changed. */
 import type { StateView } from '../../config/api.ts';
-import type { GuestInfo } from '../../drivers/hypervisor/types.ts';
+import type { Instance } from '../../config/model.ts';
+import type { GuestInfo, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
-import { limitsOfDisk } from './guest-spec.ts';
+import { limitsOfDisk, nicSpecs } from './guest-spec.ts';
 
 const retry_ms = 10_000;
 
-export interface DiskLimitsDeps {
+export interface GuestLimitsDeps {
   readonly env: Pick<Env, 'log' | 'now_ms'>;
   readonly state: Pick<StateView, 'get'>;
   readonly drivers: Pick<Drivers, 'hypervisors'>;
@@ -25,16 +26,47 @@ interface Followed {
   next_ms: number;
 }
 
+/** One kind of device. */
+interface Devices<Limits> {
+  readonly name: string;
+  /** By the device's uuid. */
+  limitsOf(instance: Instance): readonly (readonly [string, Limits])[];
+  apply(
+    driver: HypervisorDriver,
+    guest: string,
+    limits: ReadonlyMap<string, Limits>,
+  ): Promise<void> | undefined;
+}
+
+type Follow = (guests: readonly Seen[]) => Promise<unknown>;
+
 /** Call the returned function with the guests of this host whenever they were listed. It never rejects. */
-export function followDiskLimits(deps: DiskLimitsDeps): (guests: readonly Seen[]) => Promise<void> {
+export function followGuestLimits(deps: GuestLimitsDeps): Follow {
+  const { state, node_uuid } = deps;
+  const disks = followLimits(deps, {
+    name: 'disks',
+    limitsOf: (instance) =>
+      instance.disks.map((disk) => [disk, limitsOfDisk(state, disk, node_uuid)] as const),
+    apply: (driver, guest, limits) => driver.limitDisks?.(guest, limits),
+  });
+  const nics = followLimits(deps, {
+    name: 'NICs',
+    limitsOf: (instance) =>
+      nicSpecs(state, instance, node_uuid).map(({ uuid, rates }) => [uuid, rates] as const),
+    apply: (driver, guest, rates) => driver.limitNics?.(guest, rates),
+  });
+  return (guests) => Promise.all([disks(guests), nics(guests)]);
+}
+
+function followLimits<Limits>(deps: GuestLimitsDeps, devices: Devices<Limits>): Follow {
   const { env, state, node_uuid } = deps;
   const followed = new Map<string, Followed>();
 
   async function follow({ name, uuid, epoch }: Seen): Promise<void> {
     const instance = state.get('instances', uuid);
     const driver = deps.drivers.hypervisors.get(instance?.hypervisor ?? '');
-    if (!driver?.limitDisks || instance?.owner.node !== node_uuid || instance.migration !== undefined) return;
-    const limits = instance.disks.map((disk) => [disk, limitsOfDisk(state, disk, node_uuid)] as const);
+    if (!driver || instance?.owner.node !== node_uuid || instance.migration !== undefined) return;
+    const limits = devices.limitsOf(instance);
     const wanted = JSON.stringify([epoch, limits]);
     const memory = followed.get(uuid) ?? { applied: '', next_ms: 0 };
     followed.set(uuid, memory);
@@ -42,11 +74,11 @@ export function followDiskLimits(deps: DiskLimitsDeps): (guests: readonly Seen[]
     memory.applied = '';
     memory.next_ms = Number.POSITIVE_INFINITY;
     try {
-      await driver.limitDisks(name, new Map(limits));
+      await devices.apply(driver, name, new Map(limits));
       memory.applied = wanted;
       memory.next_ms = 0;
     } catch (error) {
-      env.log('warn', "cannot set the limits of a guest's disks", {
+      env.log('warn', `cannot set the limits of a guest's ${devices.name}`, {
         guest: name,
         error: (error as Error).message,
       });

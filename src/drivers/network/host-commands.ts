@@ -1,0 +1,30 @@
+/** Runs the programs that configure the host's network. */
+import { requireProgram } from '../process/program-path.ts';
+import { runCommand } from '../process/run-command.ts';
+
+const timeout_ms = 5_000;
+
+/** What a program of the host's network prints. */
+export async function run(program: string, ...args: readonly string[]): Promise<string> {
+  return (await runCommand([await requireProgram(program), ...args], { timeout_ms })).stdout;
+}
+
+/** What a program of iproute2 lists. */
+export async function listed<T>(program: string, ...args: readonly string[]): Promise<readonly T[]> {
+  return JSON.parse((await run(program, '-j', ...args)) || '[]') as T[];
+}
+
+export async function interfaceExists(name: string): Promise<boolean> {
+  return (await listed<{ ifname: string }>('ip', 'link', 'show')).some(({ ifname }) => ifname === name);
+}
+
+/** Does nothing if there is no such interface. */
+export async function removeInterface(name: string): Promise<void> {
+  if (!(await interfaceExists(name))) return;
+  try {
+    await run('ip', 'link', 'del', 'dev', name);
+  } catch (error) {
+    // Somebody else may have removed it in the meantime.
+    if (await interfaceExists(name)) throw error;
+  }
+}
