@@ -47,6 +47,7 @@ function summary(row: Row): readonly Fact[] {
     ['Memory', withCurrent(memory, row.oper_ram ? size(row.oper_ram) : '')],
     ['CPUs', withCurrent(String(vcpus ?? ''), String(row.oper_vcpus || ''))],
     ['Addresses', joined(list(row.addresses)) || 'none assigned'],
+    ['Guest addresses', joined(list(row.guest_addresses))],
     ['OS', row.os],
     ['Tags', joined(list(row.tags))],
   ];

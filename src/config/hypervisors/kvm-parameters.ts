@@ -130,7 +130,7 @@ const vnc_address = textRule(
 const wan_compression = oneOf('', 'auto', 'never', 'always');
 
 export const kvm_parameters: ParameterTable = {
-  acpi: parameter(bool, true, 'Enable ACPI, which the guest needs for a clean shutdown'),
+  acpi: parameter(bool, true, 'Enable ACPI, which the guest needs to power off'),
   boot_order: parameter(boot_order, 'disk', 'Boot devices in order, separated by commas'),
   cdrom_image_path: parameter(image, '', 'ISO image for the first CD-ROM drive'),
   cdrom2_image_path: parameter(image, '', 'ISO image for the second CD-ROM drive'),
@@ -276,7 +276,7 @@ export const kvm_parameters: ParameterTable = {
   ),
   vnc_x509_verify: parameter(bool, false, 'Require a certificate from VNC clients'),
   use_chroot: parameter(bool, false, 'Confine QEMU to an empty directory'),
-  use_guest_agent: parameter(bool, false, 'Add a channel for qemu-guest-agent'),
+  use_guest_agent: parameter(bool, false, "Use qemu-guest-agent for shutdowns and for the guest's addresses"),
   use_localtime: parameter(bool, false, "Set the guest's hardware clock to local time instead of UTC"),
   user_shutdown,
 };

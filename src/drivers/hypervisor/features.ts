@@ -11,6 +11,7 @@ const titles: Readonly<Record<Feature, string>> = {
   hotplug: 'hotplug of disks and NICs',
   balloon: 'changing the memory of a running instance',
   mirror: 'mirrored disks',
+  freeze: 'freezing the file systems of an instance',
   diskMoves: 'converting the disks of a running instance',
 };
 

@@ -326,6 +326,36 @@ export interface DiskMoves {
   settle(name: string, volumes: readonly string[], keep: 'old' | 'new'): Promise<boolean>;
 }
 
+/** `frozen` is true only if the guest confirmed that it was frozen for the whole of the action. */
+export type FreezeResult<T> =
+  | { readonly value: T; readonly frozen: true }
+  | { readonly value: T; readonly frozen: false; readonly reason: string };
+
+/** Makes a guest flush its file systems and hold further writes, so that a snapshot of its disks is consistent. */
+export interface FileSystemFreeze {
+  /**
+   * Freezes the guest, runs `act`, and thaws the guest, also if `act` rejects. A thaw that fails is retried, and so is
+   * one that a crash has prevented. If the guest cannot be frozen, `act` runs all the same and is told so.
+   * @param limit_ms from the call until the guest is thawed, even if `act` is still running; at most 10 minutes
+   * @param act `thawing` is aborted when the freeze ends early: at the limit, or for a shutdown or a migration
+   * @throws DriverError `not-found` unless the guest is running
+   */
+  whileFrozen<T>(
+    name: string,
+    limit_ms: number,
+    act: (frozen: boolean, thawing: AbortSignal) => Promise<T>,
+  ): Promise<FreezeResult<T>>;
+}
+
+/** What queries ask a node about a running guest, beyond {@link GuestInfo}. */
+export interface GuestDetails {
+  readonly uuid: string;
+  /** The CPU model that it was started with. */
+  readonly cpu_type: string;
+  /** Valid IP addresses, but only the guest's own claim. Null if no guest agent answers. */
+  readonly addresses: readonly string[] | null;
+}
+
 /** Callers reach these through features.ts, which gives the error for one that is missing. */
 export interface HypervisorFeatures {
   readonly migration: Migration;
@@ -334,6 +364,7 @@ export interface HypervisorFeatures {
   readonly balloon: Balloon;
   readonly mirror: GuestMirroring;
   readonly diskMoves: DiskMoves;
+  readonly freeze: FileSystemFreeze;
 }
 
 /** Every call is idempotent. Guests are identified by the name of their instance. */
@@ -399,6 +430,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   limitNics?(name: string, rates: ReadonlyMap<string, NicSpec['rates']>): Promise<void>;
   /** The end of a guest's serial console output on this host, also after it has stopped. */
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
+  /** It does not wait for any guest. */
+  details?(): Promise<readonly GuestDetails[]>;
   /** Whether a guest was started `paused` and has not run since. */
   isStartedPaused?(name: string): Promise<boolean>;
   /** Stops the guest if it is this helper, which has `timeout_ms` to power off. */

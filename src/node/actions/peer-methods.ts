@@ -42,6 +42,9 @@ export function serveNodeMethods({
   mesh.handle('storage.providers', async () =>
     (await Promise.all([...drivers.storage.values()].map((driver) => driver.providers?.() ?? []))).flat(),
   );
+  mesh.handle('guest.details', async () =>
+    (await Promise.all([...drivers.hypervisors.values()].map((driver) => driver.details?.() ?? []))).flat(),
+  );
   mesh.handle('log.read', (_from, params) => readOwnLog(host, params));
   serveCommands({ env, mesh, driver: drivers.commands, allowed: remote_commands });
   const node = { env, state, drivers, mesh, node_uuid, boot, catchUp };

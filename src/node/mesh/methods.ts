@@ -9,7 +9,7 @@ import type { Command } from '../../config/commands.ts';
 import type { Job } from '../../config/model.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
-import type { MigrationEndpoint } from '../../drivers/hypervisor/types.ts';
+import type { GuestDetails, MigrationEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
@@ -79,6 +79,7 @@ export interface PeerMethods {
   'console.check': { params: OfInstance; result: ConsoleCheck | null };
   /** Returns base64. */
   'console.log': { params: OfInstance; result: string };
+  'guest.details': { params: None; result: readonly GuestDetails[] };
   'os.list': { params: None; result: readonly OsDefinition[] };
   'log.read': { params: { lines: number; cursor?: LogCursor | undefined }; result: LogPage };
   'command.run': {

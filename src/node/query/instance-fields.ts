@@ -7,6 +7,7 @@ import { redactedParams } from '../../config/secrets.ts';
 import { silentSince } from './condition.ts';
 import { device_fields } from './device-fields.ts';
 import { alias, type Field, field, itemFields } from './field.ts';
+import { guest_detail_fields } from './guest-details.ts';
 import type { InstanceRow } from './instance-row.ts';
 import { parameterFields } from './parameter-fields.ts';
 
@@ -309,4 +310,5 @@ export const instance_fields: readonly Field<InstanceRow>[] = [
   alias(own_names, 'nic_link', 'nic.link/0'),
   alias(own_names, 'nic_network', 'nic.network/0'),
   ...skeins_own,
+  ...guest_detail_fields,
 ];

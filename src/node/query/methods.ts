@@ -12,6 +12,7 @@ import { clusterInfo } from '../rapi/cluster-info.ts';
 import { withArchived } from '../store/archived-jobs.ts';
 import { createContext } from './context.ts';
 import { parseFilter } from './filter-text.ts';
+import { surveyGuests } from './guest-details.ts';
 import { surveyOs } from './os-survey.ts';
 import { surveyProviders } from './provider-fields.ts';
 import { fieldsOf, plainRows, prepareQuery } from './query.ts';
@@ -108,8 +109,18 @@ export function queryMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         !stale && { providers: await surveyProviders(member, world) };
       const unanswered =
         what === 'export' || what === 'os' || what === 'extstorage' ? unreachableNodes(world) : [];
+      // The first run shows which nodes must be asked about their guests. Usually there are none.
+      const needed = new Set<string>();
+      let found = query.run({
+        ...world,
+        ...more,
+        ...providers,
+        guestDetails: (node) => void needed.add(node),
+      });
+      if (needed.size > 0 && !stale)
+        found = query.run({ ...world, guestDetails: await surveyGuests(member, needed) });
       return {
-        ...query.run({ ...world, ...more, ...providers }),
+        ...found,
         stale_ms,
         index: state.index,
         ...(unanswered.length > 0 && { unanswered }),

@@ -4,6 +4,7 @@
 
 import type { StateView } from '../../config/api.ts';
 import type { Job } from '../../config/model.ts';
+import type { GuestDetails } from '../../drivers/hypervisor/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { LiveNode } from '../../ops/types.ts';
@@ -82,6 +83,8 @@ export interface QueryWorld {
   readonly definitions?: ReadonlyMap<string, readonly OsDefinition[]>;
   /** The storage providers of each node that answered, by its UUID. Only queries about them ask. */
   readonly providers?: ReadonlyMap<string, readonly ProviderReport[]>;
+  /** What a node says about its guests, by instance UUID; undefined if it was not asked (guest-details.ts). */
+  readonly guestDetails?: (node: string) => ReadonlyMap<string, GuestDetails> | undefined;
   /** For a client of Ganeti's: mirrored disks are `drbd` in what it is told, and in its filters. */
   readonly ganeti?: boolean;
 }

@@ -15,6 +15,7 @@ import { growDisk } from './disks/grow-disk.ts';
 import { createMirroring } from './disks/mirroring.ts';
 import { changeLimits } from './disks/throttle.ts';
 import { dryStart } from './dry-start.ts';
+import { GuestAgents } from './guest-agent/guest-agents.ts';
 import { isStartedPaused, readConsoleLog } from './guest-console.ts';
 import { needGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms } from './guest-monitor.ts';
@@ -159,7 +160,8 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const status = new GuestStatus(guests, options.query_timeout_ms ?? default_query_timeout_ms);
   const starter = new GuestStarter({ guests, status, networks, choice, cpus, users, spice_dir, timeout_ms });
   const hotplug = new KvmHotplug(guests, networks, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
-  const stopping: StopDeps = { guests, status, networks };
+  const agents = new GuestAgents(guests, onWarning);
+  const stopping: StopDeps = { agents, guests, status, networks };
   const live_emulated = options.live_emulated === true;
   const sent = createSentGuests(guests);
   const migrating: MigrationDeps = {
@@ -194,10 +196,12 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       const processes = await guests.all();
       cpus.follow(processes);
       status.forgetAllBut(processes);
+      await agents.forgetAllBut(processes);
       return await Promise.all(
         processes.map(async (process) => {
           const record = await guests.record(guestName(process));
           const info = await status.info(process, record);
+          if (info.state === 'running') agents.follow(process, record);
           if (info.state === 'running')
             await hotplug
               .restoreReleased(info.name, record)
@@ -206,7 +210,9 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
         }),
       );
     },
-    describe: (name) => describeGuest(guests, name),
+    describe: (name) => agents.thawForMigration(name).then(() => describeGuest(guests, name)),
+    details: () => agents.details(),
+    freeze: agents,
     platformOf: (name) =>
       guests.monitor(name, async (client, files) => ({
         accel: (await needGuestRecord(files)).accel,

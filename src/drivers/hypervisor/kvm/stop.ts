@@ -8,42 +8,42 @@ import { DriverError } from '../../types.ts';
 import { stillRunning } from '../errors.ts';
 import type { GuestSpec } from '../types.ts';
 import { pauseAndReport } from './disks/replica-disks.ts';
+import type { GuestAgents } from './guest-agent/guest-agents.ts';
 import { removeSockets } from './guest-directory.ts';
 import { command_timeout_ms, pause, queryStatus, withMonitor } from './guest-monitor.ts';
 import type { GuestProcesses } from './guest-processes.ts';
 import { type Networks, nicsDown } from './hardware/guest-nics.ts';
+import type { QmpClient } from './qmp.ts';
 import type { GuestStatus } from './status.ts';
 
 /** Ganeti also asks again every five seconds, because a guest that is still booting misses the request. */
 const powerdown_interval_ms = 5_000;
 const powerdown_poll_ms = 100;
 const state_poll_ms = 300;
+/** For a guest agent that was answering to accept the shutdown. After that the power button is pressed. */
+const agent_patience_ms = 2_000;
 /** For a guest to pause and report its replicas. After that it is killed without a report. */
 const report_timeout_ms = 5_000;
 
 export interface StopDeps {
   readonly guests: GuestProcesses;
+  readonly agents: Pick<GuestAgents, 'find'>;
   readonly status: Pick<GuestStatus, 'currentState' | 'forget'>;
   readonly networks: Networks;
 }
 
-/**
- * Presses the power button. Resolves with false if the guest is paused and cannot react.
- * @param keep_qemu QEMU stays after the guest has powered off, so that it can report on the replicas
- */
-function pressPowerButton(
+/** Sends a command if the guest is running. Resolves with false if the guest is paused and cannot react. */
+function tellRunningGuest(
   guests: GuestProcesses,
   name: string,
   timeout_ms: number,
-  keep_qemu: boolean,
+  tell: (client: QmpClient) => Promise<unknown>,
 ): Promise<boolean> {
   return guests.turns.take(name, async () => {
     try {
       return await withMonitor(guests.files(name), timeout_ms, async (client) => {
         const state = await queryStatus(client, timeout_ms);
-        if (state === 'running' && keep_qemu)
-          await client.execute('set-action', { shutdown: 'pause' }, timeout_ms);
-        if (state === 'running') await client.execute('system_powerdown', undefined, timeout_ms);
+        if (state === 'running') await tell(client);
         return state === 'running' || state === 'shutdown';
       });
     } catch (error) {
@@ -54,34 +54,75 @@ function pressPowerButton(
   });
 }
 
+interface PowerOffRequest {
+  readonly name: string;
+  readonly pid: number;
+  readonly left_ms: number;
+  /** QEMU stays after the guest has powered off, so that it can report on the replicas. */
+  readonly keep_qemu: boolean;
+  readonly is_first: boolean;
+  /** Aborted when nobody waits for the guest any more. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Asks through the guest agent and the ACPI power button. The button is left out only in the first request, and only if
+ * an agent that was answering accepts it. Any other agent is asked in the background, so that it delays nothing.
+ * Resolves with false if the guest is paused and cannot react.
+ */
+async function askToPowerOff({ guests, agents }: StopDeps, request: PowerOffRequest): Promise<boolean> {
+  const { name, pid, left_ms, keep_qemu, is_first, signal } = request;
+  const timeout_ms = Math.min(command_timeout_ms, left_ms);
+  const found = await agents.find(name);
+  const agent = found?.pid === pid ? found : null;
+  const agent_first = is_first && agent?.answering === true;
+  const pressButton = (client: QmpClient) => client.execute('system_powerdown', undefined, timeout_ms);
+  const reacts = await tellRunningGuest(guests, name, timeout_ms, async (client) => {
+    if (keep_qemu) await client.execute('set-action', { shutdown: 'pause' }, timeout_ms);
+    if (!agent_first) await pressButton(client);
+  });
+  if (!reacts) return false;
+  const accepted = agent?.shutDown(signal);
+  if (!agent_first) return true;
+  if (await Promise.race([accepted, pause(Math.min(agent_patience_ms, left_ms / 2))])) return true;
+  // The guest may have powered off and been started again in the meantime.
+  if ((await guests.find(name))?.pid === pid) await tellRunningGuest(guests, name, timeout_ms, pressButton);
+  return true;
+}
+
 /** Asks the guest to power off until it has, or until `timeout_ms` is over. It does not wait for a paused guest. */
 async function powerDown(
-  { guests, status }: StopDeps,
+  deps: StopDeps,
   name: string,
   timeout_ms: number,
   keep_qemu: boolean,
 ): Promise<void> {
+  const { guests, status } = deps;
   const deadline_ms = Date.now() + timeout_ms;
   const pid = (await guests.find(name))?.pid;
-  let asked = 0;
+  const waiting = new AbortController();
+  let is_first = true;
   let ask_at_ms = Date.now();
   let poll_at_ms = ask_at_ms;
-  for (;;) {
-    const process = await guests.find(name);
-    const left_ms = deadline_ms - Date.now();
-    if (process === undefined || process.pid !== pid || left_ms <= 0) return;
-    if (Date.now() >= ask_at_ms) {
-      ask_at_ms = Date.now() + powerdown_interval_ms;
-      const reacts =
-        !process.frozen &&
-        (await pressPowerButton(guests, name, Math.min(command_timeout_ms, left_ms), keep_qemu));
-      if (!reacts && asked === 0) return;
-      asked += 1;
-    } else if (keep_qemu && Date.now() >= poll_at_ms) {
-      poll_at_ms = Date.now() + state_poll_ms;
-      if ((await status.currentState(name, null)) === 'shutdown') return;
+  try {
+    for (;;) {
+      const process = await guests.find(name);
+      const left_ms = deadline_ms - Date.now();
+      if (process === undefined || process.pid !== pid || left_ms <= 0) return;
+      if (Date.now() >= ask_at_ms) {
+        ask_at_ms = Date.now() + powerdown_interval_ms;
+        const request = { name, pid, left_ms, keep_qemu, is_first, signal: waiting.signal };
+        const reacts = !process.frozen && (await askToPowerOff(deps, request));
+        if (!reacts && is_first) return;
+        is_first = false;
+      } else if (keep_qemu && Date.now() >= poll_at_ms) {
+        poll_at_ms = Date.now() + state_poll_ms;
+        if ((await status.currentState(name, null)) === 'shutdown') return;
+      }
+      await pause(Math.min(powerdown_poll_ms, left_ms));
     }
-    await pause(Math.min(powerdown_poll_ms, left_ms));
+  } finally {
+    waiting.abort();
   }
 }
 

@@ -1,0 +1,36 @@
+/** Turns the guest agent's list of interfaces, which is not trusted, into a short list of IP addresses. Pure. */
+import { isIP } from 'node:net';
+
+export const max_addresses = 32;
+
+/** Loopback, unspecified and link-local addresses, which are of no use for reaching a guest. */
+const unreachable = /^(127\.|0\.|169\.254\.|::1?$|fe[89ab][0-9a-f]:)/;
+
+const itemsOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
+
+/** The lower-case text in a field of an object; empty if there is none. */
+function textOf(object: unknown, field: string): string {
+  const value = (object as Record<string, unknown> | null)?.[field];
+  return typeof value === 'string' ? value.toLowerCase() : '';
+}
+
+function addressesOfInterface(entry: unknown): readonly string[] {
+  return (
+    itemsOf((entry as Record<string, unknown> | null)?.['ip-addresses'])
+      .map((address) => textOf(address, 'ip-address'))
+      // An IPv6 address may have a zone after "%", which is free text.
+      .filter((address) => !address.includes('%') && isIP(address) !== 0 && !unreachable.test(address))
+  );
+}
+
+/**
+ * @param reply of `guest-network-get-interfaces`
+ * @param macs of the instance's NICs. Their addresses come first, before those of bridges and tunnels in the guest
+ */
+export function guestAddresses(reply: unknown, macs: readonly string[]): readonly string[] {
+  const all = itemsOf(reply);
+  const nics = macs.flatMap((mac) =>
+    all.filter((entry) => textOf(entry, 'hardware-address') === mac.toLowerCase()),
+  );
+  return [...new Set([...nics, ...all].flatMap(addressesOfInterface))].slice(0, max_addresses);
+}

@@ -1,0 +1,88 @@
+/** The guest agents of this host's guests, and the driver's feature `freeze`. */
+import type { KeptProcess } from '../../../process/types.ts';
+import { DriverError } from '../../../types.ts';
+import { notRunning } from '../../errors.ts';
+import type { FileSystemFreeze, GuestDetails } from '../../types.ts';
+import type { GuestRecord } from '../guest-directory.ts';
+import { type GuestProcesses, guestName } from '../guest-processes.ts';
+import { flag, str } from '../hardware/guest-devices.ts';
+import { withoutFreeze } from './freezer.ts';
+import { GuestAgent } from './guest-agent.ts';
+
+const max_freeze_ms = 600_000;
+
+export class GuestAgents implements FileSystemFreeze {
+  readonly #guests: GuestProcesses;
+  readonly #onWarning: (text: string) => void;
+  readonly #agents = new Map<string, GuestAgent>();
+
+  constructor(guests: GuestProcesses, onWarning: (text: string) => void) {
+    this.#guests = guests;
+    this.#onWarning = onWarning;
+  }
+
+  #agentOf(process: KeptProcess, record: GuestRecord | null): GuestAgent | null {
+    if (record === null || !flag(record.guest.hvparams, 'use_guest_agent', false)) return null;
+    const name = guestName(process);
+    const known = this.#agents.get(name);
+    if (known?.pid === process.pid) return known;
+    const warn = (text: string): void => this.#onWarning(`${name}: ${text}`);
+    const agent = new GuestAgent(this.#guests.files(name), process.pid, warn);
+    this.#agents.set(name, agent);
+    return agent;
+  }
+
+  /** Null unless the guest exists and has the agent's channel. */
+  async find(name: string): Promise<GuestAgent | null> {
+    const process = await this.#guests.find(name);
+    return process === undefined ? null : this.#agentOf(process, await this.#guests.record(name));
+  }
+
+  /** Call it whenever a guest is seen running. It returns at once, and talks to the agent in the background. */
+  follow(process: KeptProcess, record: GuestRecord | null): void {
+    const macs = record?.guest.nics.map(({ mac }) => mac) ?? [];
+    void this.#agentOf(process, record)?.refresh(macs, performance.now());
+  }
+
+  /** Forgets a guest only when its process has ended, because the list may be older than the guest. */
+  async forgetAllBut(processes: readonly KeptProcess[]): Promise<void> {
+    for (const [name, agent] of this.#agents) {
+      if (processes.some(({ pid }) => pid === agent.pid) || (await this.#guests.exists(name))) continue;
+      agent.freezer.interrupt('the guest has stopped');
+      if (this.#agents.get(name) === agent) this.#agents.delete(name);
+    }
+  }
+
+  async details(): Promise<readonly GuestDetails[]> {
+    const found = (await this.#guests.all()).map(async (process) => {
+      const record = await this.#guests.record(guestName(process));
+      if (record === null) return [];
+      const { uuid, hvparams } = record.guest;
+      const cpu_type = str(hvparams, 'cpu_type', record.accel === 'kvm' ? 'host' : 'qemu64');
+      return [{ uuid, cpu_type, addresses: this.#agentOf(process, record)?.addresses ?? null }];
+    });
+    return (await Promise.all(found)).flat();
+  }
+
+  /** The marker of a freeze stays on this host, so a guest must be thawed before it leaves. */
+  async thawForMigration(name: string): Promise<void> {
+    const freezer = (await this.find(name))?.freezer;
+    freezer?.interrupt('the guest is being migrated');
+    await freezer?.thawIfOwed().catch((error: Error) => {
+      throw new DriverError(
+        'failed',
+        `the file systems of ${name} may be frozen: ${error.message}`,
+        'start qemu-guest-agent in the guest, or use a failover',
+      );
+    });
+  }
+
+  readonly whileFrozen: FileSystemFreeze['whileFrozen'] = async (name, limit_ms, act) => {
+    if (!(limit_ms > 0 && limit_ms <= max_freeze_ms))
+      throw new DriverError('invalid', `freeze limit of ${limit_ms} ms: expected 1 to ${max_freeze_ms}`);
+    const agent = await this.find(name);
+    if (agent !== null) return await agent.freezer.whileFrozen(limit_ms, act);
+    if (!(await this.#guests.exists(name))) throw notRunning(name);
+    return await withoutFreeze(act, 'the guest was started without use_guest_agent');
+  };
+}
