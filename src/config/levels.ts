@@ -173,6 +173,9 @@ export function checkLowerLevel(draft: Draft, level: number): void {
     for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
       if (setsLimits(diskparams)) refuseFor('I/O limits in disk parameters');
     if (allNicParams(draft).some(namesRates)) refuseFor('the NIC parameters rate_in and rate_out');
+    for (const { tags } of draft.values('groups'))
+      if (tags.some((tag) => /^skein:(cpu|memory|numa):exclusive$/.test(tag)))
+        refuseFor('tags for exclusive resources on node groups');
   }
   const uses = [...hypervisorUses(draft.cluster()), ...draft.values('instances')];
   for (const [what, needed] of uses.flatMap(hypervisorRequirements))

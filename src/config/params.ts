@@ -21,18 +21,29 @@ function osBase(os: string): string {
 }
 
 /** Built-in, cluster, OS, OS variant, instance. */
-export function fillHvParams(
-  cluster: Pick<Cluster, 'hvparams' | 'os_hvp'>,
-  instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>,
-): Params {
-  const { hypervisor, os } = instance;
-  return {
-    ...default_hvparams[hypervisor],
-    ...cluster.hvparams[hypervisor],
-    ...cluster.os_hvp[osBase(os)]?.[hypervisor],
-    ...cluster.os_hvp[os]?.[hypervisor],
-    ...instance.hvparams,
-  };
+export function fillHvParams(cluster: HvDefaults, instance: HvUser): Params {
+  return Object.assign({}, ...hvLayers(cluster, instance));
+}
+
+/** One value of {@link fillHvParams}, for loops over all instances. */
+export function fillHvParam(cluster: HvDefaults, instance: HvUser, name: string): Params[string] | undefined {
+  return hvLayers(cluster, instance).findLast((layer) => layer?.[name] !== undefined)?.[name];
+}
+
+type HvDefaults = Pick<Cluster, 'hvparams' | 'os_hvp'>;
+type HvUser = Pick<Instance, 'hypervisor' | 'os' | 'hvparams'>;
+
+function hvLayers(
+  cluster: HvDefaults,
+  { hypervisor, os, hvparams }: HvUser,
+): readonly (Params | undefined)[] {
+  return [
+    default_hvparams[hypervisor],
+    cluster.hvparams[hypervisor],
+    cluster.os_hvp[osBase(os)]?.[hypervisor],
+    cluster.os_hvp[os]?.[hypervisor],
+    hvparams,
+  ];
 }
 
 /** `memory` is an alias that sets maxmem and minmem; where those are given too, they win. Returns no `memory`. */

@@ -7,6 +7,8 @@ export type HypervisorFeature =
   | 'migration'
   /** It can boot a helper image, to install an OS or to zero free space. */
   | 'helper'
+  /** Guests can have exclusive CPUs and memory. */
+  | 'exclusive'
   /** Guests have a serial or graphical console. */
   | 'console'
   /** It really connects NICs, so their links must exist and routed NICs need an address. */

@@ -19,7 +19,8 @@ export type ChosenInstance = Pick<
   | 'forthcoming'
   | 'admin_state'
   | 'admin_state_source'
-> & { readonly nics?: readonly Pick<Nic, 'network'>[] };
+> &
+  Partial<Pick<Instance, 'os' | 'hvparams'>> & { readonly nics?: readonly Pick<Nic, 'network'>[] };
 
 /** A new instance for a node. */
 export interface NewChoice {

@@ -84,6 +84,8 @@ export interface PlacementNode {
   /** What its CPUs are made of, as it says itself. Absent: as its tags say, or 1. Skein's own. */
   readonly threads_per_core?: number;
   readonly numa_nodes?: number;
+  /** Absent if it has only one NUMA node or does not report them. Skein's own. */
+  readonly numa?: readonly PlacementNuma[];
   readonly cpu_speed: number;
   readonly offline: boolean;
   readonly drained: boolean;
@@ -98,6 +100,17 @@ export interface PlacementNode {
   readonly cpu_load?: number;
   /** Where it is, beside what its tags say: `rack:r7`, `room:a`; a level and a domain. Skein's own; empty: not known. */
   readonly failure_domains: readonly string[];
+}
+
+export interface PlacementNuma {
+  readonly cpus: number;
+  readonly total_mib: number;
+  /** What guests with bound memory can have: the free memory, and what they hold already. */
+  readonly memory_mib: number;
+  /** The same for huge pages. */
+  readonly huge_mib: number;
+  /** The uuids of the guests that run on its exclusive cores. */
+  readonly guests: readonly string[];
 }
 
 export interface PlacementDisk {
@@ -159,6 +172,8 @@ export interface PlacementInstance {
   readonly local_disk?: boolean;
   /** Its hypervisor can send it to another node while it runs; absent: as far as is known. */
   readonly migratable?: boolean;
+  /** Its memory comes from huge pages. Skein's own. */
+  readonly huge_pages?: boolean;
 }
 
 /** What a move does to an instance: it goes on running, is stopped and started there, or does not run anyway. */

@@ -1,10 +1,11 @@
 /**
  * CPUs and memory that are given to one instance alone, in whole cores or whole NUMA nodes, and memory that is promised
- * more than once. Per node there are sums only: which core or NUMA node it is, is for the hypervisor to choose, and it
- * may choose anew, so that free ones are never scattered.
+ * more than once. This checks the sums of each node. For a node that reports several NUMA nodes, `numa-fit.ts` also checks
+ * that each instance fits on one of them.
  */
 import { counted } from '../../text/quantities.ts';
 import type { PlacementInstance } from '../model/cluster.ts';
+import { isTooLarge, misfitText, type NumaGuest, numaMisfit } from './numa-fit.ts';
 import type { RuleModel } from './rule-model.ts';
 
 /** What the functions here need of the rules. */
@@ -19,6 +20,8 @@ export interface CapacityRules {
 export interface CapacityTable {
   readonly any: boolean;
   readonly exclusive: Uint8Array;
+  /** By node: what its group gives to every instance. */
+  readonly node_exclusive: Uint8Array;
   /** By node: what there is beside the node's own needs. */
   readonly cpus: Float64Array;
   readonly memory_mib: Float64Array;
@@ -38,23 +41,27 @@ interface Grants {
   readonly memory_mib: Float64Array;
   readonly shared_cpus: Float64Array;
   readonly shared_memory_mib: Float64Array;
+  /** Each list is replaced and never changed, so copies can share it. */
+  readonly numa_guests: (readonly NumaGuest[])[];
+  readonly misfit: (NumaGuest | null)[];
 }
 
 export function capacityTable(model: RuleModel): CapacityTable {
   const { cluster, numa_nodes } = model;
   const { nodes, groups } = cluster;
   const exclusive = new Uint8Array(cluster.instances.length);
-  for (const [instance, kinds] of model.exclusive) {
-    for (const kind of kinds)
-      exclusive[instance]! |=
-        kind === 'cpu' ? exclusive_cpu : kind === 'memory' ? exclusive_memory : exclusive_numa;
-  }
+  for (const [instance, kinds] of model.exclusive) exclusive[instance] = bitsOf(kinds);
+  const node_exclusive = Uint8Array.from(nodes, ({ group }) => bitsOf(model.group_exclusive[group]!));
   const byNode = (value: (node: (typeof nodes)[number], at: number) => number): Float64Array =>
     Float64Array.from(nodes, value);
   const zeros = (): Float64Array => new Float64Array(nodes.length);
   return {
-    any: model.exclusive.size > 0 || nodes.some(({ group }) => groups[group]!.policy.memory_ratio !== 1),
+    any:
+      model.exclusive.size > 0 ||
+      node_exclusive.some(Boolean) ||
+      nodes.some(({ group }) => groups[group]!.policy.memory_ratio !== 1),
     exclusive,
+    node_exclusive,
     cpus: byNode((node) => node.total_cpus - node.node_cpus),
     memory_mib: byNode((node) => node.total_memory_mib - node.node_memory_mib),
     vcpu_ratio: byNode((node) => groups[node.group]!.policy.vcpu_ratio),
@@ -68,6 +75,8 @@ export function capacityTable(model: RuleModel): CapacityTable {
       memory_mib: zeros(),
       shared_cpus: zeros(),
       shared_memory_mib: zeros(),
+      numa_guests: nodes.map(() => []),
+      misfit: nodes.map(() => null),
     },
   };
 }
@@ -75,6 +84,11 @@ export function capacityTable(model: RuleModel): CapacityTable {
 const exclusive_cpu = 1;
 const exclusive_memory = 2;
 const exclusive_numa = 4;
+
+function bitsOf(kinds: Iterable<'cpu' | 'memory' | 'numa'>): number {
+  const bits = { cpu: exclusive_cpu, memory: exclusive_memory, numa: exclusive_numa };
+  return [...kinds].reduce((all, kind) => all | bits[kind], 0);
+}
 
 /** 0 to 3: CPUs, memory, NUMA nodes. @param instance -1: none in addition to those that are there */
 export function overCapacity(rules: CapacityRules, instance: number, node: number): number {
@@ -101,24 +115,25 @@ export function overCapacityOf(
 ): OverCapacity {
   if (givesNothing(rules, instance, node)) return enough;
   if (instance >= 0) return overWith(rules, takenWith(rules, instance, node), node);
-  return overWith(rules, sum(rules.capacity.given, node, demandOf(rules, size, 0, node)), node);
+  return overWith(rules, sum(rules, node, demandOf(rules, size, 0, node)), node);
 }
 
 /** Most nodes give nothing away, and most instances ask for nothing. */
 function givesNothing({ capacity }: CapacityRules, instance: number, node: number): boolean {
   return (
     capacity.memory_ratio[node] === 1 &&
+    capacity.node_exclusive[node] === 0 &&
     capacity.given.cpus[node] === 0 &&
     capacity.given.memory_mib[node] === 0 &&
     (instance < 0 || capacity.exclusive[instance] === 0)
   );
 }
 
-function overWith({ model, capacity }: CapacityRules, taken: Demand, node: number): OverCapacity {
+function overWith({ model, capacity }: CapacityRules, taken: Taken, node: number): OverCapacity {
   const { numa, cpus, memory_mib, shared_cpus, shared_memory_mib } = taken;
   const memory_ratio = capacity.memory_ratio[node]!;
   return {
-    numa: numa > model.numa_nodes[node]!,
+    numa: numa > model.numa_nodes[node]! || taken.misfit !== null,
     cpus:
       cpus > 0 && cpus + cpuShare(shared_cpus, capacity.vcpu_ratio[node]!) > capacity.cpus[node]! + rounding,
     memory:
@@ -135,7 +150,7 @@ export function capacityFailures(
 ): readonly { readonly rule: string; readonly why: string }[] {
   const { capacity } = rules;
   if (!capacity.any) return [];
-  const { numa, cpus, memory_mib, shared_cpus, shared_memory_mib } = takenWith(rules, instance, node);
+  const { numa, cpus, memory_mib, shared_cpus, shared_memory_mib, misfit } = takenWith(rules, instance, node);
   const cpu_ratio = capacity.vcpu_ratio[node]!;
   const memory_ratio = capacity.memory_ratio[node]!;
   const found: { readonly rule: string; readonly why: string }[] = [];
@@ -144,6 +159,11 @@ export function capacityFailures(
     found.push({
       rule: 'skein:numa:exclusive',
       why: `${counted(numa, 'NUMA node')} would be dedicated, but the node has ${there_are}`,
+    });
+  else if (misfit !== null)
+    found.push({
+      rule: misfit.needs === 'nodes' ? 'skein:numa:exclusive' : 'skein:cpu:exclusive',
+      why: misfitText(misfit, rules.model.cluster.nodes[node]!.numa ?? []),
     });
   if (cpus > 0 && cpus + cpuShare(shared_cpus, cpu_ratio) > capacity.cpus[node]! + rounding)
     found.push({
@@ -161,13 +181,22 @@ export function capacityFailures(
 }
 
 /** What is taken of a node with an instance in addition, if it is not there already. */
-function takenWith(rules: CapacityRules, instance: number, node: number): Demand {
+function takenWith(rules: CapacityRules, instance: number, node: number): Taken {
   const there = instance < 0 || rules.primary[instance] === node;
-  return sum(rules.capacity.given, node, there ? nothing : demand(rules, instance, node));
+  return sum(rules, node, there ? nothing : demand(rules, instance, node));
 }
 
-function sum(given: Grants, node: number, added: Demand): Demand {
+function misfitAmong({ model }: CapacityRules, guests: readonly NumaGuest[], node: number): NumaGuest | null {
+  return numaMisfit(model.cluster.nodes[node]!.numa ?? [], model.threads_per_core[node]!, guests);
+}
+
+function sum(rules: CapacityRules, node: number, added: Demand): Taken {
+  const { given } = rules.capacity;
+  const { numa_guest } = added;
   return {
+    misfit: numa_guest
+      ? misfitAmong(rules, [...given.numa_guests[node]!, numa_guest], node)
+      : given.misfit[node]!,
     numa: given.numa[node]! + added.numa,
     cpus: given.cpus[node]! + added.cpus,
     memory_mib: given.memory_mib[node]! + added.memory_mib,
@@ -197,6 +226,11 @@ interface Demand {
   readonly memory_mib: number;
   readonly shared_cpus: number;
   readonly shared_memory_mib: number;
+  readonly numa_guest?: NumaGuest | undefined;
+}
+
+interface Taken extends Demand {
+  readonly misfit: NumaGuest | null;
 }
 
 const nothing: Demand = { numa: 0, cpus: 0, memory_mib: 0, shared_cpus: 0, shared_memory_mib: 0 };
@@ -209,24 +243,28 @@ function demand(rules: CapacityRules, instance: number, node: number): Demand {
 
 function demandOf(
   { model, capacity }: CapacityRules,
-  { vcpus, memory_mib, status }: PlacementInstance,
-  exclusive: number,
+  instance: PlacementInstance,
+  own_exclusive: number,
   node: number,
 ): Demand {
+  const { vcpus, memory_mib, status } = instance;
   // One that is down keeps its CPUs and what is its own, as in Ganeti; one that is offline does not.
   if (status === 'ADMIN_offline') return nothing;
+  const exclusive = own_exclusive | capacity.node_exclusive[node]!;
+  const numa_guest = numaGuest(model, instance, exclusive, node);
   if ((exclusive & exclusive_numa) !== 0) {
     const per = capacity.cpus_per_numa[node]!;
     const per_mib = capacity.memory_per_numa_mib[node]!;
     const numa = Math.max(1, Math.ceil(vcpus / per), Math.ceil(memory_mib / per_mib));
     const given_mib = numa * (per_mib - capacity.own_per_numa_mib[node]!);
-    return { ...nothing, numa, cpus: numa * per, memory_mib: Math.max(memory_mib, given_mib) };
+    return { ...nothing, numa, cpus: numa * per, memory_mib: Math.max(memory_mib, given_mib), numa_guest };
   }
   const threads = model.threads_per_core[node]!;
   const whole = (exclusive & exclusive_cpu) !== 0 ? Math.ceil(vcpus / threads) * threads : 0;
   const own_mib = (exclusive & exclusive_memory) !== 0 ? memory_mib : 0;
   return {
     numa: 0,
+    numa_guest,
     cpus: whole,
     memory_mib: own_mib,
     shared_cpus: whole > 0 ? 0 : vcpus,
@@ -234,22 +272,53 @@ function demandOf(
   };
 }
 
+/** Undefined if it makes no difference on which NUMA node the instance runs. */
+function numaGuest(
+  { cluster }: RuleModel,
+  instance: PlacementInstance,
+  exclusive: number,
+  node: number,
+): NumaGuest | undefined {
+  const { numa, group } = cluster.nodes[node]!;
+  if (numa === undefined || (exclusive & (exclusive_cpu | exclusive_numa)) === 0) return undefined;
+  if ((exclusive & exclusive_numa) !== 0) return { instance, needs: 'nodes' };
+  const is_bound = (exclusive & exclusive_memory) !== 0 || instance.huge_pages === true;
+  // An existing instance that is too large for the whole group spans NUMA nodes, or it could never fail over.
+  const spans =
+    instance.primary >= 0 &&
+    isTooLarge(instance, is_bound, numa) &&
+    cluster.nodes.every((other) => other.group !== group || isTooLarge(instance, is_bound, other.numa ?? []));
+  return spans ? undefined : { instance, needs: is_bound ? 'bound' : 'cores' };
+}
+
 /** Adds what the instance takes of the node, or gives it back. */
 export function take(rules: CapacityRules, instance: number, node: number, by: 1 | -1): void {
-  change(rules.capacity.given, demand(rules, instance, node), node, by);
+  change(rules, demand(rules, instance, node), node, by);
 }
 
 /** The same for an instance that is not in the rules and asks for nothing. */
 export function takeSize(rules: CapacityRules, size: PlacementInstance, node: number, by: 1 | -1): void {
-  change(rules.capacity.given, demandOf(rules, size, 0, node), node, by);
+  change(rules, demandOf(rules, size, 0, node), node, by);
 }
 
-function change(given: Grants, taken: Demand, node: number, by: 1 | -1): void {
+function change(rules: CapacityRules, taken: Demand, node: number, by: 1 | -1): void {
+  const { given } = rules.capacity;
   given.numa[node]! += by * taken.numa;
   given.cpus[node]! += by * taken.cpus;
   given.memory_mib[node]! += by * taken.memory_mib;
   given.shared_cpus[node]! += by * taken.shared_cpus;
   given.shared_memory_mib[node]! += by * taken.shared_memory_mib;
+  const { numa_guest } = taken;
+  if (numa_guest === undefined) return;
+  const guests = [...given.numa_guests[node]!];
+  if (by === 1) guests.push(numa_guest);
+  else
+    guests.splice(
+      guests.findLastIndex(({ instance }) => instance === numa_guest.instance),
+      1,
+    );
+  given.numa_guests[node] = guests;
+  given.misfit[node] = misfitAmong(rules, guests, node);
 }
 
 /** The sums again, not shared with those of `capacity`. */
@@ -263,6 +332,8 @@ export function copyCapacity(capacity: CapacityTable): CapacityTable {
       memory_mib: given.memory_mib.slice(),
       shared_cpus: given.shared_cpus.slice(),
       shared_memory_mib: given.shared_memory_mib.slice(),
+      numa_guests: given.numa_guests.slice(),
+      misfit: given.misfit.slice(),
     },
   };
 }

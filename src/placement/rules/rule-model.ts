@@ -47,6 +47,8 @@ export interface RuleModel {
   readonly group_spread: readonly (readonly SpreadRule[])[];
   /** By instance. */
   readonly exclusive: ReadonlyMap<number, ReadonlySet<'cpu' | 'memory' | 'numa'>>;
+  /** By group: what every instance on its nodes gets. */
+  readonly group_exclusive: readonly (readonly ('cpu' | 'memory' | 'numa')[])[];
   /** By node; 1 where neither it nor a tag says. */
   readonly threads_per_core: readonly number[];
   readonly numa_nodes: readonly number[];
@@ -68,10 +70,11 @@ export function ruleModel(cluster: PlacementCluster): RuleModel {
     readTags(on, name, tags, known, errors, warnings);
 
   const of_cluster = spreadRules(read('cluster', '', cluster.tags));
-  const group_spread = cluster.groups.map(({ name, tags }) => [
-    ...of_cluster,
-    ...spreadRules(read('group', name, tags)),
-  ]);
+  const of_groups = cluster.groups.map(({ name, tags }) => read('group', name, tags));
+  const group_spread = of_groups.map((own) => [...of_cluster, ...spreadRules(own)]);
+  const group_exclusive = of_groups.map((own) =>
+    own.flatMap(({ rule }) => (rule.kind === 'exclusive' ? [rule.what] : [])),
+  );
   const threads_per_core: number[] = [];
   const numa_nodes: number[] = [];
   for (const node of cluster.nodes) {
@@ -115,6 +118,7 @@ export function ruleModel(cluster: PlacementCluster): RuleModel {
     spread,
     group_spread,
     exclusive,
+    group_exclusive,
     threads_per_core,
     numa_nodes,
     errors,

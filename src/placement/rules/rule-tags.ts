@@ -76,7 +76,7 @@ const countFamily = (kind: 'threads-per-core' | 'numa-nodes', most: number): Fam
 });
 
 const exclusiveFamily = (what: 'cpu' | 'memory' | 'numa'): Family => ({
-  on: ['instance'],
+  on: ['instance', 'group'],
   grammar: `skein:${what}:exclusive`,
   read: (parts) => (parts.length === 1 && parts[0] === 'exclusive' ? { kind: 'exclusive', what } : null),
 });

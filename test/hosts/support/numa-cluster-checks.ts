@@ -55,7 +55,9 @@ await check('unit', async () => {
 
 await check('tags', async () => {
   await add('-B memory=128m web');
+  await skein('instance start web');
   await add('-B memory=128m,vcpus=1 --tags skein:cpu:exclusive,skein:memory:exclusive db');
+  await skein('instance start db');
   assert.deepEqual(bindingOf(pidOf('db')), { cpus: '6-7', mems: '1' });
   assert.deepEqual(guestMemory(pidOf('db')), { N1: 128, page_kib: 4 });
   assert.deepEqual(bindingOf(pidOf('web')), { cpus: '2-5', mems: '0-1' });

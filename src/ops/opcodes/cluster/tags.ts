@@ -9,6 +9,7 @@ import { flag, listOf, nullable, oneOf, optional, parser, text, wrongInput } fro
 import { newRuleProblem } from '../../planning/rule-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import { checkExclusive, checkExclusiveGroup } from '../common/exclusive-check.ts';
 import {
   cluster_params,
   cluster_shared,
@@ -126,6 +127,11 @@ function tagChange(id: 'OP_TAGS_SET' | 'OP_TAGS_DEL'): Opcode<TagChange> {
           );
         }
         const { kind } = given;
+        if (kind === 'nodegroup') checkExclusiveGroup(ctx, found, add);
+        if (kind === 'instance') {
+          const before = needInstance(ctx.state, given.name);
+          checkExclusive(ctx, before.owner.node, { ...before, tags: [...before.tags, ...add] }, before);
+        }
         return {
           uuid: found.uuid,
           problem: newRuleProblem(ctx.state, { kind, uuid: found.uuid, add, remove }),

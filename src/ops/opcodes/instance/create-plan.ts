@@ -10,6 +10,7 @@ import { pickNamed, pickNode } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubject, violationsIn } from '../../planning/policy-check.ts';
 import { newRuleProblem } from '../../planning/rule-check.ts';
 import { OpError } from '../../types.ts';
+import { checkExclusive } from '../common/exclusive-check.ts';
 import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } from '../common/lookup.ts';
 import { checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
 import type { PassedOver } from '../move/target-check.ts';
@@ -114,6 +115,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
           locked,
           passed,
         );
+  checkExclusive(ctx, node.uuid, wanted.instance);
   const violations = violationsIn(cluster, groupOfNode(state, node.uuid), subject);
   const ignored = obeyPolicy(given.name, violations, given.ignore_ipolicy);
 

@@ -15,6 +15,7 @@ import { admitGrowth, admitReservation, built_in_allocator } from '../../plannin
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import { checkExclusive } from '../common/exclusive-check.ts';
 import { file_driver } from '../common/ignored-params.ts';
 import {
   chosenLocks,
@@ -236,6 +237,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       const devices = planDevices(ctx, instance, given, when);
       if (changes.hvparams !== undefined || changes.beparams !== undefined)
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
+      checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);
       if (instance.forthcoming) await admitLarger(ctx, instance, changes, devices);
       return {
         uuid: instance.uuid,

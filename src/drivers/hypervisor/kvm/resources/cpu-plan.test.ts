@@ -134,3 +134,18 @@ test('property: there is room whenever the sums say so; nothing is given twice; 
     ),
   );
 });
+
+test('bound memory decides the NUMA node, and such a guest never spans two', () => {
+  const free = (numa: number) => ({ total: 8000, free: numa === 0 ? 7000 : 500 });
+  const db = guest('db', { exclusive: 'cpu', bound: true });
+  assert.deepEqual(planned([db], free), { db: '3,11' });
+  assert.throws(
+    () => planned([guest('a', { exclusive: 'cpu', vcpus: 6, held: '0-2,8-10' }), { ...db, vcpus: 4 }], free),
+    /db needs 4 virtual CPUs and 1000 MiB of memory on one NUMA node, but NUMA node 0 has 2 CPUs and 7000 MiB free, and NUMA node 1 has 8 CPUs and 500 MiB free/,
+  );
+});
+
+test('a guest with bound memory is not moved to clear a NUMA node', () => {
+  const db = guest('db', { exclusive: 'cpu', bound: true, held: '7,15' });
+  assert.deepEqual(planned([db, guest('fw', { exclusive: 'numa' })]), { db: '7,15', fw: '0-3,8-11' });
+});

@@ -1,0 +1,35 @@
+/** A node's NUMA nodes as placement sees them. */
+import type { Cluster } from '../../config/model.ts';
+import { fillHvParam } from '../../config/params.ts';
+import type { PlacementNuma } from '../../placement/model/cluster.ts';
+import type { LiveNode } from '../types.ts';
+import type { ChosenInstance } from './choices.ts';
+
+/** Only the host knows what kind of file system `mem_path` is on. Placement assumes hugetlbfs. */
+export function usesHugePages(
+  cluster: Cluster,
+  { hypervisor, os = '', hvparams = {} }: ChosenInstance,
+): boolean {
+  return Boolean(fillHvParam(cluster, { hypervisor, os, hvparams }, 'mem_path'));
+}
+
+/** The memory of bound guests is added to what is free, because placement subtracts it again while they stay there. */
+export function numaRows({ numa = [], guests }: Pick<LiveNode, 'numa' | 'guests'>): readonly PlacementNuma[] {
+  return numa.map(({ id, cpus, total_mib, free_mib, free_huge_mib }) => {
+    const here = guests.filter(({ assignment }) => assignment?.numa_nodes.includes(id));
+    const heldMib = (pages: 'normal' | 'huge'): number =>
+      here
+        .filter(({ assignment }) => assignment?.memory === pages)
+        .reduce(
+          (sum, { memory_mib, assignment }) => sum + Math.ceil(memory_mib / assignment!.numa_nodes.length),
+          0,
+        );
+    return {
+      cpus,
+      total_mib,
+      memory_mib: Math.min(total_mib, free_mib + heldMib('normal')),
+      huge_mib: Math.min(total_mib, free_huge_mib + heldMib('huge')),
+      guests: here.map(({ uuid }) => uuid),
+    };
+  });
+}

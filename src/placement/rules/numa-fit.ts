@@ -1,0 +1,101 @@
+/**
+ * Whether each instance with exclusive CPUs on a node finds its cores and memory on one NUMA node. The host makes the real
+ * choice when the guest starts (`cpu-plan.ts` of the KVM driver), and this follows the same steps. The answer does not
+ * depend on the order of the instances.
+ */
+import { counted } from '../../text/quantities.ts';
+import type { PlacementInstance, PlacementNuma } from '../model/cluster.ts';
+
+export interface NumaGuest {
+  readonly instance: PlacementInstance;
+  /** `nodes`: whole NUMA nodes. `bound`: cores and memory of one NUMA node. `cores`: only cores of one. */
+  readonly needs: 'nodes' | 'bound' | 'cores';
+}
+
+interface Space extends Pick<PlacementNuma, 'guests'> {
+  cpus: number;
+  memory_mib: number;
+  huge_mib: number;
+  is_untouched: boolean;
+}
+
+const poolOf = ({ instance }: NumaGuest) => (instance.huge_pages ? 'huge_mib' : 'memory_mib');
+
+/** Whether it would not fit on any of these NUMA nodes even if they were empty. */
+export function isTooLarge(
+  { vcpus, memory_mib }: Pick<PlacementInstance, 'vcpus' | 'memory_mib'>,
+  is_bound: boolean,
+  numa: readonly Pick<PlacementNuma, 'cpus' | 'total_mib'>[],
+): boolean {
+  return numa.every(({ cpus, total_mib }) => cpus < vcpus || (is_bound && total_mib < memory_mib));
+}
+
+/** The first guest that does not fit; null if all do. @param threads per core */
+export function numaMisfit(
+  numa: readonly PlacementNuma[],
+  threads: number,
+  guests: readonly NumaGuest[],
+): NumaGuest | null {
+  const spaces: readonly Space[] = numa.map((each) => ({ ...each, is_untouched: true }));
+  const largest_first = guests.toSorted(
+    ({ instance: a }, { instance: b }) =>
+      b.vcpus - a.vcpus || b.memory_mib - a.memory_mib || (a.uuid < b.uuid ? -1 : 1),
+  );
+  const take = (guest: NumaGuest, among: readonly Space[]): boolean =>
+    guest.needs === 'nodes' ? takeNodes(guest, among) : takeCores(guest, threads, among);
+  /** Leaves running guests where they are, and returns the others. */
+  const homeless = (needs: NumaGuest['needs']): readonly NumaGuest[] =>
+    largest_first.filter((guest) => {
+      if (guest.needs !== needs) return false;
+      const own = spaces.filter((space) => space.guests.includes(guest.instance.uuid));
+      return !take(guest, own);
+    });
+  const misfit = (waiting: readonly NumaGuest[]) => waiting.find((guest) => !take(guest, spaces));
+
+  const [whole, bound] = [homeless('nodes'), homeless('bound')];
+  // Guests that have only cores give way to those that need a whole NUMA node.
+  return misfit(whole) ?? misfit([...bound, ...homeless('cores')]) ?? null;
+}
+
+/** The NUMA nodes with the most free memory come first. */
+function takeNodes(guest: NumaGuest, among: readonly Space[]): boolean {
+  const pool = poolOf(guest);
+  const taken: Space[] = [];
+  let { vcpus, memory_mib } = guest.instance;
+  for (const space of among.filter(({ is_untouched }) => is_untouched).sort((a, b) => b[pool] - a[pool])) {
+    taken.push(space);
+    vcpus -= space.cpus;
+    memory_mib -= space[pool];
+    if (vcpus > 0 || memory_mib > 0) continue;
+    for (const each of taken) Object.assign(each, { cpus: 0, is_untouched: false });
+    return true;
+  }
+  return false;
+}
+
+/** It takes the NUMA node with the fewest free CPUs that has enough, and the last one among equals. */
+function takeCores(guest: NumaGuest, threads: number, among: readonly Space[]): boolean {
+  const pool = poolOf(guest);
+  const { vcpus } = guest.instance;
+  const memory_mib = guest.needs === 'bound' ? guest.instance.memory_mib : 0;
+  const best = among
+    .filter((space) => space.cpus >= vcpus && space[pool] >= memory_mib)
+    .sort((a, b) => b.cpus - a.cpus)
+    .at(-1);
+  if (best === undefined) return false;
+  best.cpus -= Math.ceil(vcpus / threads) * threads;
+  best[pool] -= memory_mib;
+  best.is_untouched = false;
+  return true;
+}
+
+/** Why the result of {@link numaMisfit} does not fit. */
+export function misfitText({ instance, needs }: NumaGuest, numa: readonly PlacementNuma[]): string {
+  const { name, vcpus, memory_mib, huge_pages } = instance;
+  const memory = needs === 'cores' ? '' : ` and ${memory_mib} MiB of ${huge_pages ? 'huge pages' : 'memory'}`;
+  const size = `${counted(vcpus, 'virtual CPU')}${memory}`;
+  if (needs === 'nodes') return `${name} needs whole NUMA nodes for ${size}, but too few are free`;
+  if (isTooLarge(instance, needs === 'bound', numa))
+    return `${name} needs ${size}, more than any NUMA node has`;
+  return `${name} needs ${size} on one NUMA node, but none has that much free`;
+}
