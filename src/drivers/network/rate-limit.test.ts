@@ -21,7 +21,10 @@ async function bitsOf(device: string): Promise<number | undefined> {
   return found && found.options.rate * 8;
 }
 
-const limitsOf = async (ifname: string) => [await bitsOf(ifname), await bitsOf(ifbName(ifname))];
+const limitsOf = async (ifname: string) => [
+  await bitsOf(ifbName(ifname, 'in')),
+  await bitsOf(ifbName(ifname, 'out')),
+];
 const redirects = async (ifname: string) =>
   (await said(`tc filter show dev ${ifname} ingress`)).match(/Redirect to device \S+\)/g) ?? [];
 
@@ -37,9 +40,9 @@ await inNamespaces(import.meta.url, ['tc'], () => {
     assert.deepEqual(await limitsOf(tap), [64e3, 100e9]);
     await driver.limit!(tap, { out_bit_s: 2e6 });
     assert.deepEqual(await limitsOf(tap), [undefined, 2e6]);
-    await said(`ip link del ${ifbName(tap)}`);
+    await said(`ip link del ${ifbName(tap, 'out')}`);
     await driver.limit!(tap, { out_bit_s: 2e6 });
-    assert.deepEqual(await redirects(tap), [`Redirect to device ${ifbName(tap)})`]);
+    assert.deepEqual(await redirects(tap), [`Redirect to device ${ifbName(tap, 'out')})`]);
     await driver.limit!(tap, undefined);
     assert.deepEqual([await limitsOf(tap), await redirects(tap)], [[undefined, undefined], []]);
     await driver.up('web1', nic, []);
@@ -53,10 +56,11 @@ await inNamespaces(import.meta.url, ['tc'], () => {
     await said('tc qdisc add dev vif1.0 ingress');
     await driver.connect!('vif1.0', 'web1', nicSpec({ mode: 'bridged', link: 'br0' }), []);
     assert.match(await said('ip link show vif1.0'), /master br0/);
+    assert.match(await said('tc qdisc show dev vif1.0'), /tbf.*ingress/s);
     await driver.limit!('vif1.0', { out_bit_s: 2e6 });
-    assert.deepEqual(await limitsOf('vif1.0'), [8e6, 2e6]);
+    assert.deepEqual(await limitsOf('vif1.0'), [undefined, 2e6]);
     await said('ip link del vif1.0');
     await driver.disconnect!('vif1.0');
-    assert.equal(await interfaceExists(ifbName('vif1.0')), false);
+    assert.equal(await interfaceExists(ifbName('vif1.0', 'out')), false);
   });
 });
