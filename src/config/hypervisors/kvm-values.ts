@@ -9,12 +9,18 @@ export const cdrom_images = ['cdrom_image_path', 'cdrom2_image_path'] as const;
 export const isUrl = (value: unknown): boolean =>
   /^(http|ftp)s?:\/\/[^\s\0/@]+\/[^\s\0]+$/.test(String(value));
 
-/** Whether QEMU changes its user, which clears its parent-death signal. */
+/** Whether QEMU is started without privileges, in a root directory of its own. */
+export const isSandboxed = (params: Params): boolean => params['sandbox'] === true;
+
+/** Whether QEMU starts as root and changes its user itself, which clears its parent-death signal. */
 export const changesUser = (params: Params): boolean =>
-  params['security_model'] === 'user' || params['security_model'] === 'pool';
+  !isSandboxed(params) && (params['security_model'] === 'user' || params['security_model'] === 'pool');
+
+/** Whether QEMU changes its root directory itself. In the sandbox, `use_chroot` has nothing to add. */
+export const changesRoot = (params: Params): boolean => !isSandboxed(params) && params['use_chroot'] === true;
 
 /** Whether QEMU loses access to the host's files after it has started. */
-export const isConfined = (params: Params): boolean => changesUser(params) || params['use_chroot'] === true;
+export const isConfined = (params: Params): boolean => changesUser(params) || changesRoot(params);
 
 /** QEMU's migration capabilities that `migration_caps` may name. */
 export const send_capabilities: readonly string[] = [

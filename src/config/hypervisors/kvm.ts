@@ -5,7 +5,16 @@ import { isLocal, usesDiskGate } from '../disk-templates.ts';
 import type { Params } from '../model.ts';
 import { extraOptions } from './kvm-extra.ts';
 import { kvm_parameters } from './kvm-parameters.ts';
-import { cdrom_images, changesUser, isConfined, isUrl, usbDevices } from './kvm-values.ts';
+import { needsRoot } from './kvm-sandbox.ts';
+import {
+  cdrom_images,
+  changesRoot,
+  changesUser,
+  isConfined,
+  isSandboxed,
+  isUrl,
+  usbDevices,
+} from './kvm-values.ts';
 import type { Conflict, HypervisorTraits } from './traits.ts';
 
 function conflict(params: Params, name: string, problem: string): Conflict {
@@ -24,9 +33,11 @@ export function kvmParameterConflict(params: Params): Conflict | null {
     return conflict(params, 'security_model', 'requires security_domain');
   if (['multifd', 'postcopy-ram'].every((each) => String(params['migration_caps']).includes(each)))
     return conflict(params, 'migration_caps', 'may contain only one of multifd and postcopy-ram');
+  const privileged = isSandboxed(params) ? needsRoot(params) : null;
+  if (privileged) return conflict(params, 'sandbox', `is not possible, because ${privileged}`);
   // Each new connection needs the host's resolver and CA certificates.
   const remote = cdrom_images.find((name) => isUrl(params[name]));
-  if (remote && params['use_chroot'] === true)
+  if (remote && changesRoot(params))
     return conflict(params, remote, 'is a URL, which cannot be combined with use_chroot');
   // QEMU opens host USB devices whenever they are plugged in.
   const usb = usbDevices(String(params['usb_devices'] ?? ''));
@@ -41,12 +52,16 @@ function diskConflicts(params: Params, disk_template: string): readonly Conflict
   if (changesUser(params) && !isLocal(disk_template)) {
     const why = 'a QEMU that changes its user survives its keeper and could keep running after a failover';
     found.push(
-      conflict(params, 'security_model', `requires disk template file, not ${disk_template}: ${why}`),
+      conflict(
+        params,
+        'security_model',
+        `requires disk template file, not ${disk_template}, or sandbox=true: ${why}`,
+      ),
     );
   }
   if (!usesDiskGate(disk_template)) return found;
   const no_replica = 'cannot be used with disk template mirror: QEMU could not reach the secondary replica';
-  if (params['use_chroot'] === true) found.push(conflict(params, 'use_chroot', no_replica));
+  if (changesRoot(params)) found.push(conflict(params, 'use_chroot', no_replica));
   if (extraOptions(String(params['kvm_extra'] ?? '')).some(({ name }) => name === '-chroot'))
     found.push({ name: 'kvm_extra', text: `-chroot in hypervisor parameter kvm_extra ${no_replica}` });
   return found;

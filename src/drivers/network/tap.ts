@@ -59,7 +59,10 @@ export function vlansOf({ vlan = '' }: NicLink): Vlans {
 async function makeTap(instance_name: string, nic: NicSpec): Promise<{ readonly ifname: string }> {
   const tap = tapName(nic.uuid);
   const queues = nic.queues === undefined ? [] : ['multi_queue'];
-  if (!(await interfaceExists(tap))) await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap', ...queues);
+  // Any user may open a tap that has no owner.
+  const owner = ['group', String(nic.group ?? 0)];
+  if (!(await interfaceExists(tap)))
+    await run('ip', 'tuntap', 'add', 'dev', tap, 'mode', 'tap', ...owner, ...queues);
   const alias = `skein ${instance_name} nic ${nic.index}`;
   await run('ip', 'link', 'set', 'dev', tap, 'address', tapMac(nic.uuid), 'alias', alias);
   // A guest on a switch must not reach the host through a link-local address on the tap.

@@ -41,6 +41,8 @@ export interface NicSpec {
   readonly wanted_slot?: number;
   /** Of its tap. Absent: one. */
   readonly queues?: number;
+  /** The group that may open its tap. Absent: only root may. */
+  readonly group?: number;
 }
 
 /** What a NIC is connected to. */

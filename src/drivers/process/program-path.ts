@@ -27,6 +27,7 @@ const debian_packages: Readonly<Record<string, string>> = {
   mformat: 'mtools',
   modprobe: 'kmod',
   ndptool: 'libndp-tools',
+  nsenter: 'util-linux',
   'ovs-vsctl': 'openvswitch-switch',
   'qemu-img': 'qemu-utils',
   'qemu-system-x86_64': 'qemu-system-x86',

@@ -10,7 +10,8 @@ const timeout_ms = 30_000;
  * @param node the device's path without symbolic links
  */
 export function isOpenInProcess(node: string): Promise<boolean> {
-  return hasOpenLink(literal(node));
+  // The link of a sandboxed QEMU begins with its root directory.
+  return hasOpenLink(`*${literal(node)}`);
 }
 
 /** Like {@link isOpenInProcess}, for a file of a file system that may be mounted anywhere. */

@@ -2,17 +2,17 @@
  * How a guest is started so that nothing can run that nobody fences: `setpriv` ties its life to the keeper's, then a
  * shell makes sure that the keeper was still there when that took effect, joins the guest's cgroup, gives up the keeper's
  * protection from the OOM killer, and only then becomes the guest.
- * The parent-death signal survives these execs, since none of them changes privileges.
+ * The parent-death signal survives these execs, since none of them changes privileges. A sandbox sets it again.
  */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { launch_marker } from '../../drivers/process/launch-marker.ts';
 import { commandLine } from './proc-stat.ts';
 
-const marker = 'skein-launch';
+const script_name = 'skein-launch';
 
 /** Constant text: everything that varies comes as an argument. $1 keeper's pid, $2 `cgroup.procs` or '', then the guest. */
-const script = `# ${marker}
-[ "$PPID" = "$1" ] || exit 125
+const script = `${launch_marker}[ "$PPID" = "$1" ] || exit 125
 if [ -n "$2" ]; then echo 0 > "$2" || exit 125; fi
 read -r score < /proc/self/oom_score_adj
 case $score in -*) echo 0 > /proc/self/oom_score_adj ;; esac
@@ -39,13 +39,24 @@ export function launchArguments(
   argv: readonly string[],
 ): readonly string[] {
   const procs = group_dir === '' ? '' : join(group_dir, 'cgroup.procs');
-  return ['--pdeathsig', 'KILL', '--', '/bin/sh', '-c', script, marker, String(keeper_pid), procs, ...argv];
+  return [
+    '--pdeathsig',
+    'KILL',
+    '--',
+    '/bin/sh',
+    '-c',
+    script,
+    script_name,
+    String(keeper_pid),
+    procs,
+    ...argv,
+  ];
 }
 
 /** Whether the process has become the guest; false also when it is already gone. */
 export function isLaunched(pid: number): boolean {
   const line = commandLine(pid);
-  return line !== '' && !line.includes(`# ${marker}\n`);
+  return line !== '' && !line.includes(launch_marker);
 }
 
 /** Of the auxiliary vector: see getauxval(3). */

@@ -1,12 +1,13 @@
 /**
  * A QEMU that opens what it needs as root, and then gives up its view of the host's files (`use_chroot`), its user
  * (`security_model`), or both. What it must read later is put into its working directory, where it can write nothing as that user.
+ * A QEMU in the sandbox (sandbox/sandbox.ts) uses only that directory.
  */
 
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { changesUser, isConfined } from '../../../config/hypervisors/kvm-values.ts';
+import { changesRoot, changesUser, isConfined, isSandboxed } from '../../../config/hypervisors/kvm-values.ts';
 import { runCommand } from '../../process/run-command.ts';
 import type { GuestSpec } from '../types.ts';
 import type { GuestFiles } from './guest-directory.ts';
@@ -25,17 +26,18 @@ export async function confine(
   uid: number | null,
 ): Promise<readonly string[]> {
   await rm(jail, { recursive: true, force: true });
-  if (!isConfined(params)) return [];
+  if (!isConfined(params) && !isSandboxed(params)) return [];
   await mkdir(jail);
   // Others are kept out by the directory above.
   await chmod(jail, 0o755);
+  if (isSandboxed(params)) return [];
   // Later versions of QEMU have `-run-with` for both.
   const { stdout } = await runCommand([qemu, '-help'], { timeout_ms: help_timeout_ms });
   const option = (old: string, key: string, value: string) =>
     stdout.includes(`\n${old} `) ? [old, value] : ['-run-with', `${key}=${value}`];
   const user = uid === null ? String(params['security_domain']) : `${uid}:${nogroup}`;
   return [
-    ...(params['use_chroot'] === true ? option('-chroot', 'chroot', '.') : []),
+    ...(changesRoot(params) ? option('-chroot', 'chroot', '.') : []),
     ...(changesUser(params) ? option('-runas', 'user', user) : []),
   ];
 }

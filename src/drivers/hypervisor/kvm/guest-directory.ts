@@ -8,6 +8,7 @@ import { copyFile, mkdir, open, readFile, rename, rm, stat, truncate } from 'nod
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
 import type { GuestDisk, GuestSpec } from '../types.ts';
+import { followRecord, removeSandbox } from './sandbox/sandbox.ts';
 
 export interface GuestFiles {
   readonly directory: string;
@@ -19,7 +20,7 @@ export interface GuestFiles {
   readonly guest_agent: string;
   /** Of VNC or SPICE, as QEMU takes it. */
   readonly password: string;
-  /** Working directory of a QEMU that is confined; there for no other. */
+  /** Working directory of a QEMU that is confined or sandboxed; there for no other. */
   readonly jail: string;
   readonly console_log: string;
   readonly qemu_log: string;
@@ -95,9 +96,13 @@ async function syncPath(path: string): Promise<void> {
   }
 }
 
-/** Makes the directory and records what is about to be started there, on disk. */
+/**
+ * Makes the directory and records what is about to be started there, on disk. A sandboxed guest that is running first gets
+ * access to the paths in this record, and loses access to those that are no longer in it.
+ */
 export async function writeGuestRecord(files: GuestFiles, record: GuestRecord): Promise<void> {
   await mkdir(files.directory, { recursive: true, mode: 0o700 });
+  await followRecord(files, record);
   const temporary = `${files.record}.new`;
   const handle = await open(temporary, 'w', 0o600);
   try {
@@ -128,8 +133,9 @@ export async function readGuestRecord(files: GuestFiles): Promise<GuestRecord | 
   }
 }
 
-/** Sockets of a process that is gone would make the next one fail to listen. */
+/** Sockets of a process that is gone would make the next one fail to listen. Its sandbox goes with them. */
 export async function removeSockets(files: GuestFiles): Promise<void> {
+  await removeSandbox(files);
   await Promise.all(
     [files.qmp, files.reset_qmp, files.serial, files.guest_agent].map((path) => rm(path, { force: true })),
   );

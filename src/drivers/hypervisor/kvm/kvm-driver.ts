@@ -40,6 +40,7 @@ import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
 import { balloon } from './resources/balloon.ts';
 import { checkNamedCpus, createCpuBinding } from './resources/cpu-binding.ts';
+import { followSockets } from './sandbox/sandbox.ts';
 import { GuestStarter } from './start.ts';
 import { checkFiles } from './start-checks.ts';
 import { GuestStatus } from './status.ts';
@@ -200,6 +201,10 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       return await Promise.all(
         processes.map(async (process) => {
           const record = await guests.record(guestName(process));
+          if (record !== null)
+            void followSockets(guests.files(record.guest.name), record).catch((error: unknown) =>
+              onWarning(String(error)),
+            );
           const info = await status.info(process, record);
           if (info.state === 'running') agents.follow(process, record);
           if (info.state === 'running')

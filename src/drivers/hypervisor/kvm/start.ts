@@ -3,7 +3,7 @@
  * is repeated finishes what an agent that died had begun.
  */
 
-import { changesUser, isConfined } from '../../../config/hypervisors/kvm-values.ts';
+import { changesUser, isConfined, isSandboxed } from '../../../config/hypervisors/kvm-values.ts';
 import { default_path } from '../../process/program-path.ts';
 import type { KeptProcess } from '../../process/types.ts';
 import { DriverError } from '../../types.ts';
@@ -34,6 +34,9 @@ import type { createPoolUsers } from './pool-users.ts';
 import type { QmpClient } from './qmp.ts';
 import type { CpuBinding } from './resources/cpu-binding.ts';
 import { allocationMs } from './resources/exclusive-memory.ts';
+import { helper_scratch, screenGrants } from './sandbox/grants.ts';
+import { sandboxUser } from './sandbox/identity.ts';
+import { lockDirectory, prepareSandbox, seccompArguments } from './sandbox/sandbox.ts';
 import { checkFiles, checkSize } from './start-checks.ts';
 import type { GuestStatus } from './status.ts';
 import { validateKvmParameters } from './validate.ts';
@@ -136,20 +139,26 @@ export class GuestStarter {
     const incoming = record.incoming === true;
     const uid = guest.hvparams['security_model'] === 'pool' ? await users.claim(guest) : null;
     if (uid !== null) await writeGuestRecord(files, { ...record, uid });
+    const user = await sandboxUser(guest, uid);
     const { prefix, cpuset } = await cpus.claim(guest);
     const taps = await nicsUp(networks, guest, incoming);
     const confined = await confine(qemu, guest.hvparams, files, uid);
     const screen = await prepareScreen(guest, files, spice_dir);
+    const sandbox = user
+      ? await prepareSandbox(record, files, user, screenGrants(guest, files, spice_dir))
+      : [];
     await guests.spawn(guest.name, {
       tag: `${guest.uuid}:${guest.epoch}`,
       argv: [
         ...prefix,
+        ...sandbox,
         ...kvmArguments({ qemu, accel, guest, files, taps, incoming }),
         ...screen,
         ...confined,
+        ...seccompArguments(guest),
       ],
-      env: { PATH: default_path, LC_ALL: 'C' },
-      cwd: isConfined(guest.hvparams) ? files.jail : '/',
+      env: { PATH: default_path, LC_ALL: 'C', ...(user && { TMPDIR: helper_scratch }) },
+      cwd: isConfined(guest.hvparams) || isSandboxed(guest.hvparams) ? files.jail : '/',
       log_file: files.qemu_log,
       cpuset,
       protected: guest.protected,
@@ -164,6 +173,7 @@ export class GuestStarter {
       guests.exists(guest.name),
     );
     try {
+      await lockDirectory(files);
       await cpus.bind(guest);
       // If the start is repeated, only the record has the disks and slots of the process.
       await limitNewDisks(client, (await readGuestRecord(files))?.guest.disks ?? []);

@@ -200,6 +200,7 @@ export function cleanUp({ guests, networks }: StopDeps, name: string): Promise<v
     if (await guests.exists(name)) throw stillRunning(name);
     const record = await guests.record(name);
     if (record !== null) await nicsDown(networks, record.guest);
+    await removeSockets(files);
     await rm(files.directory, { recursive: true, force: true });
   });
 }

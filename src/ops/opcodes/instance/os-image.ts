@@ -1,4 +1,5 @@
 /** An instance's own OS parameter `os-image`: a raw image that is written to its first disk. */
+import { changesRoot } from '../../../config/hypervisors/kvm-values.ts';
 import type { Params } from '../../../config/model.ts';
 import { checkDirectory } from '../../../config/validate.ts';
 import { os_image_param } from '../../../drivers/os/types.ts';
@@ -20,7 +21,7 @@ export const image_source: Param<string> = {
 
 /** @throws OpError for a URL that QEMU could not read: each new connection needs the host's resolver and authorities */
 export function checkHelperImage(setting: string, image: string, instance: string, hvparams: Params): void {
-  if (isUrl(image) && hvparams['use_chroot'] === true)
+  if (isUrl(image) && changesRoot(hvparams))
     throw wrongInput(`instance ${instance} has use_chroot set, so ${setting} must be a path, not a URL`);
 }
 

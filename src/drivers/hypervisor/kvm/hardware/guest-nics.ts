@@ -1,7 +1,8 @@
 /** Connects a guest's NICs through the network driver of each NIC's mode. */
-import type { NetworkDriver } from '../../../network/types.ts';
+import type { NetworkDriver, NicSpec } from '../../../network/types.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec } from '../../types.ts';
+import { dropsPrivileges, instanceId } from '../sandbox/identity.ts';
 import { withQueues } from './guest-devices.ts';
 
 /** By NIC mode. */
@@ -17,6 +18,12 @@ export function networkOf(networks: Networks, mode: string): NetworkDriver {
   );
 }
 
+/** A NIC with what its tap must be created with, so that this guest's QEMU can open it. */
+export const forTap = (guest: GuestSpec, nic: NicSpec): NicSpec => ({
+  ...withQueues(guest.hvparams, nic),
+  ...(dropsPrivileges(guest) && { group: instanceId(guest.uuid) }),
+});
+
 /**
  * Resolves with the tap of each NIC; null for a NIC that needs none.
  * @param incoming the guest still runs on another host, so traffic must not be drawn here yet
@@ -27,7 +34,7 @@ export async function nicsUp(
   incoming: boolean,
 ): Promise<readonly (string | null)[]> {
   const taps: (string | null)[] = [];
-  for (const nic of guest.nics.map((each) => withQueues(guest.hvparams, each))) {
+  for (const nic of guest.nics.map((each) => forTap(guest, each))) {
     const driver = networkOf(networks, nic.mode);
     const prepared = incoming ? await driver.prepare?.(guest.name, nic) : undefined;
     taps.push((prepared ?? (await driver.up(guest.name, nic, guest.tags))).ifname);

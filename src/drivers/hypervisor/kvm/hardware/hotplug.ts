@@ -12,8 +12,8 @@ import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } 
 import { announce, command_timeout_ms, pause } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
-import { deviceId, diskName, diskParts, netName, nicParts, withQueues } from './guest-devices.ts';
-import { type Networks, networkOf } from './guest-nics.ts';
+import { deviceId, diskName, diskParts, netName, nicParts } from './guest-devices.ts';
+import { forTap, type Networks, networkOf } from './guest-nics.ts';
 import { freeSlots, plugProblem } from './pci-slots.ts';
 
 const poll_ms = 100;
@@ -128,7 +128,7 @@ async function add(
     await limitNewDisks(client, guest.disks);
     return true;
   }
-  const nic = withQueues(guest.hvparams, guest.nics[index]!);
+  const nic = forTap(guest, guest.nics[index]!);
   await clear(networks, client, record, place);
   const { ifname } = await networkOf(networks, nic.mode).up(guest.name, nic, guest.tags);
   const { netdev, device } = nicParts(guest, index, ifname, accel);

@@ -1,6 +1,6 @@
 /** A guest's screen by VNC or SPICE: where it listens on this host, and who is let in. */
 import { once } from 'node:events';
-import { rm, writeFile } from 'node:fs/promises';
+import { rm, symlink, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +12,7 @@ import type { GuestSpec } from '../../types.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { dh_params } from '../migration/dh-params.ts';
 import type { QmpClient } from '../qmp.ts';
+import { dropsPrivileges } from '../sandbox/identity.ts';
 import { escaped, flag, str } from './guest-devices.ts';
 
 type Params = GuestSpec['hvparams'];
@@ -67,13 +68,20 @@ async function spice(params: Params, address: string, certificates: string): Pro
     .join(',');
 }
 
-async function vnc(
-  { name, hvparams }: GuestSpec,
-  address: string,
-  files: GuestFiles,
-): Promise<readonly string[]> {
+/** A sandboxed QEMU cannot write to a directory that other guests use, so that directory gets a link to its socket. */
+async function vncSocket(guest: GuestSpec, directory: string, files: GuestFiles): Promise<string> {
+  const path = join(directory, `${guest.name}.vnc`);
+  if (!dropsPrivileges(guest)) return path;
+  const own = join(files.directory, 'vnc.sock');
+  for (const stale of [own, path]) await rm(stale, { force: true });
+  await symlink(own, path);
+  return own;
+}
+
+async function vnc(guest: GuestSpec, address: string, files: GuestFiles): Promise<readonly string[]> {
+  const { hvparams } = guest;
   const where = address.startsWith('/')
-    ? `unix:${escaped(join(address, `${name}.vnc`))}`
+    ? `unix:${escaped(await vncSocket(guest, address, files))}`
     : `${address.includes(':') ? `[${address}]` : address}:0,to=9999`;
   const plain = hvparams['vnc_password_file'] ? `${where},password-secret=screenpw` : where;
   if (!flag(hvparams, 'vnc_tls', false)) return ['-vnc', plain];

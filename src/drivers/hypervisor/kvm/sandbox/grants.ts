@@ -1,0 +1,77 @@
+/** The host's paths that a sandboxed QEMU may use. To let it open another one, add that to {@link grantsOf}. Pure. */
+import { join } from 'node:path';
+import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
+import { isDiskUri } from '../../../storage/uri/disk-uri.ts';
+import type { GuestDisk, GuestSpec } from '../../types.ts';
+
+/** The parts of a guest's record that decide what it may use. */
+export interface GrantedGuest {
+  readonly guest: GuestSpec;
+  readonly moves?: Readonly<Record<string, GuestDisk>>;
+  readonly accel: 'kvm' | 'tcg';
+  readonly incoming?: true;
+}
+
+/** The parts of a guest's directory that a sandbox uses. */
+export type SandboxFiles = Readonly<
+  Record<'directory' | 'jail' | 'password' | 'console_log' | 'reset_log', string>
+>;
+
+/** QEMU finds it at the same path as the host does. One that does not exist is left out. */
+export interface Grant {
+  readonly path: string;
+  /**
+   * `read`: a file or directory. `write`: a file, device, socket or directory, which is not another guest's too.
+   * `scratch`: a new, empty directory on the file system of `path`. `uri`: what QEMU needs to open a disk URI.
+   */
+  readonly access: 'read' | 'write' | 'scratch' | 'uri';
+}
+
+const all = (access: Grant['access'], paths: readonly unknown[]): readonly Grant[] =>
+  paths.flatMap((path) =>
+    typeof path === 'string' && path !== '' && !isUrl(path) ? [{ path, access }] : [],
+  );
+
+const common_devices = ['null', 'zero', 'random', 'urandom', 'net/tun', 'vhost-net'];
+const boot_files = ['kernel_path', 'initrd_path', 'floppy_image_path', ...cdrom_images];
+const x509_files = ['ca-cert.pem', 'ca-crl.pem', 'server-cert.pem', 'server-key.pem', 'dh-params.pem'];
+
+/** Where QEMU keeps what a helper guest writes to its image. */
+export const helper_scratch = '/var/tmp';
+
+const diskGrants = ({ path, mirror }: GuestDisk): readonly Grant[] => [
+  { path, access: isDiskUri(path) ? 'uri' : 'write' },
+  ...all('write', [mirror?.socket]),
+];
+
+/** What the record of a guest entitles it to. A running guest gains and loses these whenever its record is written. */
+export function grantsOf({ guest, moves = {}, accel, incoming }: GrantedGuest): readonly Grant[] {
+  const { hvparams, helper } = guest;
+  const devices = [
+    ...common_devices,
+    ...(accel === 'kvm' ? ['kvm'] : []),
+    ...(incoming ? ['userfaultfd'] : []),
+  ];
+  return [
+    ...all('scratch', [hvparams['mem_path'], helper && helper_scratch]),
+    ...devices.map((name): Grant => ({ path: `/dev/${name}`, access: 'write' })),
+    ...all('read', [...boot_files.map((name) => hvparams[name]), helper?.image]),
+    ...[...guest.disks, ...Object.values(moves)].flatMap(diskGrants),
+  ];
+}
+
+/** The secrets of the graphical console. They are granted once, at the start. */
+export function screenGrants(
+  { hvparams }: GuestSpec,
+  files: SandboxFiles,
+  spice_dir: string,
+): readonly Grant[] {
+  const x509_dir = String(hvparams['vnc_x509_path'] || files.directory);
+  const vnc_tls = hvparams['vnc_bind_address'] && hvparams['vnc_tls'];
+  const spice_tls = hvparams['spice_bind'] && hvparams['spice_use_tls'];
+  return all('read', [
+    files.password,
+    ...(vnc_tls ? x509_files.map((name) => join(x509_dir, name)) : []),
+    ...(spice_tls ? ['spice.pem', 'spice-ca.pem'].map((name) => join(spice_dir, name)) : []),
+  ]);
+}
