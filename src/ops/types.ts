@@ -95,6 +95,7 @@ export interface LiveNode extends DiskSpace {
   readonly sockets?: number;
   /** Absent if the node has only one NUMA node, or runs an older release. */
   readonly numa?: readonly import('../drivers/hypervisor/types.ts').NumaResources[];
+  readonly hugetlbfs?: readonly string[];
   /** The node's own {@link DiskSpace} is that of the file storage directory. Absent: no enabled template uses a volume group, or it is not measured yet. */
   readonly volume_group?: DiskSpace & {
     /** With exclusive storage: its physical volumes, and the empty ones. */

@@ -1,6 +1,12 @@
 /** The resources of a hypervisor whose guests are processes of this Linux system. */
 import { readFileSync } from 'node:fs';
-import { countSockets, freeHugeMib, knownCpuTopology, numaMemory } from '../process/cpu-topology.ts';
+import {
+  countSockets,
+  freeHugeMib,
+  hugeMounts,
+  knownCpuTopology,
+  numaMemory,
+} from '../process/cpu-topology.ts';
 import type { HostResources, NumaResources } from './types.ts';
 
 type Cpus = Pick<HostResources, 'cpus' | 'topology'>;
@@ -38,6 +44,9 @@ export async function linuxResources(): Promise<HostResources> {
     total_memory_mib: mib('MemTotal'),
     free_memory_mib: mib('MemAvailable'),
     ...known_cpus,
-    ...((known_cpus.topology?.numa_nodes ?? 1) > 1 && { numa: readNuma() }),
+    ...((known_cpus.topology?.numa_nodes ?? 1) > 1 && {
+      numa: readNuma(),
+      hugetlbfs: hugeMounts().map(({ path }) => path),
+    }),
   };
 }

@@ -98,6 +98,8 @@ export interface HostResources {
   };
   /** Undefined if the host has only one NUMA node. */
   readonly numa?: readonly NumaResources[];
+  /** With `numa`: the mount points of huge pages. */
+  readonly hugetlbfs?: readonly string[];
 }
 
 export interface NumaResources {

@@ -94,6 +94,18 @@ export function freeHugeMib(node: number, page_kib?: number, sys = '/sys/devices
   return Math.floor(free_kib / 1024);
 }
 
+/** Where hugetlbfs is mounted, and with which size of pages. */
+export function hugeMounts(
+  mounts = readFileSync('/proc/self/mounts', 'utf8'),
+): readonly { readonly path: string; readonly page_kib: number }[] {
+  return [...mounts.matchAll(/^\S+ (\S+) hugetlbfs \S*pagesize=(\d+)([KM])/gm)].map(
+    ([, path = '', size, unit]) => ({
+      path,
+      page_kib: Number(size) * (unit === 'M' ? 1024 : 1),
+    }),
+  );
+}
+
 /** The NUMA nodes that these CPUs are in, in ascending order. */
 export function numaNodesOf({ cores }: CpuTopology, cpus: CpuSet): readonly number[] {
   const used = cores.filter((core) => core.cpus.some((cpu) => cpus.includes(cpu)));

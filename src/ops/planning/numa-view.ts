@@ -5,12 +5,13 @@ import type { PlacementNuma } from '../../placement/model/cluster.ts';
 import type { LiveNode } from '../types.ts';
 import type { ChosenInstance } from './choices.ts';
 
-/** Only the host knows what kind of file system `mem_path` is on. Placement assumes hugetlbfs. */
-export function usesHugePages(
+/** The field of an instance's row that tells where its memory comes from; empty for ordinary memory. */
+export function memoryPath(
   cluster: Cluster,
   { hypervisor, os = '', hvparams = {} }: ChosenInstance,
-): boolean {
-  return Boolean(fillHvParam(cluster, { hypervisor, os, hvparams }, 'mem_path'));
+): { readonly mem_path?: string } {
+  const path = fillHvParam(cluster, { hypervisor, os, hvparams }, 'mem_path');
+  return path ? { mem_path: String(path) } : {};
 }
 
 /** The memory of bound guests is added to what is free, because placement subtracts it again while they stay there. */

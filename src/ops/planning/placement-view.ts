@@ -29,7 +29,7 @@ import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
 import type { LiveNode } from '../types.ts';
 import { canMigrate } from './can-migrate.ts';
 import type { Choice, ChosenInstance, MakingChoice, NewChoice } from './choices.ts';
-import { numaRows, usesHugePages } from './numa-view.ts';
+import { memoryPath, numaRows } from './numa-view.ts';
 import { instancePolicy } from './placement-policy.ts';
 import { reportedSizeOf, type SizedDisk, spindlesOf, storageOf } from './pool-space.ts';
 
@@ -349,7 +349,7 @@ function nodeRow(
     node_cpus: 0,
     ...(report?.threads_per_core === undefined ? {} : { threads_per_core: report.threads_per_core }),
     ...(report?.numa_nodes === undefined ? {} : { numa_nodes: report.numa_nodes }),
-    ...(report?.numa && { numa: numaRows(report) }),
+    ...(report?.numa && { numa: numaRows(report), hugetlbfs: report.hugetlbfs ?? [] }),
     cpu_speed: Number(nd['cpu_speed'] ?? 1),
     offline: place.offline,
     drained: node.drained,
@@ -400,6 +400,6 @@ export function wantedInstance(
     utilisation: one_each,
     local_disk: usesNodeSpace(disk_template),
     migratable: canMigrate(cluster, instance),
-    ...(usesHugePages(cluster, instance) && { huge_pages: true }),
+    ...memoryPath(cluster, instance),
   };
 }

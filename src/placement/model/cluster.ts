@@ -86,6 +86,8 @@ export interface PlacementNode {
   readonly numa_nodes?: number;
   /** Absent if it has only one NUMA node or does not report them. Skein's own. */
   readonly numa?: readonly PlacementNuma[];
+  /** With `numa`: the mount points of its huge pages. */
+  readonly hugetlbfs?: readonly string[];
   readonly cpu_speed: number;
   readonly offline: boolean;
   readonly drained: boolean;
@@ -172,8 +174,8 @@ export interface PlacementInstance {
   readonly local_disk?: boolean;
   /** Its hypervisor can send it to another node while it runs; absent: as far as is known. */
   readonly migratable?: boolean;
-  /** Its memory comes from huge pages. Skein's own. */
-  readonly huge_pages?: boolean;
+  /** The directory that backs its memory. Skein's own. */
+  readonly mem_path?: string;
 }
 
 /** What a move does to an instance: it goes on running, is stopped and started there, or does not run anyway. */

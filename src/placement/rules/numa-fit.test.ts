@@ -15,7 +15,12 @@ const whole = ['skein:numa:exclusive'];
 /** Two NUMA nodes, each with four cores of two threads and 8 GiB. */
 function host(first: Partial<PlacementNuma> = {}, second: Partial<PlacementNuma> = {}) {
   const empty = { cpus: 8, total_mib: 8192, memory_mib: 8000, huge_mib: 0, guests: [] };
-  return { threads_per_core: 2, numa_nodes: 2, numa: [first, second].map((own) => ({ ...empty, ...own })) };
+  return {
+    threads_per_core: 2,
+    hugetlbfs: ['/dev/hugepages'],
+    numa_nodes: 2,
+    numa: [first, second].map((own) => ({ ...empty, ...own })),
+  };
 }
 
 /** The name of the chosen node, or why the first node was refused. */
@@ -82,10 +87,11 @@ test('cores and memory must be free on the same NUMA node', () => {
 
 test('huge pages are a pool of their own, and a stopped instance keeps its share', () => {
   const nodes = [['n1', host({ huge_mib: 1500 }, { huge_mib: 1000 })]] as const;
-  const wanted = { memory_mib: 1024, tags: cpu, huge_pages: true };
+  const wanted = { memory_mib: 1024, tags: cpu, mem_path: '/dev/hugepages' };
   assert.equal(place({ nodes }, wanted), 'n1');
   const instances = [['a', 'n1', { ...wanted, status: 'ADMIN_down' }]] as const;
   assert.match(place({ nodes, instances }, wanted), /1024 MiB of huge pages on one NUMA node/);
+  assert.equal(place({ nodes, instances }, { ...wanted, mem_path: '/dev/shm' }), 'n1');
 });
 
 test('guests with only cores make way for a whole NUMA node, but guests with bound memory cannot', () => {

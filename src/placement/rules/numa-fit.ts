@@ -10,6 +10,7 @@ export interface NumaGuest {
   readonly instance: PlacementInstance;
   /** `nodes`: whole NUMA nodes. `bound`: cores and memory of one NUMA node. `cores`: only cores of one. */
   readonly needs: 'nodes' | 'bound' | 'cores';
+  readonly huge_pages: boolean;
 }
 
 interface Space extends Pick<PlacementNuma, 'guests'> {
@@ -19,7 +20,12 @@ interface Space extends Pick<PlacementNuma, 'guests'> {
   is_untouched: boolean;
 }
 
-const poolOf = ({ instance }: NumaGuest) => (instance.huge_pages ? 'huge_mib' : 'memory_mib');
+const poolOf = ({ huge_pages }: NumaGuest) => (huge_pages ? 'huge_mib' : 'memory_mib');
+
+/** @param hugetlbfs the mount points of a node's huge pages */
+export function usesHugePages(mem_path = '', hugetlbfs: readonly string[] = []): boolean {
+  return hugetlbfs.some((mount) => `${mem_path}/`.startsWith(`${mount}/`));
+}
 
 /** Whether it would not fit on any of these NUMA nodes even if they were empty. */
 export function isTooLarge(
@@ -90,8 +96,11 @@ function takeCores(guest: NumaGuest, threads: number, among: readonly Space[]): 
 }
 
 /** Why the result of {@link numaMisfit} does not fit. */
-export function misfitText({ instance, needs }: NumaGuest, numa: readonly PlacementNuma[]): string {
-  const { name, vcpus, memory_mib, huge_pages } = instance;
+export function misfitText(
+  { instance, needs, huge_pages }: NumaGuest,
+  numa: readonly PlacementNuma[],
+): string {
+  const { name, vcpus, memory_mib } = instance;
   const memory = needs === 'cores' ? '' : ` and ${memory_mib} MiB of ${huge_pages ? 'huge pages' : 'memory'}`;
   const size = `${counted(vcpus, 'virtual CPU')}${memory}`;
   if (needs === 'nodes') return `${name} needs whole NUMA nodes for ${size}, but too few are free`;

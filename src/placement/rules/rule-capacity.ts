@@ -5,7 +5,7 @@
  */
 import { counted } from '../../text/quantities.ts';
 import type { PlacementInstance } from '../model/cluster.ts';
-import { isTooLarge, misfitText, type NumaGuest, numaMisfit } from './numa-fit.ts';
+import { isTooLarge, misfitText, type NumaGuest, numaMisfit, usesHugePages } from './numa-fit.ts';
 import type { RuleModel } from './rule-model.ts';
 
 /** What the functions here need of the rules. */
@@ -279,16 +279,17 @@ function numaGuest(
   exclusive: number,
   node: number,
 ): NumaGuest | undefined {
-  const { numa, group } = cluster.nodes[node]!;
+  const { numa, group, hugetlbfs } = cluster.nodes[node]!;
   if (numa === undefined || (exclusive & (exclusive_cpu | exclusive_numa)) === 0) return undefined;
-  if ((exclusive & exclusive_numa) !== 0) return { instance, needs: 'nodes' };
-  const is_bound = (exclusive & exclusive_memory) !== 0 || instance.huge_pages === true;
+  const huge_pages = usesHugePages(instance.mem_path, hugetlbfs);
+  if ((exclusive & exclusive_numa) !== 0) return { instance, needs: 'nodes', huge_pages };
+  const is_bound = (exclusive & exclusive_memory) !== 0 || huge_pages;
   // An existing instance that is too large for the whole group spans NUMA nodes, or it could never fail over.
   const spans =
     instance.primary >= 0 &&
     isTooLarge(instance, is_bound, numa) &&
     cluster.nodes.every((other) => other.group !== group || isTooLarge(instance, is_bound, other.numa ?? []));
-  return spans ? undefined : { instance, needs: is_bound ? 'bound' : 'cores' };
+  return spans ? undefined : { instance, needs: is_bound ? 'bound' : 'cores', huge_pages };
 }
 
 /** Adds what the instance takes of the node, or gives it back. */

@@ -86,7 +86,8 @@ const web = await source.start('web');
 let db = 0;
 
 await check('report', async () => {
-  const { numa = [] } = await source.driver.resources();
+  const { numa = [], hugetlbfs } = await source.driver.resources();
+  assert.deepEqual(hugetlbfs, ['/run/huge']);
   const shown = numa.map(({ id, cpus, free_huge_mib }) => `${id}: ${cpus} CPUs, ${free_huge_mib} MiB huge`);
   assert.deepEqual(shown, ['0: 2 CPUs, 96 MiB huge', '1: 2 CPUs, 0 MiB huge']);
   for (const { total_mib, free_mib } of numa)

@@ -6,7 +6,7 @@ import { parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Instance, NodeGroup } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
-import { isTooLarge } from '../../../placement/rules/numa-fit.ts';
+import { isTooLarge, usesHugePages } from '../../../placement/rules/numa-fit.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -43,7 +43,7 @@ function problemsOf(ctx: Context, instance: Configured, node: string, asked: Exc
   const report = ctx.ports.live(node);
   if (report === undefined) return found;
   const node_name = ctx.state.get('nodes', node)?.name;
-  const is_bound = asked.exclusive_memory === true || Boolean(mem_path);
+  const is_bound = asked.exclusive_memory === true || usesHugePages(String(mem_path ?? ''), report.hugetlbfs);
   const size = `${counted(vcpus, 'virtual CPU')}${is_bound ? ` and ${maxmem} MiB of memory` : ''}`;
   if (vcpus > report.cpus)
     found.set(

@@ -3,8 +3,8 @@
  * of their own. The cpuset binds it, not a memory backend, so the RAM blocks are those of any guest and it can migrate
  * between hosts with and without exclusive resources.
  */
-import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { hugeMounts } from '../../../process/cpu-topology.ts';
 import type { GuestSpec } from '../../types.ts';
 import { ifThere } from './bind-threads.ts';
 
@@ -17,13 +17,7 @@ const allocation_ms_per_mib = 1;
 export function hugePageKib(hvparams: Guest['hvparams'], mounts?: string): number {
   const path = String(hvparams['mem_path'] ?? '');
   if (path === '') return 0;
-  const [, , type, options = ''] =
-    (mounts ?? readFileSync('/proc/self/mounts', 'utf8'))
-      .split('\n')
-      .map((line) => line.split(' '))
-      .findLast(([, mount_point]) => `${path}/`.startsWith(`${mount_point}/`)) ?? [];
-  const [, size, unit] = /\bpagesize=(\d+)([KM])/.exec(options) ?? [];
-  return type === 'hugetlbfs' && size !== undefined ? Number(size) * (unit === 'M' ? 1024 : 1) : 0;
+  return hugeMounts(mounts).findLast((mount) => `${path}/`.startsWith(`${mount.path}/`))?.page_kib ?? 0;
 }
 
 /** How much longer QEMU may take to start because it allocates all memory first. */
