@@ -127,6 +127,11 @@ const fields = {
     uuid: is.id,
     hooks: is.hookNames,
   },
+  /** Records the CPU models that the node can run. */
+  'node-cpus': {
+    uuid: is.id,
+    cpu_support: z.array(is.cpuSupport).max(2),
+  },
   'token-add': {
     id: is.id,
     secret_hash: is.secretHash,

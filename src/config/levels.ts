@@ -13,6 +13,7 @@ import { cluster_parameter_list } from './cluster-parameters.ts';
 import type { Command } from './commands.ts';
 import { setsLimits } from './disk-limits.ts';
 import { templateOf } from './disk-templates.ts';
+import { wantsCommonCpu } from './hypervisors/common-cpu.ts';
 import { hypervisorTraits } from './hypervisors/index.ts';
 import type { Cluster, Instance, TableName } from './model.ts';
 import { namesRates } from './nic-rates.ts';
@@ -56,6 +57,7 @@ const since: { readonly [type in Feature]?: number } = {
   'a detached disk': 2,
   'a forthcoming instance': 2,
   'a custom API certificate': 2,
+  'node-cpus': 3,
   'devices-retire': 3,
   'devices-release': 3,
   'an underscore in an instance name': 3,
@@ -178,6 +180,10 @@ export function checkLowerLevel(draft: Draft, level: number): void {
         refuseFor('tags for exclusive resources on node groups');
   }
   const uses = [...hypervisorUses(draft.cluster()), ...draft.values('instances')];
+  // Older releases store this value like any other, so only a cluster that is at level 3 may refuse it.
+  const loses_cpus = levelHas(draft.cluster().feature_level, 'node-cpus') && !levelHas(level, 'node-cpus');
+  if (loses_cpus && uses.some(({ hvparams }) => wantsCommonCpu(hvparams)))
+    refuse('in-use', `feature level ${level} does not support cpu_type=common; change it first`);
   for (const [what, needed] of uses.flatMap(hypervisorRequirements))
     if (level < needed) refuse('in-use', `feature level ${level} does not support ${what}; remove it first`);
   for (const [name, { level: needed = 1 }] of cluster_parameter_list) {
@@ -202,6 +208,8 @@ export function levelHas(level: number, type: Command['type']): boolean {
 
 /** Drops what a lower level does not know, and nobody could be asked to remove. */
 export function forgetAbove(draft: Draft, level: number): void {
+  for (const { cpu_support, ...node } of [...draft.values('nodes')])
+    if (cpu_support && !levelHas(level, 'node-cpus')) draft.put('nodes', node.uuid, node);
   if (levelHas(level, 'nodes-noted')) return;
   for (const { noted, ...node } of [...draft.values('nodes')]) if (noted) draft.put('nodes', node.uuid, node);
 }

@@ -36,6 +36,7 @@ export type NodeHealth = Node['health'];
 export type PowerOff = NonNullable<Node['power_off']>;
 export type Noted = NonNullable<Node['noted']>;
 export type Ailing = NonNullable<Node['ailing']>;
+export interface CpuSupport extends Infer<typeof is.cpuSupport> {}
 export interface NodeNote extends Infer<typeof is.nodeNote> {}
 export interface NodeWatchdog extends Infer<typeof is.watchdog> {}
 export interface WatchdogTest extends Infer<typeof is.watchdogTest> {}

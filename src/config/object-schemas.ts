@@ -200,6 +200,20 @@ export const powerOffState = z.enum(['begun', 'done', 'failed']);
 
 export const hookNames = z.array(name).max(limits.hooks);
 
+/** These words become part of QEMU's command line. */
+const cpuWords = z.array(z.string().regex(/^[\w.-]{1,64}$/)).max(512);
+
+/** The CPUs that a node can give guests under one accelerator (hypervisors/common-cpu.ts). */
+export const cpuSupport = z.strictObject({
+  accel: z.enum(['kvm', 'tcg']),
+  /** The host's CPU vendor; '' under emulation. */
+  vendor: z.string().max(64),
+  /** QEMU's versioned names, the best model first. */
+  models: cpuWords,
+  /** Flags that can be added to any of the models. */
+  flags: cpuWords,
+});
+
 /** A successful test: the watchdog was no longer fed, and the host ran for `lived_ms` and came back in a later boot. */
 export const watchdogTest = z.strictObject({
   identity: text,
@@ -313,6 +327,8 @@ export const node = z.strictObject({
   ),
   /** The operations for which it has hook scripts, such as `instance-add-pre`. */
   hooks: z.exactOptional(hookNames),
+  /** As the node last reported it, the accelerator of new guests first. */
+  cpu_support: z.exactOptional(z.array(cpuSupport).max(2)),
   watchdog: z.exactOptional(watchdog),
   /**
    * The disarming after which its keeper has not yet reported to be armed again. Until it does, missing heartbeats

@@ -9,6 +9,7 @@ import type { ActionWorld } from './actions/types.ts';
 import type { AgentOptions } from './agent-options.ts';
 import type { EventLog } from './api/events.ts';
 import { createDrbdLoop } from './drbd/loop.ts';
+import { createCpuRecord } from './guests/cpu-record.ts';
 import { createEndedGuests } from './guests/ended-guests.ts';
 import { startNodeReport } from './guests/node-report.ts';
 import { createHookRecord } from './hooks/hook-record.ts';
@@ -116,6 +117,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   });
   const isCurrent = () => lease.mayStart() === null;
   const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
+  const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
   const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);
   const secrets = createClusterKey({ ...node, sealer: host.sealer, propose });
 
@@ -162,6 +164,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     watchdog.wake();
     secrets.wake();
     recordHooks();
+    recordCpus();
     runWatcherHooks();
     releases.wake();
     disarm.wake();

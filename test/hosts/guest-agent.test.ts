@@ -1,7 +1,7 @@
 /** Debian's qemu-ga in a real Linux guest that ignores the power button: addresses, freeze and shutdown. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -71,8 +71,9 @@ test('the guest agent', { skip }, async (t) => {
 
   await t.test('another node lists its address, and can filter by it', async () => {
     await addressListed();
-    assert.deepEqual((await listed()).trim().split(/\s+/), ['web', guest_address]);
-    assert.match(await run('instance', 'info', 'web'), /Guest addresses:? +192\.0\.2\.9\n/);
+    // QEMU's user network also gives it an IPv6 address.
+    assert.match(await listed(), /^web +192\.0\.2\.9(,fec0:\S+)?\n$/);
+    assert.match(await run('instance', 'info', 'web'), /Guest addresses:? +192\.0\.2\.9\b/);
     const filter = `"${guest_address}" in guest_addresses`;
     assert.equal(await run('instance', 'list', '--no-headers', '-o', 'name', '-F', filter), 'web\n');
   });
@@ -104,12 +105,20 @@ test('the guest agent', { skip }, async (t) => {
     assert.doesNotMatch(await listed(), /192/);
   });
 
-  await t.test('a guest that has the channel but no agent gets the power button', async () => {
+  await t.test('a guest that has the channel but no agent gets the power button, and does not migrate if it may be frozen', async () => {
     const unmounts = () => output('n1').match(/UNMOUNTED/g)?.length ?? 0;
     const before = unmounts();
     await run('instance', 'start', '-H', 'kernel_args=quiet button', 'web');
     await writesAgain('n1');
     assert.doesNotMatch(await listed(), /192/);
+
+    // This is what a freeze leaves behind if the guest's agent dies before the thaw.
+    const { pid } = await runsOnce(lab, 'n1', 'web');
+    writeFileSync(join(lab.node('n1').run_dir, 'kvm/web/frozen'), String(pid));
+    await killAgent(lab, 'n1');
+    await waitUntil(async () => (await rowOf(lab, 'n1', 'instance', 'web'))['status'] === 'running', 'the agent');
+    await assert.rejects(run('instance', 'migrate', '-f', '-n', 'n2', 'web'), /may be frozen/);
+
     const begun_ms = Date.now();
     await run('instance', 'stop', '--timeout', '30', 'web');
     t.diagnostic(`the stop through ACPI took ${Date.now() - begun_ms} ms`);

@@ -111,6 +111,7 @@ export function instanceInfoLines(row: Row): readonly string[] {
       ['Accelerator', row.accelerator],
       ['Exclusive CPUs', row.exclusive_cpus],
       ['NUMA node', joined(list(row.numa_nodes).map(String))],
+      ['CPU model', row.oper_cpu_type],
       ['Console port', row.network_port],
     ]),
     // KVM has some sixty parameters: with all of them, the first lines would scroll off the screen.

@@ -228,3 +228,9 @@ export function applyNodeHooks(draft: Draft, { uuid, hooks, time }: Of<'node-hoo
   draft.put('nodes', uuid, touched(hooks.length === 0 ? node : { ...node, hooks }, time));
   return null;
 }
+
+/** Value: null. It is an observation and no change by an administrator, so the node's serial number stays. */
+export function applyNodeCpus(draft: Draft, { uuid, cpu_support }: Of<'node-cpus'>): null {
+  draft.put('nodes', uuid, { ...draft.node(uuid), cpu_support });
+  return null;
+}

@@ -65,6 +65,7 @@ import { applyInstanceDisks } from './apply-new-disks.ts';
 import {
   applyNodeAiling,
   applyNodeBoot,
+  applyNodeCpus,
   applyNodeHealth,
   applyNodeHooks,
   applyNodePowerOff,
@@ -139,6 +140,8 @@ function dispatch(
       return applyNodeWatchdog(draft, command);
     case 'node-hooks':
       return applyNodeHooks(draft, command);
+    case 'node-cpus':
+      return applyNodeCpus(draft, command);
     case 'token-add':
       return applyTokenAdd(draft, command);
     case 'api-token-add':

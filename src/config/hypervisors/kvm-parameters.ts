@@ -141,7 +141,11 @@ export const kvm_parameters: ParameterTable = {
   cpu_sockets: parameter(integer(0, 256), 0, 'CPU sockets; 0 lets QEMU choose'),
   cpu_threads: parameter(integer(0, 256), 0, 'Threads per CPU core; 0 lets QEMU choose'),
   cpu_mask: parameter(cpu_mask, 'all', 'Host CPUs to pin the guest to; 0-1:2:all pins each vCPU separately'),
-  cpu_type: parameter(text, '', "CPU model, as for QEMU's -cpu; empty means the host's CPU"),
+  cpu_type: parameter(
+    text,
+    '',
+    "CPU model, as for QEMU's -cpu; empty means the host's CPU, and common the best model that the whole node group can run",
+  ),
   disk_aio: parameter(
     oneOf('threads', 'native', 'io_uring'),
     'threads',

@@ -1,6 +1,7 @@
 /** The driver interface for hypervisors: a small required part, and features that a hypervisor may lack. */
 
 import type { DiskLimits } from '../../config/disk-limits.ts';
+import type { CpuSupport } from '../../config/model.ts';
 import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
@@ -54,6 +55,8 @@ export interface GuestSpec {
   readonly exclusive_memory?: true;
   /** The cluster's UID pool, for `security_model=pool`. */
   readonly uid_pool?: readonly (readonly [first: number, last: number])[];
+  /** What the nodes of its group support, for `cpu_type=common`. A running guest has a real model instead. */
+  readonly group_cpus?: readonly CpuSupport[];
   readonly helper?: Helper;
 }
 
@@ -420,6 +423,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   platformOf?(name: string): Promise<GuestPlatform>;
   /** What new guests get, as last found by {@link capabilities} or a start; undefined before that. */
   accelerator?(): HostAccelerator | undefined;
+  /** One for each accelerator that works, the one of new guests first; undefined until {@link accelerator} is known. */
+  readonly cpuSupport?: () => Promise<readonly CpuSupport[] | undefined>;
   /** Rejects if the hypervisor would refuse the guest. It runs nothing, and resolves with what it could not check. */
   dryStart?(guest: GuestSpec): Promise<readonly string[]>;
   /** Makes a guest with `full_disks` retry its writes. Does nothing for other guests, or after a {@link pause}. */

@@ -13,7 +13,7 @@ import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { disksOf, secondariesOf } from '../../ops/hooks/hook-environment.ts';
 import type { NodeVerbs, PlacedDisk } from '../../ops/node-verbs.ts';
 import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from '../guests/disk-activation.ts';
-import { diskSpecs, guestSpec } from '../guests/guest-spec.ts';
+import { diskSpecs, guestSpec, withGroupCpus } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { recordEven } from '../mirror/even.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
@@ -104,7 +104,8 @@ export async function bootInstance(
   const mirrors = await mirrorsForStart(world, instance, driver, check);
   const now = instanceOf(world, args.instance);
   const beparams = { ...now.beparams, ...args.beparams };
-  const spec = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
+  const own = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
+  const spec = withGroupCpus(world.state, world.node_uuid, own);
   // The configuration may have moved on while the disks were looked up.
   check();
   const opened = clientRecorder(world, placedDisks(world, instance), check);

@@ -5,7 +5,8 @@
 import type { StateView } from '../../config/api.ts';
 import { type DiskLimits, limitsIn } from '../../config/disk-limits.ts';
 import { isShared, usesDrbd } from '../../config/disk-templates.ts';
-import type { Instance, Network } from '../../config/model.ts';
+import { wantsCommonCpu } from '../../config/hypervisors/common-cpu.ts';
+import type { CpuSupport, Instance, Network } from '../../config/model.ts';
 import { ratesIn } from '../../config/nic-rates.ts';
 import { fillBeParams, fillHvParams, fillNicParams, paramsOfDisk } from '../../config/params.ts';
 import { volumeSpec } from '../../config/volume.ts';
@@ -104,5 +105,20 @@ export function guestSpec(
     protected: instance.guarded,
     ...(cluster.uid_pool && { uid_pool: cluster.uid_pool }),
     ...exclusiveOn(state, instance, instance.owner.node),
+  };
+}
+
+/** Adds what the driver needs to resolve `cpu_type=common`. Nodes that are down or drained count, because they return. */
+export function withGroupCpus(
+  state: Pick<StateView, 'get' | 'list'>,
+  node: string,
+  guest: GuestSpec,
+): GuestSpec {
+  if (!wantsCommonCpu(guest.hvparams)) return guest;
+  const group = state.get('nodes', node)?.group;
+  const hosts = state.list('nodes').filter((other) => other.group === group && other.vm_capable);
+  return {
+    ...guest,
+    group_cpus: hosts.flatMap(({ cpu_support = [] }): readonly CpuSupport[] => cpu_support),
   };
 }

@@ -6,6 +6,7 @@ import { fillIPolicy } from '../../config/ipolicy.ts';
 import type { NodeGroup } from '../../config/model.ts';
 import { fillNdParams } from '../../config/params.ts';
 import type { QueryContext } from './context.ts';
+import { group_cpu_fields } from './cpu-fields.ts';
 import { type Field, field, itemFields, naturalOrder } from './field.ts';
 import { parameterFields } from './parameter-fields.ts';
 
@@ -79,4 +80,5 @@ export const group_fields: readonly Field<GroupRow>[] = [
   field('node_list', 'NodeList', 'other', 'List of nodes', (row) => sorted(nodes(row))),
   field('pinst_cnt', 'Instances', 'number', 'Number of primary instances', (row) => primaries(row).length),
   field('pinst_list', 'InstanceList', 'other', 'List of primary instances', (row) => sorted(primaries(row))),
+  ...group_cpu_fields,
 ];

@@ -2,6 +2,7 @@
  * Fields that only an instance's node knows. They are in neither the Raft log nor lease renewals, so a query that
  * reads one asks the nodes of its rows. A node answers from memory, without waiting for any guest.
  */
+import { wantsCommonCpu } from '../../config/hypervisors/common-cpu.ts';
 import type { GuestDetails } from '../../drivers/hypervisor/types.ts';
 import type { Member } from '../member-types.ts';
 import { type Field, field } from './field.ts';
@@ -27,6 +28,14 @@ export const guest_detail_fields: readonly Field<InstanceRow>[] = [
     'other',
     'IP addresses that the guest agent reports (needs use_guest_agent)',
     (row) => detail(row, row.hvparams['use_guest_agent'] === true, ({ addresses }) => addresses),
+    { live: true },
+  ),
+  field(
+    'oper_cpu_type',
+    'CPUModel',
+    'text',
+    'CPU model of the running guest, if its cpu_type is common',
+    (row) => detail(row, wantsCommonCpu(row.hvparams), ({ cpu_type }) => cpu_type),
     { live: true },
   ),
 ];

@@ -8,6 +8,7 @@ import { mainLocalTemplate, spaceFor } from '../../ops/planning/pool-space.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { nodeCondition } from './condition.ts';
 import type { QueryContext } from './context.ts';
+import { node_cpu_fields } from './cpu-fields.ts';
 import { type Field, field, itemFields, naturalOrder, offline } from './field.ts';
 import { parameterFields } from './parameter-fields.ts';
 import type { FieldKind, QueryWorld } from './types.ts';
@@ -375,4 +376,5 @@ export const node_fields: readonly Field<NodeRow>[] = [
   ...instances,
   ...reports,
   ...skeins_own,
+  ...node_cpu_fields,
 ];

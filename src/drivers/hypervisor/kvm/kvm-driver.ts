@@ -25,6 +25,7 @@ import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
 import { changeNicLimits } from './hardware/nic-limits.ts';
 import { screenAddress } from './hardware/screen.ts';
+import { type CpuModels, createCpuModels } from './host/cpu-support.ts';
 import { cpuOf, createPlatformCheck } from './host/platform.ts';
 import { createQemuChoice, type QemuChoice } from './host/qemu-choice.ts';
 import {
@@ -80,7 +81,7 @@ const default_unplug_timeout_ms = 20_000;
 
 type HostChecks = Pick<
   KvmDriver,
-  'capabilities' | 'accelerator' | 'validate' | 'checkPaths' | 'checkPlatform' | 'dryStart'
+  'capabilities' | 'accelerator' | 'validate' | 'checkPaths' | 'checkPlatform' | 'cpuSupport' | 'dryStart'
 >;
 
 async function capabilities(choice: QemuChoice, networks: Networks): Promise<Capabilities> {
@@ -99,7 +100,7 @@ async function capabilities(choice: QemuChoice, networks: Networks): Promise<Cap
 }
 
 /** The calls that ask what this host could run. They touch no guest. */
-function hostChecks(options: KvmDriverOptions, choice: QemuChoice): HostChecks {
+function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuModels): HostChecks {
   const checkPlatform = createPlatformCheck(options.run_dir);
   return {
     capabilities: () => capabilities(choice, options.network),
@@ -119,12 +120,14 @@ function hostChecks(options: KvmDriverOptions, choice: QemuChoice): HostChecks {
     },
     async checkPlatform(hvparams, running) {
       const qemu = await choice.qemu(hvparams);
-      await checkPlatform(qemu, (await choice.accelerator(qemu, hvparams)).accel, hvparams, running);
+      const { accel } = await choice.accelerator(qemu, hvparams);
+      await checkPlatform(qemu, accel, await models.resolve(hvparams), running);
     },
+    cpuSupport: models.support,
     async dryStart(guest) {
       await checkFiles({ ...withHardware(guest), disks: [] });
       screenAddress(guest.hvparams);
-      return await dryStart(choice, guest);
+      return await dryStart(choice, await models.decide(guest));
     },
   };
 }
@@ -155,11 +158,22 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const timeout_ms = options.start_timeout_ms ?? default_start_timeout_ms;
   const guests = new GuestProcesses(run_dir, options.keeper);
   const choice = createQemuChoice(run_dir, options.accel ?? 'auto', options.emulation_allowed);
+  const models = createCpuModels(run_dir, choice);
   const cpus = createCpuBinding({ onWarning, running: () => claims(guests) });
   const users = createPoolUsers(async () => (await claims(guests)).map(({ uid }) => uid));
   const rescue = createRescueMonitors();
   const status = new GuestStatus(guests, options.query_timeout_ms ?? default_query_timeout_ms);
-  const starter = new GuestStarter({ guests, status, networks, choice, cpus, users, spice_dir, timeout_ms });
+  const starter = new GuestStarter({
+    guests,
+    status,
+    networks,
+    choice,
+    models,
+    cpus,
+    users,
+    spice_dir,
+    timeout_ms,
+  });
   const hotplug = new KvmHotplug(guests, networks, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
   const agents = new GuestAgents(guests, onWarning);
   const stopping: StopDeps = { agents, guests, status, networks };
@@ -177,7 +191,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
 
   return {
     name: 'kvm',
-    ...hostChecks(options, choice),
+    ...hostChecks(options, choice, models),
     resources: linuxResources,
     start: (guest, { paused, here = false, opened }) => starter.boot(guest, paused, here, opened),
     stop: (name, stop_timeout_ms) => sent.quit(name).then(() => stopGuest(stopping, name, stop_timeout_ms)),

@@ -28,6 +28,7 @@ import { asBooted } from './hardware/helper-guest.ts';
 import { kvmArguments } from './hardware/kvm-arguments.ts';
 import { withSlots } from './hardware/pci-slots.ts';
 import { prepareScreen } from './hardware/screen.ts';
+import type { CpuModels } from './host/cpu-support.ts';
 import type { QemuChoice } from './host/qemu-choice.ts';
 import { forgetKey } from './migration/migration.ts';
 import type { createPoolUsers } from './pool-users.ts';
@@ -49,6 +50,7 @@ export interface StarterDeps {
   readonly status: Pick<GuestStatus, 'noteNewProcess' | 'noteRunning'>;
   readonly networks: Networks;
   readonly choice: QemuChoice;
+  readonly models: Pick<CpuModels, 'decide'>;
   readonly cpus: CpuBinding;
   readonly users: ReturnType<typeof createPoolUsers>;
   readonly spice_dir: string;
@@ -77,7 +79,7 @@ export class GuestStarter {
     const { guests } = this.#deps;
     return guests.turns.take(given.name, async () => {
       if (here && !(await guests.exists(given.name))) throw stoppedMeanwhile(given.name);
-      const guest = withSlots(withHardware(asBooted(given)));
+      const guest = withSlots(withHardware(asBooted(await this.#deps.models.decide(given))));
       await this.#start({ guest, paused }, async (client, files) => {
         await opened?.();
         await this.#run(client, files, guest, paused);

@@ -19,9 +19,11 @@ import {
   toGanetiTemplate,
   usesDrbd,
 } from '../../../config/disk-templates.ts';
+import { wantsCommonCpu } from '../../../config/hypervisors/common-cpu.ts';
 import { cpu_mask_grammar, cpuMaskProblem, parseCpuMask } from '../../../config/hypervisors/cpu-mask.ts';
 import { hypervisor_names, hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import { type ParameterTable, valueProblem } from '../../../config/hypervisors/parameter.ts';
+import { levelHas } from '../../../config/levels.ts';
 import type { Cluster, Instance, Params } from '../../../config/model.ts';
 import { onlyRates, parseRate, rate_grammar } from '../../../config/nic-rates.ts';
 import { switchParamsProblem } from '../../../config/node-switch.ts';
@@ -146,13 +148,17 @@ export function checkCpuMask(
 
 /** Now, rather than when its guest is to be started after a failure. @throws OpError `wrong_input` */
 export function checkHvConflicts(
-  cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'uid_pool'>,
+  cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'uid_pool' | 'feature_level'>,
   instance: Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
 ): void {
   const filled = fillHvParams(cluster, instance);
   if (filled['security_model'] === 'pool' && !cluster.uid_pool?.length)
     throw wrongInput(
       `instance ${instance.name}: security_model=pool needs a UID pool; set one: gnt-cluster modify --uid-pool FIRST-LAST`,
+    );
+  if (wantsCommonCpu(filled) && !levelHas(cluster.feature_level, 'node-cpus'))
+    throw wrongInput(
+      `instance ${instance.name}: cpu_type=common needs feature level 3, but the cluster is at level ${cluster.feature_level}; run skein cluster upgrade`,
     );
   const [conflict] = hypervisorTraits(instance.hypervisor)?.conflicts(filled, instance.disk_template) ?? [];
   if (conflict !== undefined)

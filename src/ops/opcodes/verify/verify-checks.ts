@@ -16,6 +16,7 @@ import { clusterOf, guardWouldChange, isLost } from '../common/lookup.ts';
 import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
+import { verifyCpus } from './verify-cpus.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
 import { verifyVolumeGroups } from './verify-volume-groups.ts';
 
@@ -113,7 +114,7 @@ export function verifyConfiguration(state: StateView): readonly Finding[] {
         `disk ${disk.uuid} does not belong to any instance`,
       ]);
   }
-  return found;
+  return [...found, ...verifyCpus(state)];
 }
 
 export function verifyNodes(

@@ -3,24 +3,18 @@
  * says what the guest has, and a QEMU without disks that never runs says what the same guest would get here.
  */
 
-import { randomUUID } from 'node:crypto';
-import { mkdir, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
 import { extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
-import { outputTail, runCommand } from '../../../process/run-command.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestPlatform, GuestSpec } from '../../types.ts';
-import { command_timeout_ms, pause } from '../guest-monitor.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
 import { str } from '../hardware/guest-devices.ts';
-import { connectQmp, type QmpClient } from '../qmp.ts';
+import type { QmpClient } from '../qmp.ts';
+import { acceleratorOption, createTrials } from './trial.ts';
 
 type Accel = GuestPlatform['accel'];
 type Params = GuestSpec['hvparams'];
 type Cpu = Pick<GuestPlatform, 'cpu_vendor' | 'cpu_flags'>;
 
-const trial_timeout_ms = 20_000;
-const retry_ms = 20;
-const max_remembered = 64;
 const max_flags_named = 12;
 /** These follow from the number of virtual CPUs, not from the host. */
 const topology_flags: ReadonlySet<string> = new Set(['ht', 'cmp-legacy']);
@@ -56,49 +50,19 @@ function trialOptions(hvparams: Params, accel: Accel): readonly string[] {
   const cpu = extra ?? str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
   return [
     ...['-machine', str(hvparams, 'machine_version', 'pc')],
-    ...['-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=1'],
+    ...acceleratorOption(accel),
     ...(cpu === '' ? [] : ['-cpu', cpu]),
   ];
 }
 
-/** Starts QEMU with stopped CPUs and asks it. Returns what QEMU said if it refused to start. */
-async function trial(argv: readonly string[], run_dir: string): Promise<Cpu | string> {
-  await mkdir(run_dir, { recursive: true, mode: 0o700 });
-  const socket = join(run_dir, `.${randomUUID().slice(0, 8)}`);
-  const monitor = `unix:${socket.replaceAll(',', ',,')},server=on,wait=off`;
-  const bare = ['-S', '-nodefaults', '-no-user-config', '-display', 'none', '-m', '16', '-qmp', monitor];
-  const abort = new AbortController();
-  const options = { timeout_ms: trial_timeout_ms, allow_failure: true, signal: abort.signal };
-  let ended = false;
-  // The timeout program ends this QEMU even if the agent dies first.
-  const process = runCommand(['timeout', '--signal=KILL', '30', ...argv, ...bare], options).finally(() => {
-    ended = true;
-  });
-  process.catch(() => undefined);
-  try {
-    while (!ended) {
-      // Until QEMU is ready there is no socket, and a QEMU that gives up closes it.
-      const client = await connectQmp(socket, { timeout_ms: trial_timeout_ms }).catch(() => null);
-      if (client !== null) return await cpuOf(client).finally(() => client.close());
-      await pause(retry_ms);
-    }
-    const { stderr, code } = await process;
-    return outputTail(stderr, 3).replaceAll('\n', ' ') || `QEMU exited with status ${code}`;
-  } finally {
-    abort.abort();
-    await process.catch(() => undefined);
-    await rm(socket, { force: true });
-  }
-}
-
 /** Why a guest that runs on `running` cannot continue on `here`; null if it can. */
 export function cpuProblem(running: Cpu, here: Cpu): string | null {
-  const advice =
-    'set cpu_type to a model that both nodes support and restart the instance, or use a failover';
   if (running.cpu_vendor !== here.cpu_vendor)
-    return `the guest has a ${running.cpu_vendor} CPU and would get a ${here.cpu_vendor} CPU here (${advice})`;
+    return `the guest has a ${running.cpu_vendor} CPU and would get a ${here.cpu_vendor} CPU here (use a failover, which restarts the guest)`;
   const missing = running.cpu_flags.filter((flag) => !here.cpu_flags.includes(flag));
   if (missing.length === 0) return null;
+  const advice =
+    'restart the instance with cpu_type=common or another model that both nodes support, or use a failover';
   const more = missing.length > max_flags_named ? ` and ${missing.length - max_flags_named} more` : '';
   return `the guest would lose the CPU flags ${missing.slice(0, max_flags_named).join(', ')}${more} (${advice})`;
 }
@@ -112,19 +76,7 @@ export type PlatformCheck = (
 ) => Promise<void>;
 
 export function createPlatformCheck(run_dir: string): PlatformCheck {
-  /** Trials that succeeded or are under way, by QEMU binary and options. */
-  const trials = new Map<string, Promise<Cpu | string>>();
-
-  async function cpuHere(argv: readonly [string, ...string[]]): Promise<Cpu | string> {
-    const { ino, ctimeMs } = await stat(argv[0]);
-    const key = JSON.stringify([ino, ctimeMs, argv]);
-    if (trials.size >= max_remembered) trials.clear();
-    const answer = trials.get(key) ?? trial(argv, run_dir);
-    trials.set(key, answer);
-    const forget = () => trials.delete(key);
-    answer.then((cpu) => typeof cpu === 'string' && forget(), forget);
-    return await answer;
-  }
+  const cpuHere = createTrials(run_dir, cpuOf);
 
   return async (qemu, accel, hvparams, running) => {
     if (running !== undefined && running.accel !== accel)

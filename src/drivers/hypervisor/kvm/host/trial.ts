@@ -1,0 +1,67 @@
+/** Asks questions of a QEMU that has no disks and never runs, and remembers the answers until QEMU is replaced. */
+import { randomUUID } from 'node:crypto';
+import { mkdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { outputTail, runCommand } from '../../../process/run-command.ts';
+import type { Accelerator } from '../../types.ts';
+import { pause } from '../guest-monitor.ts';
+import { connectQmp, type QmpClient } from '../qmp.ts';
+
+const trial_timeout_ms = 20_000;
+const retry_ms = 20;
+const max_remembered = 64;
+
+type Ask<T> = (client: QmpClient) => Promise<T>;
+
+export function acceleratorOption(accel: Accelerator['accel']): readonly string[] {
+  return ['-accel', accel === 'kvm' ? 'kvm' : 'tcg,tb-size=1'];
+}
+
+/** Starts QEMU with stopped CPUs and asks it. Returns what QEMU said if it refused to start. */
+async function trial<T>(argv: readonly string[], run_dir: string, ask: Ask<T>): Promise<T | string> {
+  await mkdir(run_dir, { recursive: true, mode: 0o700 });
+  const socket = join(run_dir, `.${randomUUID().slice(0, 8)}`);
+  const monitor = `unix:${socket.replaceAll(',', ',,')},server=on,wait=off`;
+  const bare = ['-S', '-nodefaults', '-no-user-config', '-display', 'none', '-m', '16', '-qmp', monitor];
+  const abort = new AbortController();
+  const options = { timeout_ms: trial_timeout_ms, allow_failure: true, signal: abort.signal };
+  let ended = false;
+  // The timeout program ends this QEMU even if the agent dies first.
+  const process = runCommand(['timeout', '--signal=KILL', '30', ...argv, ...bare], options).finally(() => {
+    ended = true;
+  });
+  process.catch(() => undefined);
+  try {
+    while (!ended) {
+      // Until QEMU is ready there is no socket, and a QEMU that gives up closes it.
+      const client = await connectQmp(socket, { timeout_ms: trial_timeout_ms }).catch(() => null);
+      if (client !== null) return await ask(client).finally(() => client.close());
+      await pause(retry_ms);
+    }
+    const { stderr, code } = await process;
+    return outputTail(stderr, 3).replaceAll('\n', ' ') || `QEMU exited with status ${code}`;
+  } finally {
+    abort.abort();
+    await process.catch(() => undefined);
+    await rm(socket, { force: true });
+  }
+}
+
+/** The function that it returns takes QEMU's path and options. It resolves with a string if QEMU refuses to start. */
+export function createTrials<T extends object>(
+  run_dir: string,
+  ask: Ask<T>,
+): (argv: readonly [string, ...string[]]) => Promise<T | string> {
+  /** Trials that succeeded or are under way, by QEMU binary and options. */
+  const trials = new Map<string, Promise<T | string>>();
+  return async (argv) => {
+    const { ino, ctimeMs } = await stat(argv[0]);
+    const key = JSON.stringify([ino, ctimeMs, argv]);
+    if (trials.size >= max_remembered) trials.clear();
+    const answer = trials.get(key) ?? trial(argv, run_dir, ask);
+    trials.set(key, answer);
+    const forget = () => trials.delete(key);
+    answer.then((found) => typeof found === 'string' && forget(), forget);
+    return await answer;
+  };
+}
