@@ -105,23 +105,29 @@ test('the guest agent', { skip }, async (t) => {
     assert.doesNotMatch(await listed(), /192/);
   });
 
-  await t.test('a guest that has the channel but no agent gets the power button, and does not migrate if it may be frozen', async () => {
-    const unmounts = () => output('n1').match(/UNMOUNTED/g)?.length ?? 0;
-    const before = unmounts();
-    await run('instance', 'start', '-H', 'kernel_args=quiet button', 'web');
-    await writesAgain('n1');
-    assert.doesNotMatch(await listed(), /192/);
+  await t.test(
+    'a guest that has the channel but no agent gets the power button, and does not migrate if it may be frozen',
+    async () => {
+      const unmounts = () => output('n1').match(/UNMOUNTED/g)?.length ?? 0;
+      const before = unmounts();
+      await run('instance', 'start', '-H', 'kernel_args=quiet button', 'web');
+      await writesAgain('n1');
+      assert.doesNotMatch(await listed(), /192/);
 
-    // This is what a freeze leaves behind if the guest's agent dies before the thaw.
-    const { pid } = await runsOnce(lab, 'n1', 'web');
-    writeFileSync(join(lab.node('n1').run_dir, 'kvm/web/frozen'), String(pid));
-    await killAgent(lab, 'n1');
-    await waitUntil(async () => (await rowOf(lab, 'n1', 'instance', 'web'))['status'] === 'running', 'the agent');
-    await assert.rejects(run('instance', 'migrate', '-f', '-n', 'n2', 'web'), /may be frozen/);
+      // This is what a freeze leaves behind if the guest's agent dies before the thaw.
+      const { pid } = await runsOnce(lab, 'n1', 'web');
+      writeFileSync(join(lab.node('n1').run_dir, 'kvm/web/frozen'), String(pid));
+      await killAgent(lab, 'n1');
+      await waitUntil(
+        async () => (await rowOf(lab, 'n1', 'instance', 'web'))['status'] === 'running',
+        'the agent',
+      );
+      await assert.rejects(run('instance', 'migrate', '-f', '-n', 'n2', 'web'), /may be frozen/);
 
-    const begun_ms = Date.now();
-    await run('instance', 'stop', '--timeout', '30', 'web');
-    t.diagnostic(`the stop through ACPI took ${Date.now() - begun_ms} ms`);
-    assert.equal(unmounts(), before + 1);
-  });
+      const begun_ms = Date.now();
+      await run('instance', 'stop', '--timeout', '30', 'web');
+      t.diagnostic(`the stop through ACPI took ${Date.now() - begun_ms} ms`);
+      assert.equal(unmounts(), before + 1);
+    },
+  );
 });
