@@ -173,6 +173,16 @@ export interface NodeVerbs {
     };
     result: null;
   };
+  /**
+   * Sets the total vCPUs and MiB of its guest as far as possible. With a `refusal`, nothing of that kind is added. The result
+   * is null if the guest does not run here under `epoch`.
+   */
+  'instance.resize': {
+    args: { instance: string; epoch: number } & {
+      [kind in 'vcpus' | 'memory']?: { total: number; refusal: string | null };
+    };
+    result: { [kind in 'vcpus' | 'memory']?: import('../drivers/hypervisor/types.ts').Resized } | null;
+  };
   /** Asks its guest to do with so much memory; answers what it has a little later. */
   'instance.balloon': {
     args: { instance: string; epoch: number; memory_mib: number };

@@ -193,7 +193,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     false,
   )
     .description(
-      'change an instance; disks and NICs change at once, memory, CPUs and other parameters at the next start',
+      'change an instance; disks and NICs change at once, as do vCPUs and memory up to max_vcpus and max_memory; the rest changes at the next start',
     )
     .argument('<instance>')
     .option(
@@ -230,7 +230,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
     .option('--wait-for-sync', 'wait until mirrored disks are in sync (default)')
     .option('--no-wait-for-sync', 'do not wait until mirrored disks are in sync')
     .option('--hotplug', 'hot-plug disks and NICs, and fail if that is not possible (default)')
-    .option('--no-hotplug', 'add disks and NICs at the next start')
+    .option('--no-hotplug', 'change disks, NICs, vCPUs and memory at the next start')
     .option('--hotplug-if-possible', 'hot-plug if possible, otherwise add them at the next start')
     .option('--no-conflicts-check', 'do not check for IP address conflicts')
     .option('--file-storage-dir <dir>', 'with -t: subdirectory for the converted disks')

@@ -78,7 +78,7 @@ export function withAccelerator(options: readonly ExtraOption[], accel: string):
 export function claimedPciSlots(options: readonly ExtraOption[]): readonly number[] {
   return options.flatMap((option) => {
     const address = option.name === '-device' ? property(option, 'addr') : undefined;
-    const on_first_bus = (property(option, 'bus') ?? 'pci.0') === 'pci.0';
+    const on_first_bus = ['pci.0', 'pcie.0'].includes(property(option, 'bus') ?? 'pci.0');
     return address !== undefined && on_first_bus ? [Number.parseInt(address, 16)] : [];
   });
 }

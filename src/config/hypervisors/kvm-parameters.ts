@@ -6,6 +6,7 @@ import { isIP } from 'node:net';
 import { migration_mode, user_shutdown } from './common-parameters.ts';
 import { cpu_mask_grammar, parseCpuMask } from './cpu-mask.ts';
 import { extraWords, splitAtSpaces } from './kvm-extra.ts';
+import { hotplug_parameters } from './kvm-hotplug.ts';
 import { isUrl, send_capabilities, sound_cards, soundCards, usbDevices } from './kvm-values.ts';
 import {
   bool,
@@ -189,6 +190,7 @@ export const kvm_parameters: ParameterTable = {
     12,
     'PCI slots reserved for devices other than disks and NICs',
   ),
+  ...hotplug_parameters,
   mem_path: parameter(path, '', 'Directory that backs guest memory, such as /dev/hugepages'),
   migration_bandwidth: parameter(
     integer(0, 1_000_000),

@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { isLocal, usesDiskGate } from '../disk-templates.ts';
 import type { Params } from '../model.ts';
 import { extraOptions } from './kvm-extra.ts';
+import { forNewInstance, hotplugConflicts } from './kvm-hotplug.ts';
 import { kvm_parameters } from './kvm-parameters.ts';
 import { needsRoot } from './kvm-sandbox.ts';
 import {
@@ -43,7 +44,7 @@ export function kvmParameterConflict(params: Params): Conflict | null {
   const usb = usbDevices(String(params['usb_devices'] ?? ''));
   if (isConfined(params) && usb.some((device) => device?.startsWith('usb-host')))
     return conflict(params, 'usb_devices', 'cannot be combined with use_chroot or security_model');
-  return null;
+  return hotplugConflicts(params)[0] ?? null;
 }
 
 function diskConflicts(params: Params, disk_template: string): readonly Conflict[] {
@@ -75,6 +76,7 @@ export const kvm: HypervisorTraits = {
     const among = kvmParameterConflict(params);
     return [...diskConflicts(params, disk_template), ...(among === null ? [] : [among])];
   },
+  forNewInstance,
   // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the host's.
   fromGaneti: (params) => (params['cpu_type'] === '' ? { ...params, cpu_type: 'qemu64' } : params),
 };

@@ -12,6 +12,8 @@ export interface ValueRule {
   readonly syntax: string;
   /** All accepted values, if they can be listed. */
   readonly choices?: readonly Value[];
+  /** It is a number of MiB, which may also be given with a unit. */
+  readonly is_size?: true;
   readonly accepts: (value: Value) => boolean;
 }
 
@@ -66,6 +68,11 @@ export function integer(min: number, max: number): ValueRule {
     expected: `a whole number from ${min} to ${max}`,
     accepts: (value) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max,
   };
+}
+
+export function size(most_mib: number): ValueRule {
+  const expected = `a size such as 512m or 16g, from 0 to ${most_mib} MiB`;
+  return { ...integer(0, most_mib), is_size: true, syntax: 'size in MiB, or such as 16g', expected };
 }
 
 export const bool: ValueRule = {

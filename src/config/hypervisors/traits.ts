@@ -30,6 +30,8 @@ export interface HypervisorTraits {
   readonly features: readonly HypervisorFeature[];
   /** @param params with defaults filled in */
   conflicts(params: Params, disk_template: string): readonly Conflict[];
+  /** Parameters that are stored with a new, empty instance. @param params with defaults filled in */
+  forNewInstance?(params: Params, feature_level: number): Params;
   /** Rewrites values that mean something else in Ganeti, when a cluster is imported. */
   fromGaneti?(params: Params): Params;
 }

@@ -9,6 +9,7 @@ const titles: Readonly<Record<Feature, string>> = {
   migration: 'live migration',
   postcopy: 'post-copy migration',
   hotplug: 'hotplug of disks and NICs',
+  resize: 'hotplug of vCPUs and memory',
   balloon: 'changing the memory of a running instance',
   mirror: 'mirrored disks',
   freeze: 'freezing the file systems of an instance',

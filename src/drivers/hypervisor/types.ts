@@ -35,6 +35,14 @@ export interface GuestMirror {
   readonly even?: boolean;
 }
 
+/** Memory that was added to a running guest. */
+export interface MemoryModule {
+  readonly slot: number;
+  readonly size_mib: number;
+  /** In the guest's physical memory. */
+  readonly address: number;
+}
+
 /** Everything needed to start a guest, with inherited parameters filled in. */
 export interface GuestSpec {
   readonly uuid: string;
@@ -43,6 +51,10 @@ export interface GuestSpec {
   readonly memory_mib: number;
   /** The guest can be asked to return memory while it runs. */
   readonly balloon?: true;
+  /** Set by the hypervisor. `memory_mib` includes them. */
+  readonly memory_modules?: readonly MemoryModule[];
+  /** Set by the hypervisor once SCSI disks were hotplugged: the SCSI ID of the first CD-ROM. */
+  readonly first_cdrom_id?: number;
   readonly vcpus: number;
   readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
   readonly disks: readonly GuestDisk[];
@@ -199,6 +211,8 @@ export interface PlugChange {
   readonly nics: boolean;
   /** The net number of added devices. */
   readonly more: number;
+  /** The guest must remain able to migrate to hosts below feature level 3. */
+  readonly older_hosts?: boolean;
 }
 
 /** Moves running guests between hosts. */
@@ -277,6 +291,22 @@ export interface Hotplug {
   unplug(name: string, uuids: readonly string[], signal: AbortSignal): Promise<void>;
   /** Takes the links of NICs down until the next {@link plug}. */
   disconnect(name: string, nics: readonly string[]): Promise<void>;
+}
+
+/** The vCPUs or MiB that a guest has after a change. */
+export interface Resized {
+  readonly now: number;
+  /** Why that is not what was asked for. */
+  readonly problem?: string;
+}
+
+/** Resolves with why a guest must not get so many more vCPUs or MiB; null if it may. */
+export type MayAdd = (more: number) => Promise<string | null>;
+
+/** Sets the total vCPUs and memory of running guests, up to the maximum that they were started with. */
+export interface Resize {
+  vcpus(name: string, vcpus: number, mayAdd: MayAdd, signal: AbortSignal): Promise<Resized>;
+  memory(name: string, memory_mib: number, mayAdd: MayAdd): Promise<Resized>;
 }
 
 /** Runs when the hypervisor has opened disks, before the guest can write them. If it rejects, the guest never gets them. */
@@ -366,6 +396,7 @@ export interface HypervisorFeatures {
   readonly migration: Migration;
   readonly postcopy: Postcopy;
   readonly hotplug: Hotplug;
+  readonly resize: Resize;
   readonly balloon: Balloon;
   readonly mirror: GuestMirroring;
   readonly diskMoves: DiskMoves;

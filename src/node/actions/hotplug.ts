@@ -1,11 +1,13 @@
 /**
- * Verbs for disks, NICs and memory that come to a guest, or go from it, while it runs. What a guest gets is what this node's own applied
+ * Verbs for disks, NICs, vCPUs and memory that come to a guest, or go from it, while it runs. What a guest gets is what this node's own applied
  * state says that it has. One that does not run here under the epoch of the call has nothing to get or to lose: whoever starts it
  * looks at the log.
  */
 
 import { usesDiskGate } from '../../config/disk-templates.ts';
+import { fillIPolicy } from '../../config/ipolicy.ts';
 import { featureOf, mirrorJobs, unsupportedText } from '../../drivers/hypervisor/features.ts';
+import { clusterOf, groupOfNode } from '../../ops/opcodes/common/lookup.ts';
 import { deactivateDisks, heldDisks } from '../guests/disk-activation.ts';
 import { guestSpec } from '../guests/guest-spec.ts';
 import { hypervisorOf } from '../host/drivers.ts';
@@ -15,12 +17,13 @@ import { diskPaths } from './instance.ts';
 import { ours } from './migration.ts';
 import type { Actions } from './types.ts';
 
-export const mayPlug: Actions['instance.may-plug'] = async ({ drivers }, args) => {
+export const mayPlug: Actions['instance.may-plug'] = async ({ drivers, state }, args) => {
   const driver = hypervisorOf(drivers, args.hypervisor);
   const guest = (await driver.list()).find(({ uuid }) => uuid === args.instance);
   if (guest?.state !== 'running') return { problem: `the guest is ${guest?.state ?? 'not running'}` };
+  const older_hosts = clusterOf(state).feature_level < 3;
   const problem = driver.hotplug
-    ? await driver.hotplug.problem(args.name, args.change)
+    ? await driver.hotplug.problem(args.name, { ...args.change, older_hosts })
     : unsupportedText(driver, 'hotplug');
   return { problem, able: ['mirrored', 'reconnect'] };
 };
@@ -65,6 +68,45 @@ export const unplugDevices: Actions['instance.unplug'] = async (world, args, { s
   await deactivateDisks(world, unplugged);
   if (args.cables !== undefined) await featureOf(driver, 'hotplug').disconnect(instance.name, args.cables);
   return null;
+};
+
+export const resizeInstance: Actions['instance.resize'] = async (world, args, { signal }) => {
+  const instance = ours(world, args.instance, args.epoch);
+  if (instance === null) return null;
+  const { name } = instance;
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  const guests = await driver.list();
+  if (!guests.some(({ uuid, epoch }) => uuid === args.instance && epoch === args.epoch)) return null;
+  const resize = featureOf(driver, 'resize');
+  const { vcpus, memory } = args;
+  const shortOfMemory = async (more_mib: number): Promise<string | null> => {
+    const { free_memory_mib } = await driver.resources();
+    return free_memory_mib < more_mib ? `its node has only ${free_memory_mib} MiB of free memory` : null;
+  };
+  const shortOfCpus = async (more: number): Promise<string | null> => {
+    const { 'vcpu-ratio': ratio } = fillIPolicy(
+      clusterOf(world.state),
+      groupOfNode(world.state, world.node_uuid),
+    );
+    const most = Math.floor(ratio * (await driver.resources()).cpus);
+    const total = guests.reduce((sum, guest) => sum + guest.vcpus, more);
+    return ratio >= 0 && total > most
+      ? `its node would run ${total} vCPUs, and the instance policy's vCPU ratio allows ${most}`
+      : null;
+  };
+  return {
+    ...(memory && {
+      memory: await resize.memory(name, memory.total, async (mib) => memory.refusal ?? shortOfMemory(mib)),
+    }),
+    ...(vcpus && {
+      vcpus: await resize.vcpus(
+        name,
+        vcpus.total,
+        async (more) => vcpus.refusal ?? shortOfCpus(more),
+        signal,
+      ),
+    }),
+  };
 };
 
 export const balloonInstance: Actions['instance.balloon'] = async (world, args) => {

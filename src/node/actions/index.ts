@@ -23,7 +23,7 @@ import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } f
 import { discardDisks, makeDisk } from './disk-change.ts';
 import { endHelper, runHelper } from './helper.ts';
 import { runHooks } from './hooks.ts';
-import { balloonInstance, mayPlug, plugDevices, unplugDevices } from './hotplug.ts';
+import { balloonInstance, mayPlug, plugDevices, resizeInstance, unplugDevices } from './hotplug.ts';
 import {
   cleanupInstance,
   createOs,
@@ -111,6 +111,7 @@ const actions: Actions = {
   'instance.may-plug': mayPlug,
   'instance.plug': plugDevices,
   'instance.unplug': unplugDevices,
+  'instance.resize': resizeInstance,
   'instance.balloon': balloonInstance,
   'instance.start': startInstance,
   'instance.stop': stopInstance,

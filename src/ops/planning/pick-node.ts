@@ -147,6 +147,13 @@ export async function admitGrowth(ctx: RunContext, grown: Instance): Promise<str
   return warningOf(ctx, answer);
 }
 
+/** Why the node of a running instance cannot hold it with these vCPUs and memory right now; null if it can. */
+export async function refusalOfResize(ctx: RunContext, resized: Instance): Promise<string | null> {
+  const choice = { kind: 'grow', job: ctx.job, op: ctx.op, instance: resized } as const;
+  const { refused } = await admitWhereItIs(ctx, resized, { admission: 'off' }, choice);
+  return refused.length === 0 ? null : explainRefusals(refused);
+}
+
 /**
  * An instance that is down is to run where it is. Throws when its node lacks the memory, beside all that is to run there
  * and all that is on its way there: a job that chose the node before may still wait for another host.

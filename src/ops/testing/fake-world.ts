@@ -347,6 +347,14 @@ export function createFakeWorld(node_count = 3): FakeWorld {
       case 'instance.unplug':
         for (const uuid_of_device of args.devices as string[]) node.plugged.delete(uuid_of_device);
         return null;
+      case 'instance.resize':
+        return Object.fromEntries(
+          ['vcpus', 'memory'].flatMap((kind) => {
+            const wish = args[kind] as { total: number; refusal: string | null } | undefined;
+            if (wish === undefined) return [];
+            return [[kind, wish.refusal === null ? { now: wish.total } : { now: 1, problem: wish.refusal }]];
+          }),
+        );
       case 'instance.balloon':
         return { memory_mib: args.memory_mib };
       case 'disk.compare':

@@ -41,6 +41,8 @@ export interface GuestRecord {
   readonly uid?: number;
   /** uuids of disks and NICs that the guest was told to let go of, and has not. */
   readonly asked?: readonly string[];
+  /** QEMU may have other vCPUs or memory than `guest` says. `releasing`: the index of a vCPU that the guest was asked for. */
+  readonly resizing?: { readonly releasing?: number };
   /** The volumes that its disks are moving to, by the uuid of each old disk. */
   readonly moves?: Readonly<Record<string, GuestDisk>>;
 }

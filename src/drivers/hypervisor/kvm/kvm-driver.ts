@@ -24,6 +24,7 @@ import type { Networks } from './hardware/guest-nics.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
 import { changeNicLimits } from './hardware/nic-limits.ts';
+import { KvmResize } from './hardware/resize.ts';
 import { screenAddress } from './hardware/screen.ts';
 import { type CpuModels, createCpuModels } from './host/cpu-support.ts';
 import { cpuOf, createPlatformCheck } from './host/platform.ts';
@@ -177,6 +178,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const hotplug = new KvmHotplug(guests, networks, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
   const agents = new GuestAgents(guests, onWarning);
   const stopping: StopDeps = { agents, guests, status, networks };
+  const resize = new KvmResize(guests, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
   const live_emulated = options.live_emulated === true;
   const sent = createSentGuests(guests);
   const migrating: MigrationDeps = {
@@ -224,6 +226,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
           if (info.state === 'running')
             await hotplug
               .restoreReleased(info.name, record)
+              .then(() => resize.follow(info.name, record))
               .catch((error: unknown) => onWarning(String(error)));
           return info;
         }),
@@ -251,6 +254,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     migration: createMigration(migrating),
     postcopy: createPostcopy(migrating),
     hotplug,
+    resize,
     balloon: {
       resize: async (name, memory_mib) =>
         await balloon(guests.talkTo(name), (await guests.runningRecord(name)).guest, memory_mib),

@@ -89,7 +89,7 @@ const bad: readonly (readonly [GuestSpec['hvparams'], RegExp])[] = [
   [{ migration_caps: 'multifd:postcopy-ram' }, /only one of/],
   [{ disk_aio: 'native' }, /disk_aio="native" requires disk_cache=none, not "default"/],
   [{ kvm_extra: `"-daemon"'ize'` }, /expected text without -daemonize/],
-  [{ hardware_revision: 3 }, /revision 3, which this host does not support/],
+  [{ hardware_revision: 4 }, /revision 4, which this host does not support/],
   [{ machine_version: 'pc,accel=kvm' }, /machine_version/],
   [{ cpu_cores: -1 }, /cpu_cores=-1: expected a whole number from 0 to 256/],
   [{ cpu_colour: 'red' }, /unknown kvm hypervisor parameter "cpu_colour"/],

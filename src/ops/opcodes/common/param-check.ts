@@ -109,7 +109,10 @@ export function checkHvParams(hypervisor: string, given: Params): Params {
   const unknown = Object.keys(given).find((name) => !Object.hasOwn(table, name));
   if (unknown !== undefined) throw unknownHvParam(hypervisor, table, unknown);
   const model = mapValues(table, ({ type }) => ({ boolean: false, number: 0, string: '' })[type]);
-  const checked = checkLike(`${hypervisor} hypervisor`, model, given);
+  const in_mib = mapValues(given, (value, name) =>
+    table[name]!.is_size ? (sizeMib(value) ?? value) : value,
+  );
+  const checked = checkLike(`${hypervisor} hypervisor`, model, in_mib);
   const { cpu_mask = 'default' } = checked;
   if (cpu_mask !== 'default' && cpu_mask !== '' && parseCpuMask(String(cpu_mask)) === null)
     throw wrongInput(

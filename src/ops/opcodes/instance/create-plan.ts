@@ -1,6 +1,7 @@
 /** Turns a request into the instance, disks and NICs to create, and chooses their nodes. It changes nothing. */
 import { hasDisks } from '../../../config/disk-templates.ts';
-import type { Disk, Instance, Params } from '../../../config/model.ts';
+import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
+import type { Cluster, Disk, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
@@ -57,8 +58,8 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     throw wrongInput(`the disk template diskless allows no disks, but the request has ${given.disks.length}`);
   if (hasDisks(disk_template) && given.disks.length === 0)
     throw wrongInput(`the disk template ${disk_template} needs at least one disk; use -s SIZE or --disk`);
-  const hvparams = checkHvParams(hypervisor, given.hvparams);
   const os = given.os_type ?? '';
+  const hvparams = ownHvParams(cluster, hypervisor, os, given);
   refuseBlacklisted(cluster, os);
   const own = { hypervisor, os, hvparams, beparams: given.beparams };
   const be = fillBeParams(cluster, own);
@@ -152,6 +153,15 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     ignored,
     nics: nics.map((nic) => fillNicParams(cluster, nic, group_there)),
   };
+}
+
+/** A system that is already on the disks expects the hardware that it had, so it gets nothing unasked. */
+function ownHvParams(cluster: Cluster, hypervisor: string, os: string, given: CreateParams): Params {
+  const hvparams = checkHvParams(hypervisor, given.hvparams);
+  if (given.source !== null || given.sender !== null || given.disks.some(({ adopt }) => adopt !== undefined))
+    return hvparams;
+  const filled = fillHvParams(cluster, { hypervisor, os, hvparams });
+  return { ...hvparams, ...hypervisorTraits(hypervisor)?.forNewInstance?.(filled, cluster.feature_level) };
 }
 
 /** The one given, if the cluster has it enabled; otherwise the cluster's first. */

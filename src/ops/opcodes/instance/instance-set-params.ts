@@ -1,4 +1,4 @@
-/** Changes an instance's parameters, disks and NICs, or converts its disks. What the guest runs with changes at its next start. */
+/** Changes an instance's parameters, disks and NICs, or converts its disks. What cannot be hotplugged changes at its next start. */
 
 import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
@@ -54,6 +54,7 @@ import {
   planDevices,
   prepareDevices,
 } from './instance-devices.ts';
+import { planResize, resizeGuest } from './live-resize.ts';
 import { openScreenWarning } from './open-console.ts';
 import { neededOs } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
@@ -269,6 +270,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         },
         up: instance.admin_state === 'up',
         warning: await growthWarning(ctx, instance, changes),
+        resize: await planResize(ctx, instance, changes, given),
       };
     });
     const { start } = plan;
@@ -277,7 +279,9 @@ export const instanceSetParams: Opcode<SetParams> = {
     const asks = Object.keys(start.hvparams).length + start.nics.length > 0 || start.os !== '';
     if (asks) await checkStart(ctx, start);
     if (devices !== null) await prepareDevices(ctx, devices);
-    if (plan.memory) await setMemory(ctx, start.node, plan.memory);
+    // The balloon can only give the guest memory that is plugged in.
+    const balloon_last = plan.resize?.args.memory !== undefined;
+    if (plan.memory && !balloon_last) await setMemory(ctx, start.node, plan.memory);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
     const open_screen = openScreenWarning(start.hvparams, given.hvparams);
     if (open_screen) await ctx.log(open_screen, 'warning');
@@ -293,9 +297,16 @@ export const instanceSetParams: Opcode<SetParams> = {
     ctx.pointOfNoReturn();
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     const restart = [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
-    if (plan.up && restart)
+    if (plan.up && restart && !plan.resize)
       await ctx.log('the new parameters take effect at the next start (skein instance reboot)', 'warning');
+    if (plan.resize && Object.keys(given.hvparams).length > 0)
+      await ctx.log(
+        'the new hypervisor parameters take effect at the next start (skein instance reboot)',
+        'warning',
+      );
     if (devices !== null) await clearDevices(ctx, devices);
+    if (plan.resize) await resizeGuest(ctx, plan.resize);
+    if (plan.memory && balloon_last) await setMemory(ctx, start.node, plan.memory);
     if (given.wait_for_sync && devices?.made.length) await waitForSync(ctx, devices.facts);
     return [
       ...(given.runtime_mem === null ? [] : [['runtime_memory', given.runtime_mem]]),

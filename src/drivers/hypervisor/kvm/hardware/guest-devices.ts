@@ -6,7 +6,8 @@
 import type { NicSpec } from '../../../network/types.ts';
 import { isDiskUri, uriBlockOptions } from '../../../storage/uri/disk-uri.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
-import { numberOf } from './pci-slots.ts';
+import { numberOf, pciAddress } from './pci-slots.ts';
+import { fixed_ids_revision } from './scsi-ids.ts';
 
 type Params = GuestSpec['hvparams'];
 
@@ -19,10 +20,11 @@ export const flag = (params: Params, name: string, fallback: boolean): boolean =
   return typeof value === 'boolean' ? value : fallback;
 };
 
-/** The newest revision of the virtual hardware (hardware-revision.ts). */
+/** The newest revision of the virtual hardware that a guest boots with (hardware-revision.ts). */
 export const hardware_revision = 2;
 /** Whether a guest was booted with the devices, names and addresses that Ganeti gives. */
-export const likeGaneti = (params: Params): boolean => params['hardware_revision'] === hardware_revision;
+export const likeGaneti = (params: Params): boolean =>
+  params['hardware_revision'] === hardware_revision || params['hardware_revision'] === fixed_ids_revision;
 
 export const scsiController = (params: Params): string => (likeGaneti(params) ? 'scsi' : 'scsi0');
 
@@ -85,8 +87,11 @@ export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disk
   };
 }
 
-const addressOf = ({ slot }: { readonly slot?: number }): Options =>
-  slot === undefined ? {} : { addr: slot.toString(16) };
+/** @param id undefined lets QEMU take the first free one */
+export const scsiAddress = (params: Params, id: number | undefined): Options => ({
+  bus: `${scsiController(params)}.0`,
+  ...(id !== undefined && { 'scsi-id': id }),
+});
 
 /** Of one disk: the file, the node on top of it, and the device that the guest sees. */
 export function diskParts(
@@ -119,8 +124,7 @@ export function diskParts(
     drive: name,
     serial: (disk.moved?.first_uuid ?? disk.uuid).replaceAll('-', '').slice(0, 20),
     'write-cache': str(hvparams, 'disk_cache', 'default') === 'writethrough' ? 'off' : 'on',
-    ...addressOf(disk),
-    ...(type.startsWith('scsi') ? { bus: `${scsiController(hvparams)}.0` } : {}),
+    ...(type.startsWith('scsi') ? scsiAddress(hvparams, disk.slot) : pciAddress(hvparams, disk.slot)),
     ...(boot === null ? {} : { bootindex: boot }),
   };
   return { file, node: diskNode(guest, index), device };
@@ -158,7 +162,7 @@ export function nicParts(
     mac: nic.mac,
     // An interrupt for each way of each queue, one for control and one for configuration.
     ...(queues && { mq: true, vectors: 2 * queues + 2 }),
-    ...addressOf(nic),
+    ...pciAddress(hvparams, nic.slot),
     ...(boot === null ? {} : { bootindex: boot }),
     // The boot ROM is only wanted by guests that boot from the network. (The ISA card has none.)
     ...(boot === null && type !== 'ne2k_isa' ? { romfile: '' } : {}),

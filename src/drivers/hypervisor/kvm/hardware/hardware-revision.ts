@@ -3,8 +3,9 @@
  * record. A migration builds the copy from that record, so a change of defaults never reaches a running guest. Pure.
  *
  * Revision 1 (a record without `hardware_revision`) has only the devices that its parameters name. Revision 2 has the
- * devices that Ganeti gives a guest. A host that does not know a revision refuses the parameter before it starts QEMU,
- * and the guest stays where it is. Never change the devices of a revision: add another.
+ * devices that Ganeti gives a guest. Revision 3 is revision 2 after a hotplug of SCSI disks (scsi-ids.ts).
+ * A host that does not know a revision refuses the parameter before it starts QEMU, and the guest stays where it is.
+ * Never change the devices of a revision: add another.
  */
 
 import { extraOptions, namedAccelerators } from '../../../../config/hypervisors/kvm-extra.ts';

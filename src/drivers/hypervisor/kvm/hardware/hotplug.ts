@@ -15,6 +15,7 @@ import type { QmpClient } from '../qmp.ts';
 import { deviceId, diskName, diskParts, netName, nicParts } from './guest-devices.ts';
 import { forTap, type Networks, networkOf } from './guest-nics.ts';
 import { freeSlots, plugProblem } from './pci-slots.ts';
+import { disksOnScsi, freeScsiId, withScsiIds } from './scsi-ids.ts';
 
 const poll_ms = 100;
 
@@ -44,7 +45,7 @@ async function blockNodesOf(client: QmpClient): Promise<ReadonlySet<unknown>> {
 }
 
 /** Whether QEMU did it; false: it refused for the reason that `expected` matches. */
-async function done(act: Promise<unknown>, expected: RegExp): Promise<boolean> {
+export async function done(act: Promise<unknown>, expected: RegExp): Promise<boolean> {
   try {
     await act;
     return true;
@@ -137,12 +138,17 @@ async function add(
   return true;
 }
 
+/** The guest with a fixed place for each device of a kind, so that the others stay where they are. */
+function readyFor(guest: GuestSpec, kind: Kind, more: number): GuestSpec {
+  const problem = plugProblem(guest, { disks: kind === 'disks', nics: kind === 'nics', more });
+  if (problem !== null) throw new DriverError('unsupported', `cannot hotplug into ${guest.name}: ${problem}`);
+  return kind === 'disks' ? withScsiIds(guest) : guest;
+}
+
 /** The record with a slot for a device that the guest does not have yet. */
 function placed(record: GuestRecord, kind: Kind, device: GuestDisk | NicSpec): GuestRecord {
-  const { guest } = record;
-  const problem = plugProblem(guest, { disks: kind === 'disks', nics: kind === 'nics', more: 1 });
-  if (problem !== null) throw new DriverError('unsupported', `cannot hotplug into ${guest.name}: ${problem}`);
-  const free = freeSlots(guest);
+  const guest = readyFor(record.guest, kind, 1);
+  const free = kind === 'disks' && disksOnScsi(guest.hvparams) ? [freeScsiId(guest)] : freeSlots(guest);
   const wanted = 'wanted_slot' in device ? device.wanted_slot : undefined;
   const slot = free.find((each) => each === wanted) ?? free.at(kind === 'disks' ? 0 : -1)!;
   const { mirror: _later, ...plain } = { mirror: undefined, ...device };
@@ -212,7 +218,9 @@ async function unplugReleased(
   let record = await needGuestRecord(files);
   const mine = uuids.filter((uuid) => placeOf(record.guest, uuid) !== null);
   if (ask) {
-    record = { ...record, asked: [...new Set([...(record.asked ?? []), ...mine])] };
+    const has_disk = record.guest.disks.some(({ uuid }) => mine.includes(uuid));
+    const guest = has_disk ? readyFor(record.guest, 'disks', 0) : record.guest;
+    record = { ...record, guest, asked: [...new Set([...(record.asked ?? []), ...mine])] };
     await writeGuestRecord(files, record);
   }
   const present = await devicesOf(client);
@@ -257,7 +265,10 @@ export class KvmHotplug implements Hotplug {
   }
 
   async problem(name: string, change: PlugChange): Promise<string | null> {
-    return plugProblem((await this.#guests.runningRecord(name)).guest, change);
+    const { guest, moves } = await this.#guests.runningRecord(name);
+    // The disks that take over would lack the SCSI IDs that a hotplug records.
+    if (moves && change.disks) return 'an earlier conversion of its disks has not been cleaned up yet';
+    return plugProblem(guest, change);
   }
 
   disconnect(name: string, nics: readonly string[]): Promise<void> {

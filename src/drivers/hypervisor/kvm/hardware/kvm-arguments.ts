@@ -22,11 +22,14 @@ import {
   flag,
   likeGaneti,
   nicParts,
+  scsiAddress,
   scsiController,
   str,
 } from './guest-devices.ts';
+import { sizeArguments } from './guest-size.ts';
 import { helperDisk } from './helper-guest.ts';
 import { type IdePosition, idePositions } from './ide-positions.ts';
+import { hotplugBridge } from './pci-slots.ts';
 import { chipsetUsb, floppy, hostUsb, peripherals, separateAgents, sound } from './peripherals.ts';
 
 /** QEMU's block driver for a CD-ROM image, which is a file or a URL. */
@@ -61,17 +64,12 @@ function processor(input: KvmArguments): readonly string[] {
   const { accel, guest } = input;
   const { hvparams } = guest;
   const type = str(hvparams, 'cpu_type', accel === 'kvm' ? 'host' : '');
-  const topology = (['sockets', 'cores', 'threads'] as const)
-    .map((level) => [level, Number(hvparams[`cpu_${level}`] ?? 0)] as const)
-    .filter(([, number]) => number > 0)
-    .map(([level, number]) => `,${level}=${number}`);
   // QEMU uses the first -accel that works, and would ignore the properties of one in kvm_extra.
   const in_extra = likeGaneti(hvparams) && extra(input).some(({ name }) => name === '-accel');
   return [
     ...(in_extra ? [] : ['-accel', accel === 'kvm' ? 'kvm' : `tcg,tb-size=${tcg_buffer_mib}`]),
     ...(type === '' ? [] : ['-cpu', type]),
-    ...['-smp', `${guest.vcpus}${topology.join('')}`],
-    ...['-m', `size=${guest.memory_mib}M`],
+    ...sizeArguments(guest),
     ...(str(hvparams, 'mem_path') === '' ? [] : ['-mem-path', str(hvparams, 'mem_path'), '-mem-prealloc']),
     // The kernel would otherwise share equal pages with other guests, also across NUMA nodes.
     ...(guest.exclusive_memory ? ['-mem-prealloc', '-machine', 'mem-merge=off'] : []),
@@ -114,7 +112,7 @@ function cdromsOf(params: Params): readonly Cdrom[] {
   });
 }
 
-function cdrom(params: Params, { index, path, driver }: Cdrom, position?: IdePosition): readonly string[] {
+function cdrom(params: Params, { index, path, driver }: Cdrom, position?: object): readonly string[] {
   const node = `cdrom${index}`;
   const boot = bootIndex(params, 'cdrom', index);
   const device = { driver, id: `dev-${node}`, drive: node, ...(boot !== null && { bootindex: boot }) };
@@ -232,6 +230,10 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
   const on_ide = cdroms.filter(({ driver }) => driver === 'ide-cd');
   const ide_disks = str(hvparams, 'disk_type') === 'ide' ? guest.disks.length : 0;
   const positions = idePositions(hvparams, on_ide.length + ide_disks);
+  const onScsi = ({ driver }: Cdrom, at: number) =>
+    driver.startsWith('scsi') && guest.first_cdrom_id !== undefined
+      ? scsiAddress(hvparams, guest.first_cdrom_id + at)
+      : undefined;
   return [
     ...display(hvparams),
     ...floppy(hvparams),
@@ -242,8 +244,11 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
     ...separateAgents(hvparams, input.files.guest_agent),
     ...extra(input).flatMap(wordsOf),
     ...helperDisk(guest),
+    ...hotplugBridge(hvparams),
     ...disks(guest, positions.slice(on_ide.length)),
-    ...cdroms.flatMap((each) => cdrom(hvparams, each, positions[on_ide.indexOf(each)])),
+    ...cdroms.flatMap((each, at) =>
+      cdrom(hvparams, each, onScsi(each, at) ?? positions[on_ide.indexOf(each)]),
+    ),
     ...hostUsb(hvparams),
     ...(guest.nics.length === 0 ? ['-nic', 'none'] : nics(input)),
   ];

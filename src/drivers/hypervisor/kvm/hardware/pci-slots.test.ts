@@ -43,13 +43,20 @@ test('a NIC stays where it was in Ganeti, whatever comes or goes', () => {
   assert.deepEqual(slots(withSlots(from(1, 13, 13, 5))), [[12], [13, 31, 30, 29]]);
 });
 
+const scsi = { disk_type: 'scsi-hd', scsi_controller_type: 'virtio-scsi-pci', hardware_revision: 2 };
 const both = { disks: true, nics: true, more: 2 };
 const table: readonly (readonly [string, GuestSpec, RegExp | null])[] = [
   ['a guest of the usual kind', withSlots(many(2, 2)), null],
   ['its machine by full name', withSlots(many(1, 1, { machine_version: 'pc-i440fx-7.2' })), null],
-  ['q35', many(1, 1, { machine_version: 'q35' }), /machine_version is q35, but hotplug needs pc/],
+  ['q35', many(1, 1, { machine_version: 'q35' }), /without the hypervisor parameter q35_hotplug/],
+  ['q35 with the bridge', withSlots(many(1, 1, { machine_version: 'pc-q35-7.2', q35_hotplug: true })), null],
+  ['no PCI bus', many(1, 1, { machine_version: 'isapc' }), /machine_version is isapc, but hotplug needs pc/],
   ['no ACPI', withSlots(many(1, 1, { acpi: false })), /acpi is off/],
-  ['disks that are not on PCI', withSlots(many(1, 1, { disk_type: 'scsi-hd' })), /disk_type is scsi-hd/],
+  ['disks that are not on PCI', withSlots(many(1, 1, { disk_type: 'ide' })), /disk_type is ide/],
+  ['SCSI', withSlots(many(1, 1, scsi)), null],
+  ['SCSI on lsi', many(1, 1, { ...scsi, scsi_controller_type: 'lsi' }), /lsi, but hotplug needs virtio-scsi/],
+  ['SCSI of the first revision', many(1, 1, { ...scsi, hardware_revision: null }), /needs a restart/],
+  ['SCSI devices in kvm_extra', many(1, 1, { ...scsi, kvm_extra: '-device scsi-cd' }), /IDs .* not known/],
   ['an ISA card', withSlots(many(1, 1, { nic_type: 'ne2k_isa' })), /ne2k_isa/],
   ['started by an earlier version', many(1, 1), /no fixed PCI slots/],
   ['full', withSlots(many(14, 5)), /PCI slots: 2 needed, 1 free/],
@@ -61,6 +68,13 @@ for (const [what, guest, expected] of table) {
     else assert.match(String(problem), expected);
   });
 }
+
+test('SCSI disks need no PCI slots, but every host must know their IDs', () => {
+  const guest = many(1, 1, { ...scsi, machine_version: 'q35' });
+  const change = { disks: true, nics: false, more: 1 };
+  assert.equal(plugProblem(guest, change), null);
+  assert.match(String(plugProblem(guest, { ...change, older_hosts: true })), /needs feature level 3/);
+});
 
 test('a slot that became free is used again', () => {
   const guest = withSlots(many(3, 1));

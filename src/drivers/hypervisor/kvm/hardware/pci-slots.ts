@@ -2,12 +2,15 @@
  * Where the disks and NICs of a guest are on its PCI bus. They have slots of their own from the start, so that one can come or
  * go while the guest runs, and a copy of the guest on another host has each where it was. Disks are counted from the first slot
  * that is not reserved, NICs from the last one down: a NIC keeps its slot, and so the name that the guest gives it, when disks
- * come or go. Those that came from Ganeti stay where they were there. Pure.
+ * come or go. Those that came from Ganeti stay where they were there. The root bus of q35 has no hotplug, so there the
+ * slots are those of a PCI bridge. Pure.
  */
 
 import { claimedPciSlots, extraOptions } from '../../../../config/hypervisors/kvm-extra.ts';
+import { isQ35 } from '../../../../config/hypervisors/kvm-hotplug.ts';
 import { isConfined, soundCards } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec, PlugChange } from '../../types.ts';
+import { disksOnScsi, scsiProblem } from './scsi-ids.ts';
 
 type Params = GuestSpec['hvparams'];
 type Devices = Pick<GuestSpec, 'disks' | 'nics'>;
@@ -19,9 +22,37 @@ const least_reserved = 4;
 const kindOf = (params: Params, name: string): unknown => params[name] || 'paravirtual';
 const disksHaveSlots = (params: Params): boolean => kindOf(params, 'disk_type') === 'paravirtual';
 const nicsHaveSlots = (params: Params): boolean => kindOf(params, 'nic_type') !== 'ne2k_isa';
+const hasBridge = (params: Params): boolean => isQ35(params) && params['q35_hotplug'] === true;
 /** The other machine types have no bus of that kind, or none on which anything comes or goes. */
 const busHasSlots = (params: Params): boolean =>
-  /^pc(-i440fx-.*|-\d.*)?$/.test(String(params['machine_version'] || 'pc'));
+  hasBridge(params) || /^pc(-i440fx-.*|-\d.*)?$/.test(String(params['machine_version'] || 'pc'));
+
+const claimedSlots = (params: Params): readonly number[] =>
+  claimedPciSlots(extraOptions(String(params['kvm_extra'] ?? '')));
+
+const bridge_id = 'hotplug-bus';
+/** On the root bus of q35, whose chipset takes 0x1d and 0x1f. */
+const bridge_slots = [0x1e, 0x1c, 0x1b, 0x19, 0x18, 0x17];
+
+/**
+ * QEMU's arguments for the bridge. Unlike a PCIe root port for each device, one conventional bridge takes every model of
+ * NIC, needs a single I/O window, and gives a NIC the name that it has on `pc`.
+ */
+export function hotplugBridge(params: Params): readonly string[] {
+  if (!hasBridge(params)) return [];
+  const slot = bridge_slots.find((each) => !claimedSlots(params).includes(each)) ?? bridge_slots[0]!;
+  return [
+    // This is off by default in machine types before 6.1.
+    ...['-global', 'ICH9-LPC.acpi-pci-hotplug-with-bridge-support=on'],
+    ...['-device', `pci-bridge,id=${bridge_id},chassis_nr=255,shpc=off,bus=pcie.0,addr=${slot.toString(16)}`],
+  ];
+}
+
+/** The options that put a device into its slot. */
+export function pciAddress(params: Params, slot: number | undefined): Readonly<Record<string, string>> {
+  if (slot === undefined) return {};
+  return { ...(hasBridge(params) && { bus: bridge_id }), addr: slot.toString(16) };
+}
 
 /** Slots that QEMU gives out itself, from the first on, at most. Among those of disks they would be others in a copy. */
 function ownSlots(params: Params): number {
@@ -46,7 +77,7 @@ function firstSlot(params: Params): number {
 
 /** The slots that disks and NICs may have, in ascending order. */
 function usableSlots(params: Params): number[] {
-  const claimed = claimedPciSlots(extraOptions(String(params['kvm_extra'] ?? '')));
+  const claimed = claimedSlots(params);
   const first = firstSlot(params);
   return [...Array(slot_count).keys()].filter((slot) => slot >= first && !claimed.includes(slot));
 }
@@ -81,19 +112,22 @@ export function withSlots(guest: GuestSpec): GuestSpec {
 
 /** Slots that nothing has, for disks from the first one, for NICs from the last one. */
 export function freeSlots({ hvparams, disks, nics }: Pick<GuestSpec, 'hvparams'> & Devices): number[] {
-  const taken = new Set([...disks, ...nics].map(({ slot }) => slot));
+  const taken = new Set([...(disksHaveSlots(hvparams) ? disks : []), ...nics].map(({ slot }) => slot));
   return usableSlots(hvparams).filter((slot) => !taken.has(slot));
 }
 
-/** Why it cannot be while the guest runs; null: it can. */
-export function plugProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugChange): string | null {
+function busProblem(params: Params): string | null {
+  if (busHasSlots(params)) return null;
+  return isQ35(params)
+    ? 'it was started on q35 without the hypervisor parameter q35_hotplug=true'
+    : `machine_version is ${String(params['machine_version'])}, but hotplug needs pc (the default) or q35`;
+}
+
+function slotProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugChange): string | null {
   const { hvparams, disks, nics } = guest;
-  if (!busHasSlots(hvparams))
-    return `machine_version is ${String(hvparams['machine_version'])}, but hotplug needs pc (the default)`;
-  if (isConfined(hvparams)) return 'with use_chroot or security_model, QEMU cannot open new disks or NICs';
   if (hvparams['acpi'] === false) return 'acpi is off, so the guest would not detect the change';
-  if (change.disks && !disksHaveSlots(hvparams))
-    return `disk_type is ${String(hvparams['disk_type'])}, but hotplug needs paravirtual`;
+  if (change.disks && !disksHaveSlots(hvparams) && !disksOnScsi(hvparams))
+    return `disk_type is ${String(hvparams['disk_type'])}, but hotplug needs paravirtual or SCSI`;
   if (change.nics && !nicsHaveSlots(hvparams)) return 'nic_type is ne2k_isa, which does not support hotplug';
   const own = [...(disksHaveSlots(hvparams) ? disks : []), ...(nicsHaveSlots(hvparams) ? nics : [])];
   if (own.some(({ slot }) => slot === undefined))
@@ -102,4 +136,15 @@ export function plugProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change
   if (free < change.more)
     return `not enough free PCI slots: ${change.more} needed, ${free} free; kvm_pci_reservations reserves some for other devices`;
   return null;
+}
+
+/** Why it cannot be while the guest runs; null: it can. */
+export function plugProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugChange): string | null {
+  const { hvparams } = guest;
+  if (isConfined(hvparams)) return 'with use_chroot or security_model, QEMU cannot open new disks or NICs';
+  if (change.disks && disksOnScsi(hvparams)) {
+    const problem = scsiProblem(hvparams, change.older_hosts === true);
+    if (problem !== null || !change.nics) return problem;
+  }
+  return busProblem(hvparams) ?? slotProblem(guest, change);
 }

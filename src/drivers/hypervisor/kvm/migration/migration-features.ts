@@ -2,11 +2,12 @@
 import { DriverError } from '../../../types.ts';
 import type { GuestSpec, Migration, Postcopy } from '../../types.ts';
 import { mirrorFromHere } from '../disks/mirroring.ts';
-import { type GuestFiles, needGuestRecord, readGuestRecord, writeGuestRecord } from '../guest-directory.ts';
+import { type GuestFiles, readGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { announce, command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
 import type { GuestProcesses } from '../guest-processes.ts';
 import { diskNames } from '../hardware/guest-devices.ts';
 import { type Networks, nicsArrived } from '../hardware/guest-nics.ts';
+import { settleSize } from '../hardware/resize.ts';
 import type { QmpClient } from '../qmp.ts';
 import type { RescueMonitors } from '../rescue-monitor.ts';
 import type { GuestStarter } from '../start.ts';
@@ -33,7 +34,7 @@ export interface MigrationDeps {
 /** What an identical guest on another host must be started with. */
 export function describeGuest(guests: GuestProcesses, name: string): Promise<GuestSpec> {
   return guests.monitor(name, async (client, files) => {
-    const { guest, moves } = await needGuestRecord(files);
+    const { guest, moves } = await settleSize(client, files);
     if (moves)
       throw new DriverError(
         'unsupported',
