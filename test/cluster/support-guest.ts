@@ -301,7 +301,8 @@ export async function runInGuest(lab: Lab, via: string, instance: string, comman
       500,
     );
     // As it is typed it is echoed, and must not be taken for what it prints.
-    say(`echo "BE""GIN"; ${command}; echo "E""ND"; exit`);
+    // stty waits until all output is sent, which the end of the shell would otherwise discard.
+    say(`echo "BE""GIN"; ${command}; echo "E""ND"; stty sane; exit`);
     const found = await waitUntil(
       () => /BEGIN\r?\n([\s\S]*?)END/.exec(text),
       `${command} in ${instance}`,

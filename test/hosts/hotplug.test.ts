@@ -15,7 +15,7 @@ import {
   waitForJob,
   waitUntil,
 } from '../cluster/support.ts';
-import { countedOn, countOnConsole, runInGuest, runsOnce } from '../cluster/support-guest.ts';
+import { consoleLog, countedOn, countOnConsole, runInGuest, runsOnce } from '../cluster/support-guest.ts';
 
 const devices = 'echo $(ls /sys/block | grep "^[sv]d") $(ls /sys/class/net | grep eth)';
 /** This guest has no udev, which would bring new vCPUs and memory online. */
@@ -37,7 +37,11 @@ describe('hotplug', { timeout: 900_000 }, () => {
     const argv = (line: string) => ['instance', ...line.split(' '), name];
     const options = { timeout_ms: 3 * patience_ms };
     const run = (line: string) => cliOk(lab, leader, argv(line), options);
-    const shell = async (command: string) => (await runInGuest(lab, leader, name, command)).trim();
+    const withConsole = async (error: Error): Promise<never> => {
+      const { node } = await runsOnce(lab, leader, name);
+      assert.fail(`${error.message}; the console ends with:\n${consoleLog(lab, node, name).slice(-3000)}`);
+    };
+    const shell = async (command: string) => (await runInGuest(lab, leader, name, command).catch(withConsole)).trim();
     return {
       run,
       shell,
@@ -62,7 +66,7 @@ describe('hotplug', { timeout: 900_000 }, () => {
           return seen.split(/\s+/).join(' ').includes(`[${expected}]`);
         };
         command = `echo "[$(${command})]"`;
-        await waitUntil(matches, expected, patience_ms, 300).catch(async () =>
+        await waitUntil(matches, expected, patience_ms / 2, 300).catch(async () =>
           assert.fail(`the guest sees ${seen}, not ${expected}:\n${await shell('dmesg | tail -30')}`),
         );
       },

@@ -31,12 +31,14 @@ const claimedSlots = (params: Params): readonly number[] =>
   claimedPciSlots(extraOptions(String(params['kvm_extra'] ?? '')));
 
 const bridge_id = 'hotplug-bus';
+/** The firmware reserves addresses for later devices only behind a bridge with a hotplug controller (`shpc`). */
+const bridge_options = 'chassis_nr=255,shpc=on,mem-reserve=8M';
 /** On the root bus of q35, whose chipset takes 0x1d and 0x1f. */
 const bridge_slots = [0x1e, 0x1c, 0x1b, 0x19, 0x18, 0x17];
 
 /**
  * QEMU's arguments for the bridge. Unlike a PCIe root port for each device, one conventional bridge takes every model of
- * NIC, needs a single I/O window, and gives a NIC the name that it has on `pc`.
+ * NIC and needs a single I/O window.
  */
 export function hotplugBridge(params: Params): readonly string[] {
   if (!hasBridge(params)) return [];
@@ -44,7 +46,7 @@ export function hotplugBridge(params: Params): readonly string[] {
   return [
     // This is off by default in machine types before 6.1.
     ...['-global', 'ICH9-LPC.acpi-pci-hotplug-with-bridge-support=on'],
-    ...['-device', `pci-bridge,id=${bridge_id},chassis_nr=255,shpc=off,bus=pcie.0,addr=${slot.toString(16)}`],
+    ...['-device', `pci-bridge,id=${bridge_id},${bridge_options},bus=pcie.0,addr=${slot.toString(16)}`],
   ];
 }
 
