@@ -41,7 +41,8 @@ describe('hotplug', { timeout: 900_000 }, () => {
       const { node } = await runsOnce(lab, leader, name);
       assert.fail(`${error.message}; the console ends with:\n${consoleLog(lab, node, name).slice(-3000)}`);
     };
-    const shell = async (command: string) => (await runInGuest(lab, leader, name, command).catch(withConsole)).trim();
+    const shell = async (command: string) =>
+      (await runInGuest(lab, leader, name, command).catch(withConsole)).trim();
     return {
       run,
       shell,

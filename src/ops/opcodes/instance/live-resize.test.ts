@@ -58,7 +58,7 @@ test('the node is not asked without a maximum, or with hotplug turned off', asyn
 test('nothing is added beyond the capacity of the node, or to an exclusive guest', async () => {
   for (const [beparams, tags, why] of [
     [{ maxmem: '1t' }, [], /gets 1048576 MiB of memory at its next start .*lacks the capacity/],
-    [{ maxmem: 512 }, ['skein:memory:exclusive'], /at its next start .*exclusive/],
+    [{ memory: 512 }, ['skein:memory:exclusive'], /at its next start .*exclusive/],
   ] as const) {
     const { create, modify } = setUp();
     await create('web', maximum, { tags });

@@ -29,6 +29,7 @@ test('what waits for the next start, and why', () => {
     [memoryProblem(guest(), 128), /cannot be unplugged/],
     [memoryProblem(guest(), 8320), /started with max_memory=8192/],
     [memoryProblem(guest({ hvparams: {} }), 512), /started without max_memory/],
+    [memoryProblem(guest({ exclusive_memory: true }), 512), /exclusive memory/],
     [memoryProblem(guest({ exclusive: 'numa' }), 512), /exclusive/],
     [memoryProblem(guest({ memory_mib: 4352, memory_modules }), 8192), /32 memory slots/],
   ];

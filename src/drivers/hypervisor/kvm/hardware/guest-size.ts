@@ -96,6 +96,7 @@ export function memoryProblem(guest: GuestSpec, memory_mib: number): string | nu
   if (memory_mib > most_mib) return `it was started with max_memory=${most_mib}`;
   if (guest.exclusive !== undefined)
     return 'it has exclusive CPUs, which are chosen together with its memory';
+  if (guest.exclusive_memory) return 'it has exclusive memory';
   if (memory_mib - guest.memory_mib < module_step_mib)
     return `memory is added in multiples of ${module_step_mib} MiB`;
   if (freeModuleSlot(guest) === undefined) return `all of its ${module_slots} memory slots are in use`;
