@@ -10,7 +10,8 @@ import { DriverError } from '../types.ts';
 import { interfaceExists, listed, removeInterface, run } from './host-commands.ts';
 import type { NicRates } from './types.ts';
 
-const redirect_priority = '23777';
+/** Linux 6.1 lists the u32 filters of both directions together if they have the same priority. */
+const priorities = { in: '23777', out: '23778' };
 /** A bucket must hold a jumbo frame, and what accumulates while the kernel's timer is late. */
 const least_burst_bytes = 16 * 1024;
 const burst_s = 0.02;
@@ -36,7 +37,7 @@ function bucket(device: string, bit_s: number): readonly string[] {
 
 /** What the guest receives is what its interface on the host sends. */
 function filterOf(ifname: string, direction: Direction): readonly string[] {
-  return ['dev', ifname, direction === 'in' ? 'egress' : 'ingress', 'pref', redirect_priority];
+  return ['dev', ifname, direction === 'in' ? 'egress' : 'ingress', 'pref', priorities[direction]];
 }
 
 async function limit(ifname: string, direction: Direction, bit_s: number): Promise<void> {

@@ -24,6 +24,7 @@ const looks: ReadonlySet<string> = new Set([
   'node.check',
   'node.check-certificate',
   'node.look-up',
+  'switch.check',
   'node.storage',
   'node.verify',
   'instance.describe',
