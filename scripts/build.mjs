@@ -90,6 +90,7 @@ const bundles = [
   { entry: 'src/node/keeper/main.ts', out: 'keeper.cjs', ...cjs },
   { entry: 'src/node/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
   { entry: 'src/node/gate/main.ts', out: 'gate.cjs', ...cjs },
+  { entry: 'src/drivers/hypervisor/kvm/firmware/tpm-relay.ts', out: 'tpm-relay.cjs', ...cjs },
 ];
 
 /** Files that sources look for beside themselves: copied beside the bundles. */

@@ -39,6 +39,7 @@ type Feature =
   | 'an underscore in an instance name'
   | 'a link-local IPv6 gateway'
   | 'converting a running instance'
+  | 'a state disk'
   | 'a disk with its own parameters';
 
 /** What the first level did not have. */
@@ -64,6 +65,7 @@ const since: { readonly [type in Feature]?: number } = {
   'a link-local IPv6 gateway': 3,
   'converting a running instance': 3,
   'a disk with its own parameters': 3,
+  'a state disk': 3,
 };
 
 /** Tables that are empty below a level, or have no object with that field. */
@@ -75,6 +77,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['cluster', 2, 'custom API certificates (renew-crypto --rapi-certificate)', 'rapi_pem'],
   ['instances', 3, 'disk or NIC changes that wait for the next start of their instance', 'retired'],
   ['disks', 3, 'disks with their own parameters', 'params'],
+  ['disks', 3, 'state disks for UEFI variables or a TPM', 'role'],
 ];
 
 /** The state belongs to a cluster that this version cannot be part of. */

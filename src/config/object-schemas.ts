@@ -11,6 +11,7 @@ import { checkIPolicyParts, type GroupIPolicy, type IPolicy } from './ipolicy.ts
 import { compileJobFilter } from './job-filter.ts';
 import { limits } from './limits.ts';
 import { checkVolumePattern } from './reserved-volumes.ts';
+import { disk_roles } from './state-disks.ts';
 import { shapeOf } from './table-schema.ts';
 import {
   checkDirectory,
@@ -499,6 +500,8 @@ export const newDisk = z.strictObject({
   mirror: z.exactOptional(diskMirror),
   /** Its own disk parameters (feature level 3). */
   params: z.exactOptional(params),
+  /** Only state disks have it (feature level 3). */
+  role: z.exactOptional(z.enum(disk_roles)),
 });
 
 export const opStatus = z.enum(['queued', 'waiting', 'canceling', 'running', 'canceled', 'success', 'error']);

@@ -13,6 +13,7 @@ import {
 import { default_hvparams } from './hypervisors/index.ts';
 import { cluster_key } from './keys.ts';
 import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './model.ts';
+import { disk_roles } from './state-disks.ts';
 
 /** `debian+minimal` is variant `minimal` of the OS `debian`. */
 function osBase(os: string): string {
@@ -22,10 +23,18 @@ function osBase(os: string): string {
 
 /** Built-in, cluster, OS, OS variant, instance. */
 export function fillHvParams(cluster: HvDefaults, instance: HvUser): Params {
-  return Object.assign({}, ...hvLayers(cluster, instance));
+  const filled: Record<string, Params[string]> = Object.assign({}, ...hvLayers(cluster, instance));
+  // An installed guest might not boot with another firmware, so these are inherited only at creation.
+  for (const name of disk_roles) if (!(name in instance.hvparams)) delete filled[name];
+  return filled;
 }
 
-/** One value of {@link fillHvParams}, for loops over all instances. */
+/** What an instance would inherit if it were created now. */
+export function inheritedHvParams(cluster: HvDefaults, instance: HvUser): Params {
+  return Object.assign({}, ...hvLayers(cluster, { ...instance, hvparams: {} }));
+}
+
+/** One value of {@link fillHvParams}, for loops over all instances. Not for `uefi`, `secure_boot` and `tpm`. */
 export function fillHvParam(cluster: HvDefaults, instance: HvUser, name: string): Params[string] | undefined {
   return hvLayers(cluster, instance).findLast((layer) => layer?.[name] !== undefined)?.[name];
 }

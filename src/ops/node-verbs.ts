@@ -2,6 +2,7 @@ import type { Command } from '../config/commands.ts';
 import type { KnownLevels } from '../config/levels.ts';
 import type { Params } from '../config/model.ts';
 import type { NodeSwitch } from '../config/node-switch.ts';
+import type { DiskRole } from '../config/state-disks.ts';
 import type { LogicalId } from '../config/value-types.ts';
 import type { StorageProblem } from '../drivers/health/types.ts';
 import type { HookReport } from '../drivers/hooks/types.ts';
@@ -421,6 +422,7 @@ export interface InstanceBackup {
     readonly uuid: string;
     readonly size: number;
     readonly params?: Params;
+    readonly role?: DiskRole;
     readonly mode: 'rw' | 'ro';
     readonly name: string | null;
   }[];

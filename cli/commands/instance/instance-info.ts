@@ -56,6 +56,22 @@ function summary(row: Row): readonly Fact[] {
 const assignments = (params: readonly (readonly [string, unknown])[]): string =>
   joined(params.map(([key, value]) => `${key}=${value}`));
 
+const state_labels: Readonly<Record<string, string>> = {
+  uefi: 'UEFI variables',
+  secure_boot: 'Secure Boot variables',
+  tpm: 'TPM state',
+};
+
+function stateDisk({ role, name, path, in_use }: Row): readonly Fact[] {
+  return [
+    [
+      state_labels[String(role)] ?? 'State disk',
+      joined([labelled('name', name), in_use ? '' : 'not in use']),
+    ],
+    ['  Path', path],
+  ];
+}
+
 function disks(row: Row): readonly Fact[] {
   const each = list(row['disk.sizes']).flatMap((mib, at): readonly Fact[] => {
     const of = (field: string): unknown => list(row[`disk.${field}`])[at];
@@ -83,6 +99,7 @@ function disks(row: Row): readonly Fact[] {
     ['Secondary node', joined(list(row.snodes))],
     ['Replication', replication],
     ...each,
+    ...list(row.state_disks).map(record).flatMap(stateDisk),
   ];
 }
 

@@ -340,6 +340,7 @@ export function checkNewDisks(
       refuse('exists', `the UUID ${disk.uuid} is already used by another disk`);
     checkNewMirror(draft, disk, instance.primary_node);
     if (disk.params) checkLevel('a disk with its own parameters', draft.cluster().feature_level);
+    if (disk.role) checkLevel('a state disk', draft.cluster().feature_level);
     if (disk.logical_id.length === 0) refuse('invalid', `disk ${disk.uuid} has an empty logical_id`);
     places.add(JSON.stringify(disk.logical_id));
   }

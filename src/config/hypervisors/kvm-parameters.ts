@@ -7,6 +7,7 @@ import { migration_mode, user_shutdown } from './common-parameters.ts';
 import { cpu_mask_grammar, parseCpuMask } from './cpu-mask.ts';
 import { extraWords, splitAtSpaces } from './kvm-extra.ts';
 import { hotplug_parameters } from './kvm-hotplug.ts';
+import { firmware_parameters } from './kvm-firmware.ts';
 import { isUrl, send_capabilities, sound_cards, soundCards, usbDevices } from './kvm-values.ts';
 import {
   bool,
@@ -291,4 +292,5 @@ export const kvm_parameters: ParameterTable = {
   use_guest_agent: parameter(bool, false, "Use qemu-guest-agent for shutdowns and for the guest's addresses"),
   use_localtime: parameter(bool, false, "Set the guest's hardware clock to local time instead of UTC"),
   user_shutdown,
+  ...firmware_parameters,
 };

@@ -5,6 +5,7 @@ import { isLocal, usesDiskGate } from '../disk-templates.ts';
 import type { Params } from '../model.ts';
 import { extraOptions } from './kvm-extra.ts';
 import { forNewInstance, hotplugConflicts } from './kvm-hotplug.ts';
+import { firmwareConflicts } from './kvm-firmware.ts';
 import { kvm_parameters } from './kvm-parameters.ts';
 import { needsRoot } from './kvm-sandbox.ts';
 import {
@@ -74,7 +75,11 @@ export const kvm: HypervisorTraits = {
   features: ['migration', 'exclusive', 'helper', 'console', 'network'],
   conflicts(params, disk_template) {
     const among = kvmParameterConflict(params);
-    return [...diskConflicts(params, disk_template), ...(among === null ? [] : [among])];
+    return [
+      ...diskConflicts(params, disk_template),
+      ...firmwareConflicts(params, disk_template),
+      ...(among === null ? [] : [among]),
+    ];
   },
   forNewInstance,
   // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the host's.

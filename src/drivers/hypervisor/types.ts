@@ -2,6 +2,7 @@
 
 import type { DiskLimits } from '../../config/disk-limits.ts';
 import type { CpuSupport } from '../../config/model.ts';
+import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
 import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
@@ -22,6 +23,8 @@ export interface GuestDisk {
   /** Its place on the guest's bus, chosen by the hypervisor. Undefined if it has no fixed place. */
   readonly slot?: number;
   readonly limits?: DiskLimits;
+  /** Set for a state disk. The guest does not see it as a disk, so it has no place on a bus. */
+  readonly role?: DiskRole;
   /** Set by the hypervisor if the disk has moved to another volume since the guest booted. */
   readonly moved?: { readonly times: number; readonly first_uuid: string };
 }
@@ -429,7 +432,7 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   reset(name: string, key: string): Promise<void>;
   /**
    * Stops the CPUs and drains I/O, and resolves only when the hypervisor has confirmed that.
-   * @returns false if the hypervisor may still resume the guest by itself, as QEMU does when a migration fails at its end
+   * @returns false if the guest may still write: QEMU resumes it when a migration fails at its end, and a TPM finishes its command
    */
   pause(name: string, timeout_ms: number): Promise<boolean>;
   /** @param onWarning receives, instead of the agent's log, what could not be set up for a migrated guest */
@@ -444,6 +447,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
 
   // A driver leaves out each of the following if it has nothing to do for it.
 
+  /** The contents of a new UEFI variable store. */
+  variableTemplate?(role: DiskRole): Promise<Uint8Array>;
   /** Rejects if this host lacks a file that the parameters name. */
   checkPaths?(hvparams: GuestSpec['hvparams']): Promise<void>;
   /**

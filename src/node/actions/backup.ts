@@ -35,8 +35,8 @@ export function backupOf(state: StateView, instance: Instance, wall_s: number): 
     disks: instance.disks.flatMap((id) => {
       const disk = state.get('disks', id);
       if (disk === undefined) return [];
-      const { size, mode, params } = disk;
-      return [{ uuid: id, size, mode, name: disk.name, ...(params && { params }) }];
+      const { size, mode, params, role } = disk;
+      return [{ uuid: id, size, mode, name: disk.name, ...(params && { params }), ...(role && { role }) }];
     }),
   };
 }

@@ -19,6 +19,7 @@ import { recordEven } from '../mirror/even.ts';
 import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { clientRecorder, evictClients, hasClients, placedDisks } from './disk-clients.ts';
 import { fenceProgram } from './fence-program.ts';
+import { prepareVariableStore } from './firmware.ts';
 import { ownerFence } from './provider-disks.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
 
@@ -101,6 +102,7 @@ export async function bootInstance(
     checkOwner(world, instanceOf(world, args.instance), args.epoch);
     mayStart(world, instance);
   };
+  await prepareVariableStore(world, instance, args.hvparams, check, signal);
   const mirrors = await mirrorsForStart(world, instance, driver, check);
   const now = instanceOf(world, args.instance);
   const beparams = { ...now.beparams, ...args.beparams };
@@ -244,10 +246,12 @@ export async function needNoGuest(
 export function osRunOf(
   world: ActionWorld,
   args: NodeVerbs['os.create']['args'],
-  disks: readonly WritableDisk[],
+  all_disks: readonly WritableDisk[],
   script: 'create' | 'rename',
 ): OsRun {
   const instance = instanceOf(world, args.instance);
+  // The disks may be new ones that replace the instance's, in the same order.
+  const disks = all_disks.filter((_disk, at) => !world.state.get('disks', instance.disks[at] ?? '')?.role);
   const cluster = world.state.get('cluster', 'cluster');
   if (!cluster) throw new Error('this host has no cluster configuration');
   const kept = unsealed(world, asText(fillPrivateOsParams(cluster, instance)));

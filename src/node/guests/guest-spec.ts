@@ -95,7 +95,13 @@ export function guestSpec(
     disks: diskSpecs(state, instance).map((disk, index) => {
       const mirror = mirrors.get(disk.uuid);
       const limits = limitsOfDisk(state, disk.uuid, instance.owner.node);
-      const own = { path: disk_paths[index]!, mode: disk.mode, uuid: disk.uuid, ...(limits && { limits }) };
+      const role = state.get('disks', disk.uuid)?.role;
+      const own = {
+        path: disk_paths[index]!,
+        mode: disk.mode,
+        uuid: disk.uuid,
+        ...(role ? { role } : limits && { limits }),
+      };
       if (isShared(instance.disk_template) || usesDrbd(instance.disk_template))
         return { ...own, shared: true };
       return mirror === undefined ? own : { ...own, mirror };

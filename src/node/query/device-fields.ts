@@ -154,7 +154,7 @@ function propertyFields(
 
 /** Numbers of devices are limited as in Ganeti. */
 export const device_fields: readonly Field<InstanceRow>[] = [
-  field('disk.count', 'Disks', 'number', 'Number of disks', ({ instance }) => instance.disks.length),
+  field('disk.count', 'Disks', 'number', 'Number of disks', ({ disks }) => disks.length),
   ...disk_properties.flatMap((property) => propertyFields(property, 'disk', 16)),
   field(
     'nic.count',

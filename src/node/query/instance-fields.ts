@@ -1,9 +1,11 @@
 /** Fields of instances. */
 
 import { toGanetiTemplate, volumePath } from '../../config/disk-templates.ts';
+import { rolesInUse } from '../../config/hypervisors/kvm-firmware.ts';
 import { fillOsParams, fillPrivateOsParams, paramsOfDisk } from '../../config/params.ts';
 import { addressesOf } from '../../config/pool.ts';
 import { redactedParams } from '../../config/secrets.ts';
+import { stateDisks } from '../../config/state-disks.ts';
 import { silentSince } from './condition.ts';
 import { device_fields } from './device-fields.ts';
 import { alias, type Field, field, itemFields } from './field.ts';
@@ -199,7 +201,7 @@ const storage: readonly Field<InstanceRow>[] = [
     'DiskUsage',
     'unit',
     'Total disk space used by instance on each of its nodes; this is not the disk size visible to the instance, but the usage on the node',
-    ({ disks }) => disks.reduce((sum, { size }) => sum + size, 0),
+    ({ all_disks }) => all_disks.reduce((sum, { size }) => sum + size, 0),
   ),
 ];
 
@@ -259,6 +261,18 @@ const skeins_own: readonly Field<InstanceRow>[] = [
   ),
   field('disk.paths', 'Disk_paths', 'other', 'Path of each disk on the primary node', ({ instance, disks }) =>
     disks.map(({ dev_type, logical_id }) => volumePath(dev_type, logical_id, instance.primary_node)),
+  ),
+  field(
+    'state_disks',
+    'StateDisks',
+    'other',
+    'Disks that hold UEFI variables or the TPM: role, name, uuid, path and in_use of each',
+    ({ instance, all_disks }) =>
+      stateDisks(all_disks).map(({ role, name, uuid, dev_type, logical_id }) => ({
+        ...{ role, name, uuid },
+        path: volumePath(dev_type, logical_id, instance.primary_node),
+        in_use: rolesInUse(instance.hvparams).includes(role!),
+      })),
   ),
   field(
     'mirror',

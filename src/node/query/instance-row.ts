@@ -5,6 +5,7 @@
 import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import type { Disk, Instance, Node, Params } from '../../config/model.ts';
 import { fillBeParams, fillNicParams } from '../../config/params.ts';
+import { dataDisks } from '../../config/state-disks.ts';
 import { consoleData } from '../../ops/opcodes/instance/console-data.ts';
 import type { LiveNode } from '../../ops/types.ts';
 import { type LiveGuest, type QueryContext, secondNodes } from './context.ts';
@@ -34,7 +35,12 @@ export class InstanceRow {
     return secondNodes(this.context, this.instance).flatMap((uuid) => state.get('nodes', uuid) ?? []);
   }
 
+  /** Without the state disks. */
   get disks(): readonly Disk[] {
+    return dataDisks(this.all_disks);
+  }
+
+  get all_disks(): readonly Disk[] {
     const { state } = this.context;
     this.#disks ??= this.instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
     return this.#disks;

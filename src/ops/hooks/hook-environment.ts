@@ -9,6 +9,7 @@ import { readDrbdId } from '../../config/drbd.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Cluster, Disk, Instance, Network, Nic, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../config/params.ts';
+import { dataDisks } from '../../config/state-disks.ts';
 
 export type Environment = Readonly<Record<string, string>>;
 
@@ -70,14 +71,14 @@ export function instanceEnvironment(
     HYPERVISOR: instance.hypervisor,
     TAGS: instance.tags,
     NIC_COUNT: instance.nics.length,
-    DISK_COUNT: disks.length,
+    DISK_COUNT: dataDisks(disks).length,
   });
   return {
     ...env,
     ...named('INSTANCE_BE_', { ...be }),
     ...named('INSTANCE_HV_', fillHvParams(cluster, instance)),
     ...Object.assign({}, ...instance.nics.map((nic, at) => nicEnvironment(state, cluster, group, nic, at))),
-    ...Object.assign({}, ...disks.map(diskEnvironment)),
+    ...Object.assign({}, ...dataDisks(disks).map(diskEnvironment)),
   };
 }
 

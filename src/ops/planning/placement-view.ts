@@ -17,6 +17,7 @@ import { cluster_key } from '../../config/keys.ts';
 import { type Kept, keep } from '../../config/memoize.ts';
 import type { Cluster, Instance, Node, NodeGroup } from '../../config/model.ts';
 import { fillBeParams, fillNdParams } from '../../config/params.ts';
+import { dataDisks } from '../../config/state-disks.ts';
 import type {
   DiskTemplate,
   PlacementGroup,
@@ -386,7 +387,7 @@ export function wantedInstance(
     uuid,
     memory_mib: maxmem,
     disk_mib: reportedSizeOf(cluster, disks),
-    disks: disks.map((disk) => ({ size_mib: disk.size, spindles: spindlesOf(disk) })),
+    disks: dataDisks(disks).map((disk) => ({ size_mib: disk.size, spindles: spindlesOf(disk) })),
     ...storageOf(disks[0]?.params),
     vcpus,
     status,

@@ -13,6 +13,7 @@ import { hasDisks } from '../../config/disk-templates.ts';
 import { fillIPolicy, ownerText } from '../../config/ipolicy.ts';
 import type { Cluster, Instance, InstanceSpec, IPolicy, NodeGroup, SpecRange } from '../../config/model.ts';
 import { fillBeParams } from '../../config/params.ts';
+import { dataDisks } from '../../config/state-disks.ts';
 import { limitBroken } from '../../placement/model/policy.ts';
 import { OpError } from '../types.ts';
 
@@ -36,7 +37,9 @@ export function policySubject(
 /** An instance as it is in the configuration. */
 export function policySubjectOf(state: StateView, cluster: Cluster, instance: Instance): PolicySubject {
   return policySubject(fillBeParams(cluster, instance), {
-    disks_mib: instance.disks.map((uuid) => state.get('disks', uuid)?.size ?? 0),
+    disks_mib: dataDisks(instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? [])).map(
+      ({ size }) => size,
+    ),
     nic_count: instance.nics.length,
     disk_template: instance.disk_template,
   });

@@ -5,7 +5,7 @@ import type { Cluster, Disk, Params } from '../../config/model.ts';
 import { paramsOfDisk } from '../../config/params.ts';
 import type { DiskSpace, LiveNode } from '../types.ts';
 
-export type SizedDisk = Pick<Disk, 'size' | 'params'>;
+export type SizedDisk = Pick<Disk, 'size' | 'params' | 'role'>;
 
 /** undefined: the node has not measured the template's pool yet. */
 export function spaceFor(report: LiveNode, template: string): DiskSpace | undefined {

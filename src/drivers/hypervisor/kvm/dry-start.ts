@@ -89,12 +89,16 @@ export async function dryStart(choice: QemuChoice, given: GuestSpec): Promise<re
       ...given.hvparams,
       kvm_extra: extra.flatMap(wordsOf).map(shellWord).join(' '),
       mem_path: '',
+      // These need their state disks.
+      ...{ uefi: null, secure_boot: null, tpm: null },
       usb_devices: (str(given.hvparams, 'usb_devices').match(/[^ ,]+/g) ?? [])
         .filter((item) => !usbDevices(item)[0]?.startsWith('usb-host'))
         .join(' '),
     };
     const disks = await Promise.all(
-      given.disks.map(async ({ uuid, mode }, at) => ({ uuid, mode, path: await image(`disk${at}`) })),
+      given.disks
+        .filter(({ role }) => !role)
+        .map(async ({ uuid, mode }, at) => ({ uuid, mode, path: await image(`disk${at}`) })),
     );
     const nics = given.nics.map((nic) => ({ ...nic, mode: 'user' }));
     // The stand-ins may be on a file system without direct I/O.

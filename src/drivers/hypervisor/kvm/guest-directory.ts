@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
 import type { GuestDisk, GuestSpec } from '../types.ts';
 import { followRecord, removeSandbox } from './sandbox/sandbox.ts';
+import { tpmFiles } from './firmware/tpm-files.ts';
 
 export interface GuestFiles {
   readonly directory: string;
@@ -138,6 +139,8 @@ export async function readGuestRecord(files: GuestFiles): Promise<GuestRecord | 
 /** Sockets of a process that is gone would make the next one fail to listen. Its sandbox goes with them. */
 export async function removeSockets(files: GuestFiles): Promise<void> {
   await removeSandbox(files);
+  // It also has a working copy of the TPM's keys.
+  await rm(tpmFiles(files.directory).directory, { recursive: true, force: true });
   await Promise.all(
     [files.qmp, files.reset_qmp, files.serial, files.guest_agent].map((path) => rm(path, { force: true })),
   );

@@ -16,6 +16,8 @@ import { createMirroring } from './disks/mirroring.ts';
 import { changeLimits } from './disks/throttle.ts';
 import { dryStart } from './dry-start.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
+import { variableTemplate } from './firmware/ovmf.ts';
+import { exportTpmDisk } from './firmware/tpm.ts';
 import { isStartedPaused, readConsoleLog } from './guest-console.ts';
 import { needGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms } from './guest-monitor.ts';
@@ -195,6 +197,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     name: 'kvm',
     ...hostChecks(options, choice, models),
     resources: linuxResources,
+    variableTemplate,
     start: (guest, { paused, here = false, opened }) => starter.boot(guest, paused, here, opened),
     stop: (name, stop_timeout_ms) => sent.quit(name).then(() => stopGuest(stopping, name, stop_timeout_ms)),
     endHelper: (name, id, stop_timeout_ms) => stopHelper(stopping, name, id, stop_timeout_ms),
@@ -207,7 +210,10 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       }),
     pause: (name, pause_timeout_ms) => status.pause(name, pause_timeout_ms),
     resume: (name, warn = onWarning) =>
-      status.resume(name, (client, files) => finishArrival(migrating, client, files, warn)),
+      status.resume(name, async (client, files) => {
+        await exportTpmDisk(client, files);
+        await finishArrival(migrating, client, files, warn);
+      }),
     retryWrites: (name) => status.retryWrites(name),
     async list() {
       const processes = await guests.all();

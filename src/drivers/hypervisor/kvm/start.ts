@@ -12,6 +12,8 @@ import type { DisksOpened, GuestSpec } from '../types.ts';
 import { confine } from './confinement.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
+import { checkStateDisks } from './firmware/firmware-checks.ts';
+import { exportTpmDisk, prepareTpm, tpmGrants } from './firmware/tpm.ts';
 import {
   boundConsoleLog,
   type GuestFiles,
@@ -106,6 +108,7 @@ export class GuestStarter {
     }
     status.noteNewProcess(guest.name);
     checkSize(guest);
+    checkStateDisks(guest);
     await checkFiles(guest);
     for (const nic of guest.nics) networkOf(networks, nic.mode);
     const qemu = await choice.qemu(guest.hvparams);
@@ -145,15 +148,17 @@ export class GuestStarter {
     const { prefix, cpuset } = await cpus.claim(guest);
     const taps = await nicsUp(networks, guest, incoming);
     const confined = await confine(qemu, guest.hvparams, files, uid);
+    const tpm = await prepareTpm(record, files, user);
     const screen = await prepareScreen(guest, files, spice_dir);
     const sandbox = user
-      ? await prepareSandbox(record, files, user, screenGrants(guest, files, spice_dir))
+      ? await prepareSandbox(record, files, user, [...screenGrants(guest, files, spice_dir), ...tpmGrants(guest)])
       : [];
     await guests.spawn(guest.name, {
       tag: `${guest.uuid}:${guest.epoch}`,
       argv: [
         ...prefix,
         ...sandbox,
+        ...tpm,
         ...kvmArguments({ qemu, accel, guest, files, taps, incoming }),
         ...screen,
         ...confined,
@@ -191,6 +196,7 @@ export class GuestStarter {
     // The record has the replicas that the process was started with.
     const disks = (await readGuestRecord(files))?.guest.disks ?? guest.disks;
     if ((await state()) === 'prelaunch') await beginReplicas(client, disks);
+    await exportTpmDisk(client, files);
     if (paused) return;
     // A guest whose disk was full is paused at its write. Whoever starts it has freed space.
     if (['prelaunch', 'io-error'].includes(await state())) {

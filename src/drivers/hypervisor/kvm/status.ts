@@ -4,6 +4,7 @@ import { DriverError } from '../../types.ts';
 import type { GuestInfo, GuestSpec } from '../types.ts';
 import { fullDisks, io_error } from './disks/full-disks.ts';
 import { failedDisks } from './disks/replica-disks.ts';
+import { hasTpm } from './firmware/tpm.ts';
 import { boundConsoleLog, type GuestFiles, type GuestRecord } from './guest-directory.ts';
 import { command_timeout_ms, goesOnByItself, guestState, queryStatus, withMonitor } from './guest-monitor.ts';
 import { type GuestProcesses, guestIdentity, guestName } from './guest-processes.ts';
@@ -120,7 +121,7 @@ export class GuestStatus {
   }
 
   pause(name: string, timeout_ms: number): Promise<boolean> {
-    const stop = async (client: QmpClient): Promise<boolean> => {
+    const stop = async (client: QmpClient, files: GuestFiles): Promise<boolean> => {
       this.#note(name, { may_run: false, own_pause: false });
       await client.execute('stop', undefined, timeout_ms);
       const status = await queryStatus(client, timeout_ms);
@@ -130,7 +131,7 @@ export class GuestStatus {
           `cannot pause ${name}: QEMU accepted "stop", but the guest is still running`,
         );
       this.#note(name, { state: 'paused' });
-      return !goesOnByItself(status);
+      return !goesOnByItself(status) && !hasTpm(files);
     };
     return this.#guests.monitor(name, stop, timeout_ms);
   }

@@ -1,5 +1,6 @@
 /** Checks the parameters of a guest on the host that is to run it. */
 import { kvmParameterConflict } from '../../../config/hypervisors/kvm.ts';
+import { firmwareConflicts } from '../../../config/hypervisors/kvm-firmware.ts';
 import { kvm_parameters } from '../../../config/hypervisors/kvm-parameters.ts';
 import { valueProblem } from '../../../config/hypervisors/parameter.ts';
 import { DriverError } from '../../types.ts';
@@ -26,7 +27,7 @@ export function validateKvmParameters(hvparams: GuestSpec['hvparams']): void {
     const problem = valueProblem(kvm_parameters, name, value);
     if (problem !== null) throw new DriverError('invalid', problem);
   }
-  const conflict = kvmParameterConflict(hvparams);
+  const conflict = kvmParameterConflict(hvparams) ?? firmwareConflicts(hvparams)[0] ?? null;
   if (conflict !== null) throw new DriverError('invalid', conflict.text);
   if (hvparams['disk_aio'] === 'native' && hvparams['disk_cache'] !== 'none') {
     const cache = JSON.stringify(hvparams['disk_cache'] ?? 'default');

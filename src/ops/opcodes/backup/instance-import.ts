@@ -1,11 +1,13 @@
 /** Making an instance from a backup: what was not asked for otherwise is as it was, and its disks hold what they held. */
 
+import { dataDisks } from '../../../config/state-disks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceBackup } from '../../node-verbs.ts';
 import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { findNetwork, needNode } from '../common/lookup.ts';
 import { restoredParams } from '../disk/own-params.ts';
+import { stateDiskRequest } from '../disk/state-disks.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
 
 export interface BackupSource {
@@ -52,7 +54,8 @@ export async function findBackup(ctx: RunContext, { node, name }: BackupSource):
 }
 
 /** Disks as they were, or those asked for: they may be larger, and more. */
-export function disksOf(asked: readonly DiskRequest[], { disks }: InstanceBackup): readonly DiskRequest[] {
+export function disksOf(asked: readonly DiskRequest[], backup: InstanceBackup): readonly DiskRequest[] {
+  const disks = dataDisks(backup.disks);
   if (asked.length === 0) return disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name }));
   if (asked.length < disks.length)
     throw wrongInput(`too few disks: ${asked.length} specified, but the backup has ${disks.length}`);
@@ -66,6 +69,17 @@ export function disksOf(asked: readonly DiskRequest[], { disks }: InstanceBackup
   return asked;
 }
 
+/** Adds the backup's state disks. They are stored where the first disk is. */
+export function withBackupState(
+  disks: readonly DiskRequest[],
+  backup: InstanceBackup,
+): readonly DiskRequest[] {
+  const state = backup.disks.flatMap(({ role, size }) =>
+    role === undefined ? [] : { ...stateDiskRequest(role, disks[0]?.params), size_mib: size },
+  );
+  return [...disks, ...state];
+}
+
 /** Gives the disks the parameters that they have in the backup, unless the request overrides them. */
 export function withBackupParams(
   disks: readonly DiskRequest[],
@@ -73,7 +87,7 @@ export function withBackupParams(
   template: string,
 ): readonly DiskRequest[] {
   return disks.map((disk, at) => {
-    const params = backup.disks[at]?.params;
+    const params = dataDisks(backup.disks)[at]?.params;
     if (params === undefined) return disk;
     // Another provider would not know the parameters of the former one.
     const is_other = (disk.params?.provider ?? params.provider) !== params.provider;

@@ -102,11 +102,12 @@ async function makePlan(ctx: RunContext, given: GrowParams) {
       `instance ${name} has disk template ${disk_template}, whose disks cannot grow: expected one of ${templatesWhere((each) => templateOf(each).grow).join(', ')}`,
       'wrong_state',
     );
-  const found = facts.disks[given.disk];
+  const growable = facts.disks.filter(({ spec }) => state.get('disks', spec.uuid)?.role === undefined);
+  const found = growable[given.disk];
   if (found === undefined)
     throw new OpError(
       'OpPrereqError',
-      `instance ${name} has no disk ${given.disk}: expected an index from 0 to ${facts.disks.length - 1}`,
+      `instance ${name} has no disk ${given.disk}: expected an index from 0 to ${growable.length - 1}`,
       'wrong_input',
     );
   const before = found.spec.size;

@@ -31,6 +31,7 @@ export function requestsLike(
     size_mib: disk.size,
     mode: disk.mode,
     name: disk.name,
+    ...(disk.role && { role: disk.role }),
     params: { ...carriedParams(disk, template), ...params },
   }));
 }

@@ -3,6 +3,7 @@ import { hasDisks } from '../../../config/disk-templates.ts';
 import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Disk, Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { dataDisks } from '../../../config/state-disks.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
@@ -14,6 +15,7 @@ import { OpError } from '../../types.ts';
 import { checkExclusive } from '../common/exclusive-check.ts';
 import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } from '../common/lookup.ts';
 import { checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
+import { inDiskOrder, missingStateDisks, withFirmwareDefaults } from '../disk/state-disks.ts';
 import type { PassedOver } from '../move/target-check.ts';
 import { withCommunication } from './communication.ts';
 import { type CreateParams, checkSecondNode } from './create-params.ts';
@@ -59,7 +61,9 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   if (hasDisks(disk_template) && given.disks.length === 0)
     throw wrongInput(`the disk template ${disk_template} needs at least one disk; use -s SIZE or --disk`);
   const os = given.os_type ?? '';
-  const hvparams = ownHvParams(cluster, hypervisor, os, given);
+  const checked = checkHvParams(hypervisor, given.hvparams);
+  const chosen = withFirmwareDefaults(cluster, given, { hypervisor, os, disk_template, hvparams: checked });
+  const hvparams = ownHvParams(cluster, hypervisor, os, { ...given, hvparams: chosen });
   refuseBlacklisted(cluster, os);
   const own = { hypervisor, os, hvparams, beparams: given.beparams };
   const be = fillBeParams(cluster, own);
@@ -68,6 +72,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   if (be.minmem > be.maxmem)
     throw wrongInput(`minmem (${be.minmem} MiB) is larger than maxmem (${be.maxmem} MiB)`);
 
+  const requests = inDiskOrder([...given.disks, ...missingStateDisks(hvparams, given.disks)]);
   const group =
     given.group_name === null
       ? null
@@ -93,14 +98,15 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const wanted = {
     instance: { ...own, ...born, uuid, name: given.name, disk_template, tags, nics: networks },
     // An adopted volume needs no free space.
-    disks: given.disks.map(({ size_mib, adopt, params }) => ({
+    disks: requests.map(({ size_mib, adopt, params, role }) => ({
       size: adopt === undefined ? size_mib : 0,
       ...(params && { params }),
+      ...(role && { role }),
     })),
     starts: given.start,
   };
   const subject = policySubject(be, {
-    disks_mib: given.disks.map((disk) => disk.size_mib),
+    disks_mib: dataDisks(requests).map((disk) => disk.size_mib),
     nic_count: given.nics.length,
     disk_template,
   });
@@ -122,7 +128,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
 
   const made = { uuid, name: given.name, sub_directory: given.file_storage_dir };
   const nodes = second === null ? null : [node.uuid, second.uuid];
-  const disks = planDisks(state, node.uuid, disk_template, made, given.disks, nodes, () => ctx.draw.uuid());
+  const disks = planDisks(state, node.uuid, disk_template, made, requests, nodes, () => ctx.draw.uuid());
   const nics = planNics(state, given.nics, new Set(), ctx.draw);
   const group_there = groupOfNode(state, node.uuid);
   const osparams_private = osParamTexts(given.osparams_private ?? {});

@@ -8,6 +8,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, withoutMemoryAlias } from '../../../config/params.ts';
 import { addressesOf, isWish } from '../../../config/pool.ts';
+import { dataDisks, stateDisks } from '../../../config/state-disks.ts';
 import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceBackup } from '../../node-verbs.ts';
@@ -48,7 +49,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
       'wrong_state',
     );
   const had = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  refuseOtherwise(state, given, found, had);
+  refuseOtherwise(state, given, found, dataDisks(had));
   refuseRecovered(found);
   const node = needUsableNode(needNode(state, found.owner.node));
   const second = had[0]?.mirror?.nodes[1] ?? null;
@@ -90,10 +91,19 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
 /** A backup gives a reservation its data, and its OS if that has none. @throws OpError where the disks do not hold it */
 export function intoReserved(state: StateView, asked: CreateParams, backup: InstanceBackup): CreateParams {
   const found = needInstance(state, asked.name);
-  const disks = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  if (disks.length < backup.disks.length)
+  const all = found.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  const lacking = stateDisks(backup.disks).find(
+    ({ role, size }) => !all.some((disk) => disk.role === role && disk.size >= size),
+  );
+  if (lacking !== undefined)
     throw wrongInput(
-      `the backup has ${counted(backup.disks.length, 'disk')}, but the reservation has only ${disks.length}`,
+      `the backup has the state disk ${lacking.name} of ${lacking.size} MiB, but the reservation does not; reserve it with -H ${lacking.role}=true`,
+    );
+  const disks = dataDisks(all);
+  const needed = dataDisks(backup.disks).length;
+  if (disks.length < needed)
+    throw wrongInput(
+      `the backup has ${counted(needed, 'disk')}, but the reservation has only ${disks.length}`,
     );
   disksOf(
     disks.map(({ size, mode, name }) => ({ size_mib: size, mode, name })),

@@ -17,6 +17,7 @@ import {
   findBackup,
   nicsOf,
   withBackupParams,
+  withBackupState,
 } from '../backup/instance-import.ts';
 import { cluster_shared, clusterOf, diskLocks, findInstance, findNode, nodeLock } from '../common/lookup.ts';
 import { adoptVolume, withAdoptedSizes } from '../disk/adoption.ts';
@@ -170,7 +171,10 @@ function withBackupDefaults(ctx: RunContext, asked: CreateParams, { backup }: Fo
     osparams_private: { ...backup.osparams_private, ...asked.osparams_private },
     tags: asked.tags.length > 0 ? asked.tags : backup.tags,
     nics: asked.nics.length > 0 || asked.skein_no_nics ? asked.nics : nicsOf(ctx, asked.name, backup),
-    disks: withBackupParams(disksOf(asked.disks, backup), backup, asked.disk_template ?? disk_template),
+    disks: withBackupState(
+      withBackupParams(disksOf(asked.disks, backup), backup, asked.disk_template ?? disk_template),
+      backup,
+    ),
   };
 }
 
@@ -181,8 +185,8 @@ async function restore(
   compress: boolean,
 ): Promise<void> {
   const { primary_node, uuid } = instance;
-  for (const [at, { uuid: image, size }] of backup.disks.entries()) {
-    const disk = disks[at]!;
+  for (const [at, { uuid: image, size, role }] of backup.disks.entries()) {
+    const disk = role === undefined ? disks[at]! : disks.find((each) => each.role === role)!;
     await ctx.log(`restoring disk ${at} (${size} MiB) from backup ${backup.name}`);
     const part = size < disk.size ? { image_mib: size } : {};
     const args = {

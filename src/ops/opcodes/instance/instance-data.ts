@@ -8,6 +8,7 @@ import { volumePath } from '../../../config/disk-templates.ts';
 import { shownLogicalId } from '../../../config/drbd.ts';
 import type { Cluster, Disk, Instance, Nic, NodeGroup } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams, fillOsParams } from '../../../config/params.ts';
+import { dataDisks } from '../../../config/state-disks.ts';
 import { spindlesOf } from '../../planning/pool-space.ts';
 import type { LiveNode } from '../../types.ts';
 
@@ -40,7 +41,7 @@ export function instanceData(
     os: instance.os,
     nics: instance.nics.map((nic) => nicData(state, cluster, group, nic)),
     disk_template: instance.disk_template,
-    disks: disks.map((disk) => diskData(instance, disk, live)),
+    disks: dataDisks(disks).map((disk) => diskData(instance, disk, live)),
     hypervisor: instance.hypervisor,
     network_port:
       live?.(instance.owner.node)?.guests.find(({ uuid }) => uuid === instance.uuid)?.screen_port ?? null,

@@ -12,6 +12,7 @@ import type { Disk, Instance, Nic, Params } from '../../../config/model.ts';
 import { namesRates, onlyRates, withoutRates } from '../../../config/nic-rates.ts';
 import { fillNicParams } from '../../../config/params.ts';
 import { addressesOf } from '../../../config/pool.ts';
+import { dataDisks, stateDisks } from '../../../config/state-disks.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
@@ -31,6 +32,7 @@ import { diskToAttach, refuseEarly } from '../disk/detached-disks.ts';
 import { announceRemoval, removeFormer } from '../disk/former-disks.ts';
 import { makeNewDisks, type NewDisk, placed } from '../disk/new-disks.ts';
 import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-params.ts';
+import { inDiskOrder, missingStateDisks, needsStateDisk, stateDiskChanges } from '../disk/state-disks.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { fitNewDisks } from '../disk/whole-volumes.ts';
 import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
@@ -97,14 +99,19 @@ export interface DevicePlan {
   readonly retire?: Pick<Extract<Command, { type: 'devices-retire' }>, 'disks' | 'nics'>;
 }
 
-/** For use inside `learn`. null: nothing changes. */
+/**
+ * For use inside `learn`. null: nothing changes.
+ * @param hvparams the instance's own after the change, which may need new state disks
+ */
 export function planDevices(
   ctx: RunContext,
   instance: Instance,
   given: DeviceChanges,
   { when, reconnects }: Plugging,
+  hvparams: Params = instance.hvparams,
 ): DevicePlan | null {
-  if (given.disks.length + given.nics.length === 0) return null;
+  const adds_state = needsStateDisk(ctx.state, instance, hvparams);
+  if (given.disks.length + given.nics.length === 0 && !adds_state) return null;
   // A reservation has no data to give away, and would lose what it was given when it is made.
   const hands = given.disks.some(({ verb }) => verb === 'attach' || verb === 'detach');
   const facts = (hands ? instanceFacts : factsOfAny)(ctx.state, instance.uuid);
@@ -112,7 +119,10 @@ export function planDevices(
   const had = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []).map(withoutBirth);
   const { node } = instance.owner;
   const second = had.flatMap(({ mirror }) => mirror?.nodes ?? []).find((uuid) => uuid !== node) ?? null;
-  const disks = given.disks.length === 0 ? null : changeDisks(ctx, instance, had, second, given.disks);
+  const disks =
+    given.disks.length === 0 && !adds_state
+      ? null
+      : changeDisks(ctx, { ...instance, hvparams }, had, second, given.disks);
   const nics = given.nics.length === 0 ? null : changeNics(ctx, instance, given.nics);
   const new_nics = (nics?.after ?? []).filter((nic) => !hasAsIs(instance.nics, nic));
   const group = groupOfNode(ctx.state, node);
@@ -127,6 +137,8 @@ export function planDevices(
   const gained = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
   const made = gained.filter(({ uuid }) => !attach.some((each) => each.uuid === uuid));
   const lost = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
+  // It cannot be unplugged, and a running guest has it open even if it is not in use.
+  if (stateDisks(had).some(({ uuid }) => disks !== null && !kept.has(uuid))) refuseUnlessDown(facts);
   const isDetached = (disk: string): boolean => disks?.detach.some(({ uuid }) => uuid === disk) === true;
   const removed = later ? [] : lost.filter(({ spec }) => !isDetached(spec.uuid));
   const lost_nics = nics === null ? [] : instance.nics.filter((nic) => !hasAsIs(nics.after, nic));
@@ -155,7 +167,7 @@ export function planDevices(
     when,
     leaving: uuids(...lost.map(({ spec }) => spec), ...lost_nics.filter((nic) => !stays(nic))),
     cables: uuids(...lost_nics.filter(stays)),
-    coming: uuids(...gained, ...new_nics),
+    coming: uuids(...dataDisks(gained), ...new_nics),
     ...(later &&
       lost.length + lost_nics.length > 0 && {
         retire: {
@@ -225,7 +237,9 @@ function changeDisks(
     sources[copy.uuid] = placed(instance.name, [from])[0]!;
     return copy;
   };
-  const changed = changeDevices('disk', had, max_disks, changes, {
+  const { removed, others } = stateDiskChanges(had, instance.hvparams, changes);
+  const state = stateDisks(had).filter(({ uuid }) => !removed.includes(uuid));
+  const changed = changeDevices('disk', dataDisks(had), max_disks - state.length, others, {
     take(disk, verb) {
       if (verb !== 'detach') return;
       const { uuid, name, mode } = disk;
@@ -275,7 +289,10 @@ function changeDisks(
     throw wrongInput(
       `cannot remove the last disk of instance ${instance.name}: the disk template ${disk_template} needs at least one`,
     );
-  return { ...changed, attach, detach, loose, sources, adopted };
+  const kept = [...changed.after, ...state];
+  const added = missingStateDisks(instance.hvparams, kept).map((request) => plan(disk_template, request));
+  const report = [...changed.report, ...removed.map((uuid) => [`disk/${uuid}`, 'remove'] as const)];
+  return { after: inDiskOrder([...kept, ...added]), report, attach, detach, loose, sources, adopted };
 }
 
 /** A stored name that is not being changed stays, even if the rule for new names would refuse it. */

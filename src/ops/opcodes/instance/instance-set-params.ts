@@ -6,6 +6,7 @@ import { isReplicated } from '../../../config/disk-templates.ts';
 import type { Instance, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { redactedParams } from '../../../config/secrets.ts';
+import { dataDisks } from '../../../config/state-disks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { modifiedInstance } from '../../hooks/hook-subjects.ts';
@@ -59,6 +60,7 @@ import { openScreenWarning } from './open-console.ts';
 import { neededOs } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
+import { whenToAddState } from './state-disk-changes.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -226,7 +228,7 @@ export const instanceSetParams: Opcode<SetParams> = {
       await convertDisks(ctx, given.conversion);
       return [['disk_template', given.conversion.disk_template]];
     }
-    const when = await whenToPlug(ctx, given.instance, given);
+    const when = (await whenToAddState(ctx, given)) ?? (await whenToPlug(ctx, given.instance, given));
     const plan = await ctx.learn('plan', async () => {
       const instance = needInstance(ctx.state, given.instance);
       const hvparams = checkHvParams(instance.hypervisor, given.hvparams);
@@ -235,7 +237,7 @@ export const instanceSetParams: Opcode<SetParams> = {
         refuseBlacklisted(clusterOf(ctx.state), changes.os);
       if (changes.hvparams !== undefined || changes.os !== undefined)
         checkHvConflicts(clusterOf(ctx.state), { ...instance, ...changes });
-      const devices = planDevices(ctx, instance, given, when);
+      const devices = planDevices(ctx, instance, given, when, changes.hvparams);
       if (changes.hvparams !== undefined || changes.beparams !== undefined)
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
       checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);
@@ -406,7 +408,7 @@ function checkPolicy(
   const changed = { ...instance, beparams: beparams ?? instance.beparams };
   const subject = {
     ...policySubjectOf(state, cluster, changed),
-    ...(devices?.disks ? { disks_mib: devices.disks.map(({ size }) => size) } : {}),
+    ...(devices?.disks ? { disks_mib: dataDisks(devices.disks).map(({ size }) => size) } : {}),
     ...(devices?.nics ? { nic_count: devices.nics.length } : {}),
   };
   const least = { ...subject, memory_mib: fillBeParams(cluster, changed).minmem };

@@ -10,6 +10,7 @@ import type { Disk, Nic, Params } from '../../../config/model.ts';
 import { withoutRates } from '../../../config/nic-rates.ts';
 import { fillDiskParams } from '../../../config/params.ts';
 import { isWish, withAddresses } from '../../../config/pool.ts';
+import type { DiskRole } from '../../../config/state-disks.ts';
 import { checkIp, checkMac, checkNewName } from '../../../config/validate.ts';
 import { isObject, type Param, shorten, wrongInput } from '../../params.ts';
 import { clusterOf, groupOfNode, needNetwork } from '../common/lookup.ts';
@@ -27,6 +28,8 @@ export interface DiskRequest {
   readonly adopt?: string;
   /** All other fields; {@link planDisks} checks them against the template. */
   readonly params?: Params;
+  /** Only state disks have it. Users cannot set it. */
+  readonly role?: DiskRole;
 }
 
 export interface NicRequest {
@@ -231,6 +234,7 @@ export function planDisks(
       dev_type: template,
       size: request.size_mib,
       mode: request.mode,
+      ...(request.role && { role: request.role }),
       logical_id: templateOf(volumes).logicalId({
         ...home,
         uuid: id,

@@ -20,6 +20,8 @@ export async function growDisk(
   const index = disks.findIndex((disk) => disk.uuid === uuid);
   // It has that disk from its next start on.
   if (index < 0) return;
+  // Only a fixed part of a state disk is used.
+  if (disks[index]?.role) return;
   const node = diskName(disks, index);
   const all = (await client.execute(
     'query-named-block-nodes',

@@ -10,6 +10,7 @@
 import type { MirrorJob } from '../../../mirror/types.ts';
 import { DriverError } from '../../../types.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { sizeLimit } from '../firmware/ovmf.ts';
 import { command_timeout_ms, pause, queryStatus } from '../guest-monitor.ts';
 import { diskName, diskNode } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
@@ -103,12 +104,11 @@ export async function beginReplicas(client: QmpClient, disks: readonly GuestDisk
     }
     if (!nodes.has(name)) {
       const server = { type: 'unix', path: mirror.socket };
-      const node = { driver: 'nbd', 'node-name': name, server, export: disk.uuid };
-      await client.execute(
-        'blockdev-add',
-        { ...node, 'reconnect-delay': reconnect_delay_s },
-        command_timeout_ms,
-      );
+      const nbd = { driver: 'nbd', server, export: disk.uuid, 'reconnect-delay': reconnect_delay_s };
+      // Both sides of a mirror must have the same size.
+      const { size } = sizeLimit(disk);
+      const node = size === undefined ? nbd : { driver: 'raw', size, file: nbd };
+      await client.execute('blockdev-add', { ...node, 'node-name': name }, command_timeout_ms);
     }
     await client.execute(
       'blockdev-mirror',
@@ -116,6 +116,7 @@ export async function beginReplicas(client: QmpClient, disks: readonly GuestDisk
         'job-id': name,
         device: diskName(disks, index),
         target: name,
+        ...(disk.role === 'tpm' && { 'filter-node-name': 'filter-tpm' }),
         sync: mirror.even === true ? 'none' : 'full',
         'copy-mode': 'write-blocking',
         'on-target-error': 'stop',

@@ -8,6 +8,7 @@ import { isDiskUri, uriBlockOptions } from '../../../storage/uri/disk-uri.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
 import { numberOf, pciAddress } from './pci-slots.ts';
 import { fixed_ids_revision } from './scsi-ids.ts';
+import { sizeLimit } from '../firmware/ovmf.ts';
 
 type Params = GuestSpec['hvparams'];
 
@@ -58,13 +59,17 @@ function cacheOptions(
   };
 }
 
+/** State disks are named by their role, because their index changes when another disk is added. */
+const nodeSuffix = (disk: Pick<GuestDisk, 'slot' | 'role'>, index: number): string | number =>
+  disk.role === undefined ? numberOf(disk, index) : `-${disk.role}`;
+
 /** The name of the block node that the guest's device uses. */
 export const diskName = (disks: GuestSpec['disks'], index: number): string =>
-  `disk${numberOf(disks[index] ?? {}, index)}`;
+  `disk${nodeSuffix(disks[index] ?? {}, index)}`;
 
 /** The name of the block node of a disk's volume. QEMU cannot rename a node, so each move needs a new name. */
-export const fileName = (disk: Pick<GuestDisk, 'slot' | 'moved'>, index: number): string =>
-  `file${numberOf(disk, index)}${disk.moved ? `-${disk.moved.times}` : ''}`;
+export const fileName = (disk: Pick<GuestDisk, 'slot' | 'role' | 'moved'>, index: number): string =>
+  `file${nodeSuffix(disk, index)}${disk.moved ? `-${disk.moved.times}` : ''}`;
 
 export const diskNames = (disks: GuestSpec['disks']): readonly string[] =>
   disks.map((_disk, index) => diskName(disks, index));
@@ -82,6 +87,7 @@ export function diskNode({ hvparams, disks }: Pick<GuestSpec, 'hvparams' | 'disk
     driver: 'raw',
     'node-name': diskName(disks, index),
     file: fileName(disks[index] ?? {}, index),
+    ...sizeLimit(disks[index]),
     ...cacheOptions(hvparams, disks[index]),
     'read-only': disks[index]?.mode === 'ro',
   };

@@ -9,6 +9,7 @@
  */
 
 import { extraOptions, namedAccelerators } from '../../../../config/hypervisors/kvm-extra.ts';
+import { withImpliedMachine } from '../../../../config/hypervisors/kvm-firmware.ts';
 import type { GuestSpec } from '../../types.ts';
 import { flag, hardware_revision, str } from './guest-devices.ts';
 
@@ -46,7 +47,7 @@ function kvmFlag(params: Params): Params {
 
 /** A guest that is about to boot, with its hardware decided. Most get a description that hosts of every version can take. */
 export function withHardware(guest: GuestSpec): GuestSpec {
-  const { hardware_revision: _never_inherited, ...given } = guest.hvparams;
+  const { hardware_revision: _never_inherited, ...given } = withImpliedMachine(guest.hvparams);
   const params: Params = { ...given, ...(!given['kernel_path'] && { initrd_path: '' }) };
   if (without_pci.test(str(params, 'machine_version'))) return { ...guest, hvparams: params };
   const hardware = fitsRevision1(params)

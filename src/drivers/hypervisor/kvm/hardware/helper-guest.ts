@@ -10,9 +10,13 @@ const helper_params = {
   ...{ acpi: true, kvm_pci_reservations: 12 },
 };
 
+/** A helper boots with the BIOS, and must not reach the instance's variables or TPM. */
+const withoutFirmware = ({ uefi: _uefi, secure_boot: _secure, tpm: _tpm, ...rest }: GuestSpec['hvparams']) =>
+  rest;
+
 /** What QEMU is to be given of a guest; any but a helper stays as it is. */
 export const asBooted = (guest: GuestSpec): GuestSpec =>
-  guest.helper ? { ...guest, hvparams: { ...guest.hvparams, ...helper_params } } : guest;
+  guest.helper ? { ...guest, hvparams: { ...withoutFirmware(guest.hvparams), ...helper_params } } : guest;
 
 /** What the helper writes to its image goes to a file that QEMU has unlinked. */
 export function helperDisk({ helper }: GuestSpec): readonly string[] {

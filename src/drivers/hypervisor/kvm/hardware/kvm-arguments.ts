@@ -4,6 +4,7 @@
  * (hardware-revision.ts).
  */
 
+import { dirname } from 'node:path';
 import {
   type ExtraOption,
   extraOptions,
@@ -14,6 +15,7 @@ import {
 } from '../../../../config/hypervisors/kvm-extra.ts';
 import { cdrom_images, isUrl } from '../../../../config/hypervisors/kvm-values.ts';
 import type { GuestSpec } from '../../types.ts';
+import { firmwareArguments } from '../firmware/firmware-arguments.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import {
   bootIndex,
@@ -257,6 +259,7 @@ function ganetiDevices(input: KvmArguments): readonly string[] {
 /** QEMU's argument list for a guest whose parameters were validated. */
 export function kvmArguments(input: KvmArguments): readonly string[] {
   const { qemu, guest } = input;
+  const attached = { ...input, guest: { ...guest, disks: guest.disks.filter(({ role }) => !role) } };
   return [
     ...[qemu, '-name', `guest=${escaped(guest.name)},debug-threads=on`, '-uuid', guest.uuid],
     ...['-no-user-config', '-S', '-msg', 'timestamp=on'],
@@ -267,6 +270,7 @@ export function kvmArguments(input: KvmArguments): readonly string[] {
     ...kernel(input),
     ...channels(input),
     ...(input.incoming === true ? ['-incoming', 'defer'] : []),
-    ...(likeGaneti(guest.hvparams) ? ganetiDevices(input) : namedDevices(input)),
+    ...(likeGaneti(guest.hvparams) ? ganetiDevices(attached) : namedDevices(attached)),
+    ...firmwareArguments(guest, dirname(input.files.qmp)),
   ];
 }

@@ -92,7 +92,7 @@ export function numberOf(device: { readonly slot?: number }, index: number): num
 /** A guest that is about to boot, with slots; as it is where there are too few, or its machine has none. */
 export function withSlots(guest: GuestSpec): GuestSpec {
   const { hvparams } = guest;
-  const disks = disksHaveSlots(hvparams) ? guest.disks.length : 0;
+  const disks = disksHaveSlots(hvparams) ? guest.disks.filter(({ role }) => !role).length : 0;
   const nics = nicsHaveSlots(hvparams) ? guest.nics.length : 0;
   const usable = usableSlots(hvparams);
   if (!busHasSlots(hvparams) || disks + nics > usable.length) return guest;
@@ -104,7 +104,10 @@ export function withSlots(guest: GuestSpec): GuestSpec {
   const free = usable.filter((slot) => nics === 0 || !wanted.includes(slot));
   return {
     ...guest,
-    disks: disks === 0 ? guest.disks : guest.disks.map((disk) => ({ ...disk, slot: free.shift()! })),
+    disks:
+      disks === 0
+        ? guest.disks
+        : guest.disks.map((disk) => (disk.role ? disk : { ...disk, slot: free.shift()! })),
     nics:
       nics === 0
         ? guest.nics
@@ -131,7 +134,10 @@ function slotProblem(guest: Pick<GuestSpec, 'hvparams'> & Devices, change: PlugC
   if (change.disks && !disksHaveSlots(hvparams) && !disksOnScsi(hvparams))
     return `disk_type is ${String(hvparams['disk_type'])}, but hotplug needs paravirtual or SCSI`;
   if (change.nics && !nicsHaveSlots(hvparams)) return 'nic_type is ne2k_isa, which does not support hotplug';
-  const own = [...(disksHaveSlots(hvparams) ? disks : []), ...(nicsHaveSlots(hvparams) ? nics : [])];
+  const own = [
+    ...(disksHaveSlots(hvparams) ? disks.filter(({ role }) => !role) : []),
+    ...(nicsHaveSlots(hvparams) ? nics : []),
+  ];
   if (own.some(({ slot }) => slot === undefined))
     return 'its disks and NICs have no fixed PCI slots, because an older release started it or there were too few slots';
   const free = freeSlots(guest).length;

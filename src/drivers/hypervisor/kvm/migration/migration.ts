@@ -17,6 +17,7 @@ import { runCommand } from '../../../process/run-command.ts';
 import { DriverError } from '../../../types.ts';
 import type { MigrationEndpoint, MigrationLimits, MigrationProgress, MigrationResult } from '../../types.ts';
 import { handIn, takeBack } from '../confinement.ts';
+import { exportTpmDisk, hasTpm, unexportTpmDisk } from '../firmware/tpm.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { command_timeout_ms, pause, queryStatus, type Talk } from '../guest-monitor.ts';
 import type { QmpClient } from '../qmp.ts';
@@ -176,14 +177,19 @@ export async function endpointOf(client: QmpClient, files: GuestFiles): Promise<
   return { host: address.host, port, disks_port: await disksPort(files), key, multifd };
 }
 
-async function begin(client: QmpClient, endpoint: MigrationEndpoint, limits: MigrationLimits): Promise<void> {
+async function begin(
+  client: QmpClient,
+  files: GuestFiles,
+  endpoint: MigrationEndpoint,
+  limits: MigrationLimits,
+): Promise<void> {
   const known = await capabilitiesOf(client);
   // Not every QEMU has all of them: that is an error only for one that is asked for.
   const wanted = send_capabilities
     .map((name) => [name, limits.capabilities.includes(name)] as const)
     .filter(([name, asked]) => asked || known.has(name));
   // Between the guest's standing still and its end there the last of the disks is sent.
-  const pause_before = { 'pause-before-switchover': endpoint.disks_port !== null };
+  const pause_before = { 'pause-before-switchover': endpoint.disks_port !== null || hasTpm(files) };
   // Both ends must agree, whatever is configured by now.
   const multifd = endpoint.multifd === true;
   await setCapabilities(client, { ...Object.fromEntries(wanted), ...pause_before, multifd });
@@ -293,7 +299,7 @@ async function sendAll(
     const ports = endpoint.disks_port === null ? [endpoint.port] : [endpoint.port, endpoint.disks_port];
     await writeFile(sentToFile(files), JSON.stringify({ host: endpoint.host, ports }));
     await sendDisks(talk, files, disks, endpoint, limits, onProgress, signal);
-    await talk((client) => begin(client, endpoint, limits));
+    await talk((client) => begin(client, files, endpoint, limits));
   }
   const progress = new ProgressWatch('memory', onProgress);
   let ends_ahead_ms: number | null = null;
@@ -322,6 +328,7 @@ async function sendAll(
     if (now.info.status === 'pre-switchover' && !continued) {
       continued = true;
       await talk(async (client) => {
+        await unexportTpmDisk(client, files);
         await finishMirrors(client);
         await client.execute('migrate-continue', { state: 'pre-switchover' }, command_timeout_ms);
       });
@@ -387,6 +394,8 @@ export async function abort(talk: Talk, files: GuestFiles): Promise<'running' | 
       if (info.status === 'postcopy-paused') return 'lost';
       if (!isUnderWay(info)) {
         await talk(dropMirrors);
+        // QEMU has resumed the guest by itself. A paused one gets the export when it is resumed.
+        if (status === 'running' && hasTpm(files)) await talk((client) => exportTpmDisk(client, files));
         await forgetKey(files);
         return status === 'running' ? 'running' : 'paused';
       }

@@ -1,0 +1,71 @@
+/** The parameters for UEFI, Secure Boot and the TPM, and what they cannot be combined with. */
+import { hasDisks, templateOf } from '../disk-templates.ts';
+import { type DiskRole, disk_roles } from '../state-disks.ts';
+import type { Params } from '../value-types.ts';
+import { bool, type ParameterTable, parameterSince } from './parameter.ts';
+import type { Conflict } from './traits.ts';
+
+export type { DiskRole };
+
+export const firmware_parameters: ParameterTable = {
+  uefi: parameterSince(3, bool, 'Boot with UEFI instead of a BIOS'),
+  secure_boot: parameterSince(
+    3,
+    bool,
+    "Boot with UEFI and enforce Secure Boot with Microsoft's keys; implies the machine type q35",
+  ),
+  tpm: parameterSince(3, bool, 'Add an emulated TPM 2.0'),
+};
+
+/**
+ * The state disks that a guest uses. Secure Boot has variables of its own, because it would not be enforced with
+ * variables that were created without keys.
+ */
+export function rolesInUse(params: Params): readonly DiskRole[] {
+  return disk_roles.filter(
+    (role) => params[role] === true && !(role === 'uefi' && params['secure_boot'] === true),
+  );
+}
+
+/** Whether Skein can create state disks with this template. */
+export const holdsState = (template: string): boolean =>
+  hasDisks(template) && templateOf(template).adoption !== 'only';
+
+/** Only q35 can keep the guest's operating system from writing the keys. */
+export function withImpliedMachine(params: Params): Params {
+  return params['secure_boot'] === true && !params['machine_version']
+    ? { ...params, machine_version: 'q35' }
+    : params;
+}
+
+function problemOf(role: DiskRole, params: Params): string | null {
+  const machine = String(withImpliedMachine(params)['machine_version'] || 'pc');
+  if (params['acpi'] === false) return 'requires acpi';
+  if (!/^(pc|q35)/.test(machine)) return `requires the machine type pc or q35, not ${machine}`;
+  if (role === 'secure_boot') {
+    if (!/^(pc-)?q35/.test(machine)) return `requires machine_version=q35, not ${machine}`;
+    if (params['uefi'] === false) return 'cannot be combined with uefi=false';
+    if (params['kernel_path'])
+      return 'cannot be combined with kernel_path, which bypasses the signature check';
+  }
+  if (role === 'tpm') {
+    // The TPM's programs must have QEMU's user, and QEMU must be able to open a socket for them later.
+    if (params['use_chroot'] === true) return 'cannot be combined with use_chroot';
+    if (['user', 'pool'].includes(String(params['security_model'])))
+      return `cannot be combined with security_model=${params['security_model']}`;
+  }
+  const own_device = role === 'tpm' ? /-tpmdev\b/ : /-bios\b|pflash/;
+  const found = own_device.exec(String(params['kvm_extra'] ?? ''));
+  return found && `cannot be combined with ${found[0]} in kvm_extra`;
+}
+
+/** @param disk_template undefined if it is not known */
+export function firmwareConflicts(params: Params, disk_template?: string): readonly Conflict[] {
+  return rolesInUse(params).flatMap((name) => {
+    const problem =
+      disk_template === undefined || holdsState(disk_template)
+        ? problemOf(name, params)
+        : `needs a disk for its state, which disk template ${disk_template} cannot create`;
+    return problem === null ? [] : [{ name, text: `hypervisor parameter ${name}=true ${problem}` }];
+  });
+}

@@ -1,0 +1,29 @@
+/** The UEFI firmware of Debian's package `ovmf`. */
+import { readFile } from 'node:fs/promises';
+import type { DiskRole } from '../../../../config/hypervisors/kvm-firmware.ts';
+import { DriverError } from '../../../types.ts';
+
+const directory = '/usr/share/OVMF';
+
+/** The firmware expects its variables at a fixed address, so the flash device must have exactly this size. */
+export const variable_store_bytes = 540_672;
+
+export function ovmfFiles(role: DiskRole): { readonly code: string; readonly variables: string } {
+  return role === 'secure_boot'
+    ? { code: `${directory}/OVMF_CODE_4M.secboot.fd`, variables: `${directory}/OVMF_VARS_4M.ms.fd` }
+    : { code: `${directory}/OVMF_CODE_4M.fd`, variables: `${directory}/OVMF_VARS_4M.fd` };
+}
+
+/** The contents of a new variable store. */
+export async function variableTemplate(role: DiskRole): Promise<Uint8Array> {
+  const path = ovmfFiles(role).variables;
+  const bytes = await readFile(path).catch((error: Error) => {
+    throw new DriverError('not-found', `cannot read the UEFI variables: ${error.message}`, 'install ovmf');
+  });
+  if (bytes.length === variable_store_bytes) return bytes;
+  throw new DriverError('unsupported', `${path} has ${bytes.length} bytes: expected ${variable_store_bytes}`);
+}
+
+/** The options that limit a raw block node to the part of its disk that is used. */
+export const sizeLimit = (disk: { readonly role?: DiskRole } | undefined): { readonly size?: number } =>
+  disk?.role === undefined || disk.role === 'tpm' ? {} : { size: variable_store_bytes };

@@ -1,0 +1,22 @@
+/** The files that the agent, QEMU, the relay and swtpm share while a guest with a TPM runs. */
+import { join } from 'node:path';
+
+export interface TpmFiles {
+  /** It exists only for a guest with a TPM. The guest's user can write it, so the agent reads nothing from it. */
+  readonly directory: string;
+  /** QEMU's socket for swtpm's control protocol. */
+  readonly control: string;
+  /** QEMU's NBD export of the state disk. */
+  readonly disk: string;
+  /** The permanent state. swtpm chooses this name. */
+  readonly state: string;
+  /** It exists while a TPM command is executed or its result is saved. */
+  readonly busy: string;
+}
+
+/** The names of the sockets are no longer than the longest one in the guest's directory. */
+export function tpmFiles(guest_directory: string): TpmFiles {
+  const directory = join(guest_directory, 'tpm');
+  const at = (name: string): string => join(directory, name);
+  return { directory, control: at('ctrl'), disk: at('disk'), state: at('tpm2-00.permall'), busy: at('busy') };
+}

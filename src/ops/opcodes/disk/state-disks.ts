@@ -1,0 +1,100 @@
+/** Plans the state disks that an instance's hypervisor parameters need (src/config/state-disks.ts). Pure. */
+
+import type { StateView } from '../../../config/api.ts';
+import { isLimitName } from '../../../config/disk-limits.ts';
+import { holdsState, rolesInUse } from '../../../config/hypervisors/kvm-firmware.ts';
+import { limits } from '../../../config/limits.ts';
+import type { Cluster, Disk, Instance, Params } from '../../../config/model.ts';
+import { inheritedHvParams } from '../../../config/params.ts';
+import {
+  type DiskRole,
+  dataDisks,
+  disk_roles,
+  state_disk_mib,
+  state_disk_names,
+} from '../../../config/state-disks.ts';
+import { wrongInput } from '../../params.ts';
+import type { DeviceChange } from '../instance/device-changes.ts';
+import type { DiskRequest } from '../instance/instance-spec.ts';
+
+/**
+ * The own parameters of a new instance, with the inherited values of `uefi`, `secure_boot` and `tpm`. An instance that
+ * is created with existing data does not get them, because it might not boot.
+ */
+export function withFirmwareDefaults(
+  cluster: Cluster,
+  {
+    source,
+    sender,
+    disks,
+  }: { readonly source: unknown; readonly sender: unknown; readonly disks: readonly DiskRequest[] },
+  instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
+): Params {
+  const has_data = source !== null || sender !== null || disks.some(({ adopt }) => adopt !== undefined);
+  if (has_data || !holdsState(instance.disk_template)) return instance.hvparams;
+  const inherited = inheritedHvParams(cluster, instance);
+  const wanted = disk_roles
+    .filter((role) => inherited[role] === true)
+    .filter((role) => role !== 'secure_boot' || instance.hvparams['uefi'] !== false);
+  return { ...Object.fromEntries(wanted.map((role) => [role, true])), ...instance.hvparams };
+}
+
+/** Requests for the state disks that are needed and missing. They are stored where the first disk is. */
+export function missingStateDisks(
+  hvparams: Params,
+  disks: readonly Pick<Disk, 'role' | 'params'>[],
+): readonly DiskRequest[] {
+  const missing = rolesInUse(hvparams).filter((role) => !disks.some((disk) => disk.role === role));
+  if (missing.length > 0 && disks.length + missing.length > limits.disks_per_instance)
+    throw wrongInput(
+      `too many disks: an instance can have ${limits.disks_per_instance}, including those for UEFI variables and the TPM`,
+    );
+  return missing.map((role) => stateDiskRequest(role, disks[0]?.params));
+}
+
+/** @param like the parameters of a disk whose storage it shares */
+export function stateDiskRequest(role: DiskRole, like: Params = {}): DiskRequest {
+  const placement = Object.entries(like).filter(([key]) => !isLimitName(key) && key !== 'spindles');
+  return {
+    role,
+    name: state_disk_names[role],
+    size_mib: state_disk_mib,
+    mode: 'rw',
+    ...(placement.length > 0 && { params: Object.fromEntries(placement) }),
+  };
+}
+
+export function inDiskOrder<D extends { readonly role?: DiskRole }>(disks: readonly D[]): readonly D[] {
+  return [...dataDisks(disks), ...disk_roles.flatMap((role) => disks.filter((disk) => disk.role === role))];
+}
+
+/** Whether setting these parameters gives the instance a state disk. */
+export function needsStateDisk(state: StateView, instance: Instance, hvparams: Params): boolean {
+  return rolesInUse(hvparams).some(
+    (role) => !instance.disks.some((uuid) => state.get('disks', uuid)?.role === role),
+  );
+}
+
+/**
+ * Separates the changes that name a state disk. Such a disk can only be removed, by its name or UUID, and only while
+ * it is not in use.
+ */
+export function stateDiskChanges(
+  disks: readonly Pick<Disk, 'uuid' | 'name' | 'role'>[],
+  hvparams: Params,
+  changes: readonly DeviceChange[],
+): { readonly removed: readonly string[]; readonly others: readonly DeviceChange[] } {
+  const removed: string[] = [];
+  const others = changes.filter(({ verb, which }) => {
+    const disk = disks.find(({ uuid, name }) => uuid === which || name === which);
+    if (disk?.role === undefined) return true;
+    if (verb !== 'remove') throw wrongInput(`disk ${which} is a state disk, which can only be removed`);
+    if (rolesInUse(hvparams).includes(disk.role))
+      throw wrongInput(
+        `disk ${which} is in use; to delete it with its contents, also set -H ${disk.role}=false`,
+      );
+    removed.push(disk.uuid);
+    return false;
+  });
+  return { removed, others };
+}

@@ -1,0 +1,138 @@
+/** UEFI variables and the TPM belong to their instance: real OVMF and swtpm in a lab of three hosts. */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
+import { isAlive, type ProcessId, statOf } from '../../cli/lab/proc.ts';
+import { allMembers, cli, cliOk, commandLine, keeperProcess, killHard, rowOf, suiteLab, waitUntil } from '../cluster/support.ts';
+import { consoleLog, runsOnce } from '../cluster/support-guest.ts';
+import { processOf } from '../cluster/support-mirror.ts';
+import {
+  bootVariables,
+  defineTpmIndex,
+  hasTpmIndex,
+  loader_greeting,
+  type Shell,
+  withShell,
+  writeBootVariable,
+  writeLoaderImage,
+} from './support/uefi-guest.ts';
+
+const timeout_ms = 180_000;
+
+/** Stores a boot variable and a TPM index with this number. */
+async function store(shell: Shell, number: number): Promise<void> {
+  await writeBootVariable(shell, number);
+  assert.equal(await defineTpmIndex(shell, number), 0);
+}
+
+/** The guest has exactly these boot variables, and the TPM index of the last one. */
+async function expectStored(shell: Shell, numbers: readonly number[]): Promise<void> {
+  assert.deepEqual(await bootVariables(shell), numbers);
+  assert.equal(await hasTpmIndex(shell, numbers.at(-1)!), true);
+}
+
+describe('firmware state', () => {
+  const lab = suiteLab({ hypervisor: 'kvm', lease: 'default' });
+  // n3 never loses power.
+  const run = (...args: readonly string[]) => cliOk(lab(), 'n3', args, { timeout_ms });
+  const row = (name: string) => rowOf(lab(), 'n3', 'instance', name);
+  const inSync = (name: string) => waitUntil(async () => (await row(name)).mirror === 'in sync', 'the replicas');
+  const remove = (name: string) => run('instance', 'remove', '-f', '--shutdown-timeout', '0', name);
+  const stop = (name: string) => run('instance', 'shutdown', '--timeout', '0', name);
+
+  async function add(name: string, ...options: readonly string[]): Promise<void> {
+    await allMembers(lab(), 'n3');
+    const common = ['--disk', '0:size=8m', '-B', 'memory=256m', '--no-nics', '--no-install'];
+    await run('instance', 'add', ...common, ...options, name);
+  }
+
+  async function inGuest(name: string, use: (shell: Shell) => Promise<void>): Promise<void> {
+    const { node } = await runsOnce(lab(), 'n3', name);
+    await withShell(join(lab().node(node).run_dir, 'kvm', name, 'serial.sock'), use);
+  }
+
+  for (const template of ['mirror', 'sharedfile']) {
+    test(`it survives a migration and a power failure on ${template}`, async () => {
+      const name = `on-${template}`;
+      const mirrored = template === 'mirror';
+      await add(name, '-t', template, '-n', mirrored ? 'n1:n2' : 'n1', '-H', 'uefi=true,tpm=true');
+      await inGuest(name, async (shell) => {
+        assert.equal(await hasTpmIndex(shell, 1), false);
+        await store(shell, 1);
+      });
+      if (mirrored) await inSync(name);
+      await run('instance', 'migrate', '-f', ...(mirrored ? [] : ['-n', 'n2']), name);
+      if (mirrored) await inSync(name);
+      await inGuest(name, async (shell) => {
+        await expectStored(shell, [1]);
+        await store(shell, 2);
+      });
+
+      await labPowerOff(lab(), 'n2');
+      try {
+        await waitUntil(async () => (await row(name)).pnode !== 'n2', 'the failover', timeout_ms);
+        await inGuest(name, (shell) => expectStored(shell, [1, 2]));
+      } finally {
+        await labPowerOn(lab(), 'n2');
+      }
+      await allMembers(lab(), 'n3');
+      await remove(name);
+    });
+  }
+
+  test('it survives a migration with disks, a conversion, a rename, and a backup and restore', async () => {
+    await add('local', '-t', 'file', '-n', 'n1', '-H', 'uefi=true,tpm=true');
+    await inGuest('local', (shell) => store(shell, 1));
+    await run('instance', 'move', '-f', '--live', '-n', 'n2', 'local');
+    await inGuest('local', (shell) => store(shell, 2));
+    await stop('local');
+    await run('instance', 'modify', '-t', 'sharedfile', 'local');
+    await run('instance', 'rename', 'local', 'renamed');
+    await run('instance', 'modify', '--disk', 'add:size=8m', 'renamed');
+    await run('backup', 'export', '-f', '-n', 'n3', 'renamed');
+    await remove('renamed');
+    const disks = ['0', '1', '2'].flatMap((index) => ['--disk', `${index}:size=16m`]);
+    await run('backup', 'import', '-t', 'mirror', '-n', 'n1:n2', ...disks, 'renamed');
+    await run('instance', 'startup', 'renamed');
+    await inGuest('renamed', (shell) => expectStored(shell, [1, 2]));
+    assert.deepEqual((await row('renamed'))['disk.sizes'], [16, 16, 16]);
+    assert.match(await run('instance', 'info', 'renamed'), /UEFI variables.*uefi-vars.*TPM state.*tpm-state/s);
+    await inSync('renamed');
+    await run('instance', 'verify-disks', 'renamed');
+    await remove('renamed');
+  });
+
+  test('Secure Boot refuses an unsigned loader, and the TPM dies with the keeper', async () => {
+    const image = join(lab().dir, 'loader.img');
+    writeLoaderImage(image);
+    await add('secure', '-t', 'sharedfile', '-n', 'n1', '-H', 'uefi=true', '-O', `os-image=${image}`);
+    const shows = (text: string) =>
+      waitUntil(() => consoleLog(lab(), 'n1', 'secure').includes(text), text, timeout_ms, 250);
+    await shows(loader_greeting);
+    const refused = await cli(lab(), 'n3', ['instance', 'modify', '--disk', 'uefi-vars:remove', 'secure']);
+    assert.match(refused.stderr, /uefi-vars is in use/);
+    await run('instance', 'modify', '-H', 'secure_boot=true,tpm=true', 'secure');
+    await stop('secure');
+    await run('instance', 'startup', 'secure');
+    await shows('Access Denied');
+    assert.doesNotMatch(consoleLog(lab(), 'n1', 'secure').split('Access Denied').at(-1)!, /UNSIGNED/);
+
+    const qemu = processOf(lab(), 'n1', 'qemu-system', 'guest=secure');
+    const [relay] = childrenOf(qemu.pid);
+    const [swtpm] = childrenOf(relay!.pid);
+    assert.match(commandLine(swtpm!.pid)[0]!, /swtpm$/);
+    const groupOf = ({ pid }: ProcessId) => readFileSync(`/proc/${pid}/cgroup`, 'utf8');
+    assert.deepEqual([relay!, swtpm!].map(groupOf), [qemu, qemu].map(groupOf));
+    // Stopped processes cannot notice that their sockets were closed, so only the parent-death signal ends them.
+    for (const { pid } of [relay!, swtpm!]) process.kill(pid, 'SIGSTOP');
+    await killHard(keeperProcess(lab(), 'n1'));
+    await waitUntil(() => ![qemu, relay!, swtpm!].some(isAlive), 'QEMU, the relay and swtpm to die');
+  });
+});
+
+function childrenOf(parent: number): readonly ProcessId[] {
+  const all = readdirSync('/proc').flatMap((entry) => (/^\d+$/.test(entry) ? (statOf(Number(entry)) ?? []) : []));
+  return all.filter((stat) => stat.parent === parent);
+}
