@@ -5,7 +5,17 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
 import { isAlive, type ProcessId, statOf } from '../../cli/lab/proc.ts';
-import { allMembers, cli, cliOk, commandLine, keeperProcess, killHard, rowOf, suiteLab, waitUntil } from '../cluster/support.ts';
+import {
+  allMembers,
+  cli,
+  cliOk,
+  commandLine,
+  keeperProcess,
+  killHard,
+  rowOf,
+  suiteLab,
+  waitUntil,
+} from '../cluster/support.ts';
 import { consoleLog, runsOnce } from '../cluster/support-guest.ts';
 import { processOf } from '../cluster/support-mirror.ts';
 import {
@@ -38,7 +48,8 @@ describe('firmware state', () => {
   // n3 never loses power.
   const run = (...args: readonly string[]) => cliOk(lab(), 'n3', args, { timeout_ms });
   const row = (name: string) => rowOf(lab(), 'n3', 'instance', name);
-  const inSync = (name: string) => waitUntil(async () => (await row(name)).mirror === 'in sync', 'the replicas');
+  const inSync = (name: string) =>
+    waitUntil(async () => (await row(name)).mirror === 'in sync', 'the replicas');
   const remove = (name: string) => run('instance', 'remove', '-f', '--shutdown-timeout', '0', name);
   const stop = (name: string) => run('instance', 'shutdown', '--timeout', '0', name);
 
@@ -85,7 +96,7 @@ describe('firmware state', () => {
   test('it survives a migration with disks, a conversion, a rename, and a backup and restore', async () => {
     await add('local', '-t', 'file', '-n', 'n1', '-H', 'uefi=true,tpm=true');
     await inGuest('local', (shell) => store(shell, 1));
-    await run('instance', 'move', '-f', '--live', '-n', 'n2', 'local');
+    await run('instance', 'migrate', '-f', '-n', 'n2', 'local');
     await inGuest('local', (shell) => store(shell, 2));
     await stop('local');
     await run('instance', 'modify', '-t', 'sharedfile', 'local');
@@ -98,7 +109,10 @@ describe('firmware state', () => {
     await run('instance', 'startup', 'renamed');
     await inGuest('renamed', (shell) => expectStored(shell, [1, 2]));
     assert.deepEqual((await row('renamed'))['disk.sizes'], [16, 16, 16]);
-    assert.match(await run('instance', 'info', 'renamed'), /UEFI variables.*uefi-vars.*TPM state.*tpm-state/s);
+    assert.match(
+      await run('instance', 'info', 'renamed'),
+      /UEFI variables.*uefi-vars.*TPM state.*tpm-state/s,
+    );
     await inSync('renamed');
     await run('instance', 'verify-disks', 'renamed');
     await remove('renamed');
@@ -133,6 +147,8 @@ describe('firmware state', () => {
 });
 
 function childrenOf(parent: number): readonly ProcessId[] {
-  const all = readdirSync('/proc').flatMap((entry) => (/^\d+$/.test(entry) ? (statOf(Number(entry)) ?? []) : []));
+  const all = readdirSync('/proc').flatMap((entry) =>
+    /^\d+$/.test(entry) ? (statOf(Number(entry)) ?? []) : [],
+  );
   return all.filter((stat) => stat.parent === parent);
 }

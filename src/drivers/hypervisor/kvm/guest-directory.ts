@@ -8,8 +8,8 @@ import { copyFile, mkdir, open, readFile, rename, rm, stat, truncate } from 'nod
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
 import type { GuestDisk, GuestSpec } from '../types.ts';
-import { followRecord, removeSandbox } from './sandbox/sandbox.ts';
 import { tpmFiles } from './firmware/tpm-files.ts';
+import { followRecord, removeSandbox } from './sandbox/sandbox.ts';
 
 export interface GuestFiles {
   readonly directory: string;

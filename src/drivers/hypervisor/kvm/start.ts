@@ -151,7 +151,10 @@ export class GuestStarter {
     const tpm = await prepareTpm(record, files, user);
     const screen = await prepareScreen(guest, files, spice_dir);
     const sandbox = user
-      ? await prepareSandbox(record, files, user, [...screenGrants(guest, files, spice_dir), ...tpmGrants(guest)])
+      ? await prepareSandbox(record, files, user, [
+          ...screenGrants(guest, files, spice_dir),
+          ...tpmGrants(guest),
+        ])
       : [];
     await guests.spawn(guest.name, {
       tag: `${guest.uuid}:${guest.epoch}`,

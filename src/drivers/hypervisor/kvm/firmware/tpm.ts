@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { launch_marker } from '../../../process/launch-marker.ts';
 import { requireProgram } from '../../../process/program-path.ts';
 import { runCommand } from '../../../process/run-command.ts';
 import { DriverError } from '../../../types.ts';
@@ -11,11 +12,10 @@ import type { GuestFiles, GuestRecord } from '../guest-directory.ts';
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
 import { diskParts } from '../hardware/guest-devices.ts';
 import type { QmpClient } from '../qmp.ts';
-import { tpmFiles } from './tpm-files.ts';
-import { newestState, tpm_store_bytes } from './tpm-store.ts';
 import type { Grant } from '../sandbox/grants.ts';
 import type { SandboxUser } from '../sandbox/identity.ts';
-import { launch_marker } from '../../../process/launch-marker.ts';
+import { tpmFiles } from './tpm-files.ts';
+import { newestState, tpm_store_bytes } from './tpm-store.ts';
 
 const read_timeout_ms = 60_000;
 /** Generating an RSA key can take seconds. */
