@@ -31,7 +31,9 @@ export const isQ35 = (params: Params): boolean => /^(pc-)?q35/.test(String(param
 
 /** The bridge changes the names that a guest gives its NICs, so only a system that is yet to be installed gets it unasked. */
 export function forNewInstance(params: Params, level: number): Params {
-  return level >= 3 && isQ35(withImpliedMachine(params)) && params['q35_hotplug'] === undefined ? { q35_hotplug: true } : {};
+  return level >= 3 && isQ35(withImpliedMachine(params)) && params['q35_hotplug'] === undefined
+    ? { q35_hotplug: true }
+    : {};
 }
 
 /** The options of `kvm_extra` that would override a maximum, or that would have to change with each hotplug. */

@@ -6,8 +6,8 @@ import { isIP } from 'node:net';
 import { migration_mode, user_shutdown } from './common-parameters.ts';
 import { cpu_mask_grammar, parseCpuMask } from './cpu-mask.ts';
 import { extraWords, splitAtSpaces } from './kvm-extra.ts';
-import { hotplug_parameters } from './kvm-hotplug.ts';
 import { firmware_parameters } from './kvm-firmware.ts';
+import { hotplug_parameters } from './kvm-hotplug.ts';
 import { isUrl, send_capabilities, sound_cards, soundCards, usbDevices } from './kvm-values.ts';
 import {
   bool,

@@ -4,8 +4,8 @@ import { isIP } from 'node:net';
 import { isLocal, usesDiskGate } from '../disk-templates.ts';
 import type { Params } from '../model.ts';
 import { extraOptions } from './kvm-extra.ts';
-import { forNewInstance, hotplugConflicts } from './kvm-hotplug.ts';
 import { firmwareConflicts } from './kvm-firmware.ts';
+import { forNewInstance, hotplugConflicts } from './kvm-hotplug.ts';
 import { kvm_parameters } from './kvm-parameters.ts';
 import { needsRoot } from './kvm-sandbox.ts';
 import {

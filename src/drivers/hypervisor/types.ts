@@ -1,8 +1,8 @@
 /** The driver interface for hypervisors: a small required part, and features that a hypervisor may lack. */
 
 import type { DiskLimits } from '../../config/disk-limits.ts';
-import type { CpuSupport } from '../../config/model.ts';
 import type { DiskRole } from '../../config/hypervisors/kvm-firmware.ts';
+import type { CpuSupport } from '../../config/model.ts';
 import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';

@@ -17,21 +17,12 @@ import { wrongInput } from '../../params.ts';
 import type { DeviceChange } from '../instance/device-changes.ts';
 import type { DiskRequest } from '../instance/instance-spec.ts';
 
-/**
- * The own parameters of a new instance, with the inherited values of `uefi`, `secure_boot` and `tpm`. An instance that
- * is created with existing data does not get them, because it might not boot.
- */
+/** The own parameters of a new instance, with the inherited values of `uefi`, `secure_boot` and `tpm`. */
 export function withFirmwareDefaults(
   cluster: Cluster,
-  {
-    source,
-    sender,
-    disks,
-  }: { readonly source: unknown; readonly sender: unknown; readonly disks: readonly DiskRequest[] },
   instance: Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'disk_template'>,
 ): Params {
-  const has_data = source !== null || sender !== null || disks.some(({ adopt }) => adopt !== undefined);
-  if (has_data || !holdsState(instance.disk_template)) return instance.hvparams;
+  if (!holdsState(instance.disk_template)) return instance.hvparams;
   const inherited = inheritedHvParams(cluster, instance);
   const wanted = disk_roles
     .filter((role) => inherited[role] === true)

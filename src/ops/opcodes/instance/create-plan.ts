@@ -61,9 +61,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   if (hasDisks(disk_template) && given.disks.length === 0)
     throw wrongInput(`the disk template ${disk_template} needs at least one disk; use -s SIZE or --disk`);
   const os = given.os_type ?? '';
-  const checked = checkHvParams(hypervisor, given.hvparams);
-  const chosen = withFirmwareDefaults(cluster, given, { hypervisor, os, disk_template, hvparams: checked });
-  const hvparams = ownHvParams(cluster, hypervisor, os, { ...given, hvparams: chosen });
+  const hvparams = ownHvParams(cluster, hypervisor, os, disk_template, given);
   refuseBlacklisted(cluster, os);
   const own = { hypervisor, os, hvparams, beparams: given.beparams };
   const be = fillBeParams(cluster, own);
@@ -162,10 +160,17 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
 }
 
 /** A system that is already on the disks expects the hardware that it had, so it gets nothing unasked. */
-function ownHvParams(cluster: Cluster, hypervisor: string, os: string, given: CreateParams): Params {
-  const hvparams = checkHvParams(hypervisor, given.hvparams);
+function ownHvParams(
+  cluster: Cluster,
+  hypervisor: string,
+  os: string,
+  disk_template: string,
+  given: CreateParams,
+): Params {
+  const asked = checkHvParams(hypervisor, given.hvparams);
   if (given.source !== null || given.sender !== null || given.disks.some(({ adopt }) => adopt !== undefined))
-    return hvparams;
+    return asked;
+  const hvparams = withFirmwareDefaults(cluster, { hypervisor, os, disk_template, hvparams: asked });
   const filled = fillHvParams(cluster, { hypervisor, os, hvparams });
   return { ...hvparams, ...hypervisorTraits(hypervisor)?.forNewInstance?.(filled, cluster.feature_level) };
 }

@@ -6,9 +6,9 @@
 import type { NicSpec } from '../../../network/types.ts';
 import { isDiskUri, uriBlockOptions } from '../../../storage/uri/disk-uri.ts';
 import type { GuestDisk, GuestSpec } from '../../types.ts';
+import { sizeLimit } from '../firmware/ovmf.ts';
 import { numberOf, pciAddress } from './pci-slots.ts';
 import { fixed_ids_revision } from './scsi-ids.ts';
-import { sizeLimit } from '../firmware/ovmf.ts';
 
 type Params = GuestSpec['hvparams'];
 
