@@ -85,6 +85,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/backup.ts')).register,
   },
   {
+    name: 'image',
+    summary: 'manage the catalog of disk images and ISOs',
+    load: async () => (await import('./commands/image.ts')).register,
+  },
+  {
     name: 'os',
     summary: 'list and configure OS definitions',
     load: async () => (await import('./commands/os.ts')).register,

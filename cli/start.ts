@@ -52,6 +52,12 @@ function run(bundle: string, compiled: string): void {
 
 const [, , noun = '', command = ''] = process.argv;
 const directory = process.env['NODE_COMPILE_CACHE'];
-if (directory && nouns.test(noun) && /^[a-z][a-z-]*$/.test(command))
+// The smaller bundle lacks the libraries that read OVF.
+if (
+  directory &&
+  nouns.test(noun) &&
+  !(noun === 'instance' && command === 'import') &&
+  /^[a-z][a-z-]*$/.test(command)
+)
   run(join(__dirname, 'skein-often.cjs'), join(directory, `${noun}-${command}`));
 else require(join(__dirname, 'skein-whole.cjs'));

@@ -33,6 +33,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       typesOf('src/config/'),
       disk_templates,
       all('src/config/disk-limits.ts'),
+      all('src/config/os-parameters.ts'),
     ],
   },
   {
@@ -68,6 +69,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/drivers/host/host-check.ts'),
       all('src/config/cluster-parameters.ts'),
       all('src/config/ha-parameters.ts'),
+      all('src/config/os-parameters.ts'),
       typesOf('src/config/'),
       disk_templates,
       all('src/config/template-aliases.ts'),

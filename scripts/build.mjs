@@ -56,6 +56,7 @@ const rare = [
   'commands/import',
   'lab/command',
   'commands/sim',
+  'ovf/import-package',
 ].map((name) => `./cli/${name}.ts`);
 
 const bundles = [

@@ -17,6 +17,7 @@ const default_fields = {
   filter: ['uuid', 'watermark', 'priority', 'predicates', 'action', 'reason_trail'],
   export: ['node', 'export'],
   os: ['name'],
+  image: ['name', 'format', 'size', 'disk_size', 'nodes'],
   extstorage: ['name', 'valid', 'dtotal', 'dfree'],
   lock: ['name', 'mode', 'owner', 'pending'],
 } as const satisfies Partial<Record<QueryKind, readonly string[]>>;

@@ -17,6 +17,8 @@ export interface SubmitOptions {
   readonly priority?: string;
   readonly reason?: string;
   readonly dryRun?: boolean;
+  /** The jobs only prepare or clean up for another, so nothing is printed of those that succeed. */
+  readonly quiet?: boolean;
   /** Ganeti says `JobID: 17` on standard error for --submit, and scripts look for that. */
   readonly sayJobId?: boolean;
   /** Parameters of the opcodes that no option of Skein's sets, but one of Ganeti's. */
@@ -98,11 +100,21 @@ export async function submitJobs(
     if (options.sayJobId) for (const id of answer.jobs) terminal.err(`JobID: ${id}\n`);
     return exit_status.ok;
   }
+  if (options.quiet) return waitQuietly(session, answer.jobs);
   const status = await (options.dryRun
     ? waitForJobs(session, answer.jobs, {}, {})
     : waitForJobs(session, answer.jobs, following, lines));
   if (options.dryRun && status === exit_status.ok) terminal.err('This was a dry run: nothing was changed.\n');
   return status;
+}
+
+async function waitQuietly(session: Session, ids: readonly number[]): Promise<ExitStatus> {
+  for (const id of ids) {
+    const watched = await watchJob(session, id, false, true);
+    if (watched.type === 'detached') return exit_status.failure;
+    if (watched.job.status !== 'success') return reportEnd(session, watched.job, true);
+  }
+  return exit_status.ok;
 }
 
 async function waitForJobs(

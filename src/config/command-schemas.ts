@@ -145,6 +145,8 @@ const fields = {
     token: is.apiToken,
   },
   'api-token-remove': { name: is.id },
+  'image-add': { image: is.image },
+  'image-remove': { name: is.name },
   'token-revoke': { id: is.id },
   /**
    * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same peer has

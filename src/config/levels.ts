@@ -61,6 +61,8 @@ const since: { readonly [type in Feature]?: number } = {
   'node-cpus': 3,
   'devices-retire': 3,
   'devices-release': 3,
+  'image-add': 3,
+  'image-remove': 3,
   'an underscore in an instance name': 3,
   'a link-local IPv6 gateway': 3,
   'converting a running instance': 3,
@@ -72,6 +74,7 @@ const since: { readonly [type in Feature]?: number } = {
 const tables_since: readonly (readonly [table: TableName, level: number, what: string, field?: string])[] = [
   ['networks', 2, 'networks'],
   ['api_tokens', 2, 'API tokens'],
+  ['images', 3, 'images'],
   ['disks', 2, 'detached disks', 'detached'],
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
   ['cluster', 2, 'custom API certificates (renew-crypto --rapi-certificate)', 'rapi_pem'],

@@ -183,6 +183,10 @@ export interface JoinToken {
 export interface JoinSettings extends Infer<typeof is.joinSettings> {}
 export interface ApiToken extends Infer<typeof is.apiToken> {}
 
+export interface Image extends Infer<typeof is.image> {
+  readonly ctime: number;
+}
+
 /** The last `cluster recover`, and the nodes that have not been seen since. */
 export interface Recovery {
   readonly generation: number;
@@ -229,6 +233,7 @@ export interface Tables {
   steps: Step;
   tokens: JoinToken;
   api_tokens: ApiToken;
+  images: Image;
   filters: JobFilter;
   requests: AcceptedRequest;
   meta: Meta;

@@ -17,6 +17,7 @@ import {
   checkDirectory,
   checkHostName,
   checkId,
+  checkImageName,
   checkInstanceName,
   checkIp,
   checkMac,
@@ -369,6 +370,23 @@ export const apiToken = z.strictObject({
   rights: z.array(z.string().max(512)).min(1).max(limits.rights_per_token),
   /** null: it never expires. */
   expires: z.nullable(time),
+});
+
+/** A disk image or an ISO in the catalog. */
+export const image = z.strictObject({
+  /** Names its file on the nodes, so that a later image with the same name is not taken for it. */
+  uuid: id,
+  name: checked(checkImageName),
+  /** The URL or path that it was added from. */
+  source: text,
+  format: z.enum(['raw', 'qcow2', 'vmdk', 'vdi', 'vhd', 'vhdx', 'iso']),
+  /** Of the file, after it was unpacked. */
+  sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  file_bytes: ordinal,
+  /** The size of the disk that it describes. */
+  disk_bytes: ordinal,
+  /** The uuids of the nodes that stored it when it was added. Others may have it too. */
+  nodes: z.array(id).max(16),
 });
 
 /** Who may run an instance. Every change raises `epoch` and is conditional on the old one. */

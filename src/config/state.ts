@@ -40,6 +40,7 @@ function emptyTables(): TableSet {
     meta: new Table('meta'),
     networks: new Table('networks'),
     api_tokens: new Table('api_tokens'),
+    images: new Table('images'),
   };
 }
 

@@ -100,3 +100,9 @@ export function checkVolumeGroupName(name: string): string | null {
   if (name === '' || (/^[\w+.][\w+.-]{0,126}$/.test(name) && name !== '.' && name !== '..')) return null;
   return `invalid volume group name ${JSON.stringify(name)}: expected at most 127 characters of A-Z, a-z, 0-9 and +_.- that do not start with -`;
 }
+
+/** A name cannot be taken for a path or a URL. */
+export function checkImageName(text: string): Verdict {
+  if (/^[A-Za-z0-9][\w.+-]{0,127}$/.test(text)) return null;
+  return `invalid image name ${JSON.stringify(text.slice(0, 200))}: expected at most 128 letters, digits and . _ + -, beginning with a letter or digit`;
+}

@@ -6,6 +6,7 @@ import type { DiskRole } from '../config/state-disks.ts';
 import type { LogicalId } from '../config/value-types.ts';
 import type { StorageProblem } from '../drivers/health/types.ts';
 import type { HookReport } from '../drivers/hooks/types.ts';
+import type { ImageFacts } from '../drivers/image/types.ts';
 import type { OobCommand, OobPayload } from '../drivers/power/types.ts';
 import type { LvmFinding, LvmReport } from '../drivers/storage/lvm/types.ts';
 import type { FoundVolume } from '../drivers/storage/takeover/types.ts';
@@ -89,7 +90,15 @@ export interface NodeVerbs {
     };
     result: null;
   };
-  /** Writes an image, by path or URL, to its first disk, or to `disk` in the place of that. */
+  /** Empties the first CD-ROM drive of its guest, if that runs here. */
+  'instance.eject': { args: { instance: string; name: string; hypervisor: string }; result: null };
+  /** Reads a path or URL into this node's cache, as the image with this uuid. */
+  'image.fetch': { args: { image: string; source: string; checksum: string | null }; result: ImageFacts };
+  /** Copies an image of the catalog from another node. */
+  'image.copy': { args: { image: string; name: string }; result: null };
+  /** Removes the files of this image, and of all that are not in the catalog. */
+  'image.prune': { args: { image: string }; result: null };
+  /** Writes an image, by name, path or URL, to an instance's first disk, or to `disk` if that is given. */
   'os.image': { args: { instance: string; image: string; disk?: PlacedDisk }; result: null };
   /** Tells what is installed that its instance has another name now. */
   'os.rename': { args: { instance: string; old_name: string }; result: null };

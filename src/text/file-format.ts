@@ -5,29 +5,40 @@ export interface FileFormat {
   readonly name: string;
   /** What to do with such a file. */
   readonly advice: string;
+  /** The program that Skein unpacks it with, where it is a disk image. */
+  readonly decompressor?: string;
+  /** Present if Skein can read it as a disk image. */
+  readonly disk_format?: 'qcow2' | 'vmdk' | 'vdi' | 'vhd' | 'vhdx';
 }
 
 /** The signatures are matched against the first bytes, read as Latin-1. */
-type Entry = readonly [signature: RegExp, name: string, advice: string];
+type Entry = readonly [
+  signature: RegExp,
+  name: string,
+  advice: string,
+  use?: Omit<FileFormat, 'name' | 'advice'>,
+];
 
-const packed = (signature: RegExp, name: string, command: string): Entry => [
+const packed = (signature: RegExp, name: string, command: string, decompressor?: string): Entry => [
   signature,
   name,
   `unpack it first (${command})`,
+  decompressor === undefined ? {} : { decompressor },
 ];
-const image = (signature: RegExp, name: string): Entry => [
+const image = (signature: RegExp, name: string, disk_format?: FileFormat['disk_format']): Entry => [
   signature,
   `${name} image`,
   'convert it first (qemu-img convert -O raw)',
+  disk_format === undefined ? {} : { disk_format },
 ];
 
 const formats: readonly Entry[] = [
-  packed(/^\x1f\x8b\x08/, 'a gzip file', 'gunzip'),
+  packed(/^\x1f\x8b\x08/, 'a gzip file', 'gunzip', 'gzip'),
   packed(/^\x1f\x9d[\x89-\x90]/, 'a .Z file', 'gunzip'),
-  packed(/^\xfd7zXZ\0/, 'an xz file', 'unxz'),
+  packed(/^\xfd7zXZ\0/, 'an xz file', 'unxz', 'xz'),
   packed(/^\x5d\0\0[^\0]\0|^\x5d\0\0\0[\x01-\x04]/, 'an lzma file', 'unlzma'),
-  packed(/^\x28\xb5\x2f\xfd|^[\x50-\x5f]\x2a\x4d\x18/, 'a zstd file', 'unzstd'),
-  packed(/^BZh[1-9]1AY&SY/, 'a bzip2 file', 'bunzip2'),
+  packed(/^\x28\xb5\x2f\xfd|^[\x50-\x5f]\x2a\x4d\x18/, 'a zstd file', 'unzstd', 'zstd'),
+  packed(/^BZh[1-9]1AY&SY/, 'a bzip2 file', 'bunzip2', 'bzip2'),
   packed(/^\x04\x22\x4d\x18|^\x02\x21\x4c\x18/, 'an lz4 file', 'unlz4'),
   packed(/^LZIP\x01/, 'an lzip file', 'lzip -d'),
   packed(/^\x89LZO\0/, 'an lzop file', 'lzop -d'),
@@ -39,12 +50,12 @@ const formats: readonly Entry[] = [
   packed(/^VMA\0/, 'a Proxmox VMA archive', 'vma extract'),
   packed(/^\x3a\xff\x26\xed/, 'an Android sparse image', 'simg2img'),
   image(/^QFI\xfb\0\0\0\x01/, 'a qcow'),
-  image(/^QFI\xfb/, 'a qcow2'),
+  image(/^QFI\xfb/, 'a qcow2', 'qcow2'),
   image(/^QED\0/, 'a QED'),
-  image(/^KDMV|^COWD|^# Disk DescriptorFile/, 'a VMDK'),
-  image(/^.{64}\x7f\x10\xda\xbe/s, 'a VDI'),
-  image(/^conectix/, 'a VHD'),
-  image(/^vhdxfile/, 'a VHDX'),
+  image(/^KDMV|^COWD|^# Disk DescriptorFile/, 'a VMDK', 'vmdk'),
+  image(/^.{64}\x7f\x10\xda\xbe/s, 'a VDI', 'vdi'),
+  image(/^conectix/, 'a VHD', 'vhd'),
+  image(/^vhdxfile/, 'a VHDX', 'vhdx'),
   image(/^WithoutFreeSpace|^WithouFreSpacExt/, 'a Parallels'),
   [
     /^(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|html|head|body|title|meta|script|h1)[^\0]*$/i,
@@ -58,5 +69,5 @@ const formats: readonly Entry[] = [
 export function fileFormatOf(bytes: Uint8Array): FileFormat | null {
   const head = String.fromCharCode(...bytes.subarray(0, 512));
   const found = formats.find(([signature]) => signature.test(head));
-  return found === undefined ? null : { name: found[1], advice: found[2] };
+  return found === undefined ? null : { name: found[1], advice: found[2], ...found[3] };
 }

@@ -11,6 +11,8 @@ export const input_limits = {
   users_file: 16 * mib,
   /** JSON that becomes a request. Indentation makes the file larger than the request. */
   job_file: 16 * mib,
+  /** Some hold a license text and icons. */
+  ovf_descriptor: 16 * mib,
   /** A whole cluster: Ganeti's config.data, and what the htools read. */
   cluster_file: 256 * mib,
 } as const;

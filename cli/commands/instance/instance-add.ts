@@ -4,12 +4,9 @@ import type { Command } from 'commander';
 import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
 import type { OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
+import { addImageOptions, type ImageOptions, osParametersWithImage } from '../../options/image-options.ts';
 import { type KeyValues, parseHypervisorParams, parseIndexed } from '../../options/key-values.ts';
-import {
-  addOsParameterOptions,
-  type OsParameterOptions,
-  osParametersOf,
-} from '../../options/os-parameters.ts';
+import { addOsParameterOptions, type OsParameterOptions } from '../../options/os-parameters.ts';
 import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
 import { parseSize } from '../../options/sizes.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -17,7 +14,7 @@ import { usageError } from '../../runtime/exit-status.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
 
-export interface InstanceAddOptions extends SubmitOptions, OsParameterOptions {
+export interface InstanceAddOptions extends SubmitOptions, OsParameterOptions, ImageOptions {
   readonly diskTemplate?: string;
   readonly node?: string;
   readonly nodeGroup?: string;
@@ -104,17 +101,18 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
   }
   set('group_name', options.nodeGroup);
   set('os_type', options.osType);
-  if (!options.install) op.no_install = true;
+  const os = osParametersWithImage(options);
+  if (!options.install || (options.iso !== undefined && options.osType === undefined)) op.no_install = true;
   else if (
     options.osType === undefined &&
-    !osParametersOf(options).osparams?.['os-image'] &&
+    !os.osparams?.['os-image'] &&
     !disksOf(options).some((disk) => 'adopt' in disk) &&
     !options.forthcoming &&
     !options.commit
   )
     throw usageError(
       'no operating system was given',
-      '-o OS (skein os list), -O os-image=PATH, or --no-install',
+      '--image IMAGE (skein image list), --iso IMAGE, -o OS (skein os list), or --no-install',
     );
   if (options.backendParameters !== undefined) op.beparams = parseBackendParams(options.backendParameters);
   if (options.hypervisorParameters !== undefined) {
@@ -122,7 +120,10 @@ export function instanceCreateOp(name: string, options: InstanceAddOptions): OpI
     if (hypervisor !== null) op.hypervisor = hypervisor;
     op.hvparams = typeHypervisorParams(values);
   }
-  Object.assign(op, osParametersOf(options));
+  // Most installers need a screen. This address is reached through an SSH tunnel to the node.
+  if (options.iso !== undefined && !/vnc_bind_address|spice_bind/.test(options.hypervisorParameters ?? ''))
+    op.hvparams = { vnc_bind_address: '127.0.0.1', ...(op.hvparams as object) };
+  Object.assign(op, os);
   if (options.forceVariant) op.force_variant = true;
   if (options.ignoreIpolicy) op.ignore_ipolicy = true;
   if (options.waitForSync !== undefined) op.wait_for_sync = options.waitForSync;
@@ -155,8 +156,8 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
       line: 'skein instance add -t mirror -s 10g -o debootstrap+default -B memory=2g,vcpus=2 web1',
     },
     {
-      note: 'Start from a disk image, on a given node',
-      line: 'skein instance add -t sharedfile -s 20g -O os-image=/srv/images/debian.raw -n n2 db1',
+      note: 'Start from a cloud image, on a given node',
+      line: 'skein instance add --image debian13 -s 20g --ssh-key ~/.ssh/id_ed25519.pub -n n2 db1',
     },
   )
     .description('create an instance, install its OS and start it')
@@ -169,7 +170,7 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('-g, --node-group <group>', 'choose a node in this node group')
     .option(
       '-o, --os-type <os>',
-      'OS definition to install, NAME or NAME+VARIANT (see `skein os list`); required without -O os-image=PATH or --no-install',
+      'OS definition to install, NAME or NAME+VARIANT (see `skein os list`); required without --image, --iso or --no-install',
     )
     .option(
       '-s, --os-size <size>',
@@ -199,7 +200,7 @@ export function registerInstanceAdd(parent: Command, wrap: Wrap): void {
     .option('--file-driver <driver>', 'driver for file-based disks')
     .option('--file-storage-dir <dir>', 'subdirectory for file-based disks')
     .option('--tags <tags>', 'tags, separated by commas');
-  addSubmitOptions(addOsParameterOptions(command, true)).action(
+  addSubmitOptions(addOsParameterOptions(addImageOptions(command), true)).action(
     wrap(async (session, name: string, options: InstanceAddOptions) => {
       const op = instanceCreateOp(name, options);
       for (const size of session.globals.ganeti ? [] : sizesWithoutUnit(options))

@@ -5,17 +5,14 @@ import { hasDisks, listTemplates, templateOf } from '../../../src/config/disk-te
 import type { Job, OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
 import { parseDeviceChanges } from '../../options/device-changes.ts';
+import { osParametersWithImage } from '../../options/image-options.ts';
 import { parseHypervisorParams, parseKeyValues } from '../../options/key-values.ts';
 import {
   addMigrationOptions,
   type MigrationOptions,
   migrationParams,
 } from '../../options/migration-options.ts';
-import {
-  addOsParameterOptions,
-  type OsParameterOptions,
-  osParametersOf,
-} from '../../options/os-parameters.ts';
+import { addOsParameterOptions, type OsParameterOptions } from '../../options/os-parameters.ts';
 import { parseBackendParams, typeHypervisorParams } from '../../options/param-types.ts';
 import { parseDuration, parseSize } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
@@ -60,7 +57,7 @@ export function modifyOp(name: string, options: ModifyOptions): OpInput {
     op.hvparams = typeHypervisorParams(parseHypervisorParams(options.hypervisorParameters, '-H').values);
   }
   if (options.runtimeMemory !== undefined) op.runtime_mem = parseSize(options.runtimeMemory, '-m');
-  Object.assign(op, osParametersOf(options));
+  Object.assign(op, osParametersWithImage(options));
   if (options.osType !== undefined) op.os_name = options.osType;
   if (options.disk !== undefined) op.disks = parseDeviceChanges(options.disk, '--disk');
   if (options.net !== undefined) op.nics = parseDeviceChanges(options.net, '--net');
@@ -196,6 +193,7 @@ export function registerInstanceChange(parent: Command, wrap: Wrap): void {
       'change an instance; disks and NICs change at once, as do vCPUs and memory up to max_vcpus and max_memory; the rest changes at the next start',
     )
     .argument('<instance>')
+    .option('--iso <image>', 'put this ISO from the catalog into the CD-ROM drive at the next start')
     .option(
       '-B, --backend-parameters <params>',
       'memory and CPUs, such as memory=2g,vcpus=2; the value `default` resets a parameter',

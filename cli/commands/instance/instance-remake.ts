@@ -1,12 +1,10 @@
 /** `skein instance rename|reinstall|move|change-group`, as gnt-instance's. */
+
 import type { Command } from 'commander';
 import type { OpInput } from '../../../src/config/model.ts';
 import { collect } from '../../options/collect.ts';
-import {
-  addOsParameterOptions,
-  type OsParameterOptions,
-  osParametersOf,
-} from '../../options/os-parameters.ts';
+import { osParametersWithImage } from '../../options/image-options.ts';
+import { addOsParameterOptions, type OsParameterOptions } from '../../options/os-parameters.ts';
 import { parseDuration } from '../../options/sizes.ts';
 import { confirm } from '../../runtime/confirm.ts';
 import { addExamples } from '../../runtime/examples.ts';
@@ -26,7 +24,7 @@ export function reinstallOp(name: string, options: ReinstallOptions): OpInput {
     instance_name: name,
     ...(options.osType === undefined ? {} : { os_type: options.osType }),
     ...(options.forceVariant ? { force_variant: true } : {}),
-    ...osParametersOf(options),
+    ...osParametersWithImage({ ...options, cloudInit: false }),
   };
 }
 
@@ -92,6 +90,7 @@ export function registerInstanceRemake(parent: Command, wrap: Wrap): void {
     .argument('[instances...]')
     .option('-f, --force', 'do not ask for confirmation')
     .option('-o, --os-type <os>', 'install this OS definition instead, NAME or NAME+VARIANT')
+    .option('--image <image>', 'write this image of the catalog instead')
     .option('--force-variant', 'accept an OS variant that the OS definition does not list')
     .action(
       wrap(async (session, names: string[], options: ReinstallOptions) => {

@@ -6,7 +6,9 @@ import { registerInstanceAdd } from './instance-add.ts';
 import { registerBatchCreate } from './instance-batch.ts';
 import { registerInstanceChange } from './instance-change.ts';
 import { registerInstanceDisks } from './instance-disks.ts';
+import { registerEject } from './instance-eject.ts';
 import { registerGrowDisk } from './instance-grow-disk.ts';
+import { registerInstanceImport } from './instance-import.ts';
 import { addList } from './instance-list.ts';
 import { registerListParameters } from './instance-list-parameters.ts';
 import { registerInstanceRemake } from './instance-remake.ts';
@@ -19,6 +21,7 @@ export const register: Register = (program, wrap) => {
     .command('instance')
     .description('create, start, stop and migrate virtual machines');
   registerInstanceAdd(instance, wrap);
+  registerInstanceImport(instance, wrap);
   registerBatchCreate(instance, wrap);
   addList(instance, wrap);
   registerListParameters(instance, wrap);
@@ -29,5 +32,6 @@ export const register: Register = (program, wrap) => {
   registerInstanceChange(instance, wrap);
   registerInstanceRemake(instance, wrap);
   registerInstanceDisks(instance, wrap);
+  registerEject(instance, wrap);
   registerConsole(instance, wrap);
 };

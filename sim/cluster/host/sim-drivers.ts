@@ -197,7 +197,6 @@ function createSimOs(
   };
   return {
     offer: none,
-    readImage: () => ({ [Symbol.asyncIterator]: () => ({ next: none }) }),
     list: () => proc.answer(1, () => [definition]),
     create: (run, onLine, signal) =>
       asProgram(run, signal, async (work) => {

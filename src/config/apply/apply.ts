@@ -7,6 +7,7 @@
  * Replicas of different versions must compute the same state from the same entry. A text that is written into the state must
  * therefore stay the same, byte for byte. The message of a refusal is only returned to the proposer, and may be reworded.
  */
+
 import { applyApiTokenAdd, applyApiTokenRemove } from '../api-token.ts';
 import { checkCommand } from '../command-schemas.ts';
 import type { Command } from '../commands.ts';
@@ -24,6 +25,7 @@ import {
   applyNodeWatchdog,
 } from './apply-fencing.ts';
 import { applyGroupAdd, applyGroupRemove, applyGroupSet } from './apply-group.ts';
+import { applyImageAdd, applyImageRemove } from './apply-image.ts';
 import {
   applyInstanceAdd,
   applyInstanceNics,
@@ -148,6 +150,10 @@ function dispatch(
       return applyApiTokenAdd(draft, command);
     case 'api-token-remove':
       return applyApiTokenRemove(draft, command);
+    case 'image-add':
+      return applyImageAdd(draft, command);
+    case 'image-remove':
+      return applyImageRemove(draft, command);
     case 'token-revoke':
       return applyTokenRevoke(draft, command);
     case 'node-join':

@@ -39,10 +39,11 @@ export const table_names: readonly TableName[] = [
   'meta',
   'networks',
   'api_tokens',
+  'images',
 ];
 
 /** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
-export const later_tables: ReadonlySet<TableName> = new Set(['filters', 'networks', 'api_tokens']);
+export const later_tables: ReadonlySet<TableName> = new Set(['filters', 'networks', 'api_tokens', 'images']);
 
 export interface DraftWrite {
   readonly table: TableName;

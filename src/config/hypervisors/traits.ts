@@ -9,6 +9,8 @@ export type HypervisorFeature =
   | 'helper'
   /** Guests can have exclusive CPUs and memory. */
   | 'exclusive'
+  /** It has the two CD-ROM drives that ISOs from the catalog and cloud-init volumes go into. */
+  | 'media'
   /** Guests have a serial or graphical console. */
   | 'console'
   /** It really connects NICs, so their links must exist and routed NICs need an address. */

@@ -73,6 +73,8 @@ export interface GuestSpec {
   /** What the nodes of its group support, for `cpu_type=common`. A running guest has a real model instead. */
   readonly group_cpus?: readonly CpuSupport[];
   readonly helper?: Helper;
+  /** Which CD-ROM images Skein has provided: a catalog image by name, and the cloud-init volume. `ejected`: the first drive is empty. */
+  readonly media?: { readonly iso?: string; readonly seed?: true; readonly ejected?: true };
 }
 
 /** An image that an instance boots once instead of its own system. */
@@ -471,6 +473,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   limitDisks?(name: string, limits: ReadonlyMap<string, DiskLimits | undefined>): Promise<void>;
   /** Replaces the rate limits of a running guest's NICs, by uuid. Other NICs keep theirs. */
   limitNics?(name: string, rates: ReadonlyMap<string, NicSpec['rates']>): Promise<void>;
+  /** Empties the first CD-ROM drive of a running guest. */
+  eject?(name: string): Promise<void>;
   /** The end of a guest's serial console output on this host, also after it has stopped. */
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
   /** It does not wait for any guest. */

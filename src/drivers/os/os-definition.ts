@@ -5,10 +5,11 @@
 import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { own_os_params } from '../../config/os-parameters.ts';
 import { decodeFile, undecodable } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import { type FileStats, filesFor, filesIn } from '../storage/storage-files.ts';
-import { type OsDefinition, os_image_param } from './types.ts';
+import type { OsDefinition } from './types.ts';
 
 export const known_api_versions: readonly number[] = [10, 15, 20];
 
@@ -100,7 +101,7 @@ export function takesParameter(
   key: string,
 ): boolean {
   return (
-    key === os_image_param ||
+    own_os_params.includes(key) ||
     commonApiVersion(definition) < 20 ||
     definition.parameters.some(({ name }) => name === key.toLowerCase())
   );

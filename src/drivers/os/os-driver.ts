@@ -16,7 +16,6 @@ import { installAnswers, work_paths } from './install-package.ts';
 import { createMetadataService } from './metadata-service.ts';
 import { commonApiVersion, listOsDefinitions, takesParameter } from './os-definition.ts';
 import { createEnvironment, splitOsName, verifyEnvironment } from './os-environment.ts';
-import { readOsImage } from './os-image.ts';
 import type { HelperRun, Installation, OsDefinition, OsDriver, OsRun } from './types.ts';
 
 export interface OsDriverOptions {
@@ -228,7 +227,6 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
   }
 
   return {
-    readImage: readOsImage,
     list: () => listOsDefinitions(options.paths),
     offer,
     async create(run, onLine, signal) {

@@ -1,4 +1,4 @@
-/** The driver interface for OS definitions and images. */
+/** The driver interface for OS definitions. */
 
 import type { GuestSpec } from '../hypervisor/types.ts';
 
@@ -43,17 +43,6 @@ export interface OsRun {
   readonly opened?: (() => Promise<void>) | undefined;
 }
 
-/** The OS parameter that names an image for the first disk; no definition needs to list it. */
-export const os_image_param = 'os-image';
-
-/** A part of a disk image. */
-export interface ImagePiece {
-  readonly offset: number;
-  readonly bytes: Buffer;
-  /** Of the whole image; null: not known before it has ended. */
-  readonly size_bytes: number | null;
-}
-
 /** An installation by a helper guest. */
 export interface HelperRun extends OsRun {
   /** Those of `osparams` that are not public. */
@@ -72,8 +61,6 @@ export interface Installation {
 export interface OsDriver {
   /** Has the parameters verified here, then serves them and the definition to the helper guest of `run`, until that is closed. */
   offer(run: HelperRun, signal: AbortSignal): Promise<Installation>;
-  /** A raw image, by path or URL, in order. Fails when it stalls, and for one of more than `most_bytes`: at once, if that is known. */
-  readImage(image: string, most_bytes: number, signal: AbortSignal): AsyncIterable<ImagePiece>;
   list(): Promise<readonly OsDefinition[]>;
   /** Runs `create`; rejects with the last lines of its log. `onLine` sees its output as it comes. */
   create(run: OsRun, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;

@@ -15,10 +15,12 @@ const debian_packages: Readonly<Record<string, string>> = {
   blkdiscard: 'util-linux',
   bridge: 'iproute2',
   busybox: 'busybox-static',
+  bzip2: 'bzip2',
   cpio: 'cpio',
   debootstrap: 'debootstrap',
   drbdmeta: 'drbd-utils',
   drbdsetup: 'drbd-utils',
+  genisoimage: 'genisoimage',
   gzip: 'gzip',
   ip: 'iproute2',
   kvm: 'qemu-system-x86',
@@ -30,6 +32,7 @@ const debian_packages: Readonly<Record<string, string>> = {
   nsenter: 'util-linux',
   'ovs-vsctl': 'openvswitch-switch',
   'qemu-img': 'qemu-utils',
+  'qemu-nbd': 'qemu-utils',
   'qemu-system-x86_64': 'qemu-system-x86',
   setpriv: 'util-linux',
   ss: 'iproute2',
@@ -37,6 +40,8 @@ const debian_packages: Readonly<Record<string, string>> = {
   taskset: 'util-linux',
   tc: 'iproute2',
   unshare: 'util-linux',
+  xz: 'xz-utils',
+  zstd: 'zstd',
 };
 
 /** The Debian package that brings a program; undefined when we know none. */

@@ -102,6 +102,7 @@ function createFiles(directory: string, { lookup_ms, work_ms }: Timeouts) {
     readdir: async (path: string) => (await readdir(path)).map(({ name }) => name),
     readFile: bound('readFile', lookup_ms),
     mkdir: bound('mkdir', work_ms),
+    chmod: bound('chmod', work_ms),
     rmdir: bound('rmdir', work_ms),
     rm: bound('rm', work_ms),
     rename: bound('rename', work_ms),

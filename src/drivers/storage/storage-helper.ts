@@ -58,6 +58,7 @@ const calls = {
     })),
   readFile: (path: string): Promise<Buffer> => fs.readFile(path),
   mkdir: (path: string, options: { mode: number; recursive?: boolean }) => fs.mkdir(path, options),
+  chmod: (path: string, mode: number) => fs.chmod(path, mode),
   rmdir: (path: string) => fs.rmdir(path),
   rm: (path: string, options?: { force?: boolean; recursive?: boolean }) => fs.rm(path, options),
   rename: (from: string, to: string) => fs.rename(from, to),

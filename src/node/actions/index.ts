@@ -24,6 +24,7 @@ import { discardDisks, makeDisk } from './disk-change.ts';
 import { endHelper, runHelper } from './helper.ts';
 import { runHooks } from './hooks.ts';
 import { balloonInstance, mayPlug, plugDevices, resizeInstance, unplugDevices } from './hotplug.ts';
+import { copyImage, fetchImage, pruneImages } from './images.ts';
 import {
   cleanupInstance,
   createOs,
@@ -36,6 +37,7 @@ import {
 } from './instance.ts';
 import type { Journal, Outcome, Undo } from './journal.ts';
 import { mayMirror, mirrorDisks, settleDisks } from './live-conversion.ts';
+import { ejectMedium } from './media.ts';
 import {
   arriveInstance,
   describeInstance,
@@ -104,6 +106,10 @@ const actions: Actions = {
   'transfer.listen': listenForImport,
   'transfer.receive': receiveImport,
   'transfer.close': closeImport,
+  'instance.eject': ejectMedium,
+  'image.fetch': fetchImage,
+  'image.copy': copyImage,
+  'image.prune': pruneImages,
   'os.image': writeOsImage,
   'os.create': createOs,
   'os.rename': renameOs,

@@ -20,6 +20,7 @@ import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { clientRecorder, evictClients, hasClients, placedDisks } from './disk-clients.ts';
 import { fenceProgram } from './fence-program.ts';
 import { prepareVariableStore } from './firmware.ts';
+import { hasMedia, withMedia } from './media.ts';
 import { ownerFence } from './provider-disks.ts';
 import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
 
@@ -107,7 +108,8 @@ export async function bootInstance(
   const now = instanceOf(world, args.instance);
   const beparams = { ...now.beparams, ...args.beparams };
   const own = guestSpec(world.state, { ...now, beparams }, args.hvparams, paths, mirrors ?? new Map());
-  const spec = withGroupCpus(world.state, world.node_uuid, own);
+  const bare = withGroupCpus(world.state, world.node_uuid, own);
+  const spec = helper === undefined && hasMedia(now) ? await withMedia(world, now, bare, signal) : bare;
   // The configuration may have moved on while the disks were looked up.
   check();
   const opened = clientRecorder(world, placedDisks(world, instance), check);

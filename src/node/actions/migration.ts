@@ -21,6 +21,7 @@ import { type MirrorSockets, prepareMirrors } from '../mirror/prepare.ts';
 import { leadTogether } from '../mirror/together.ts';
 import { clientRecorder, hasClients } from './disk-clients.ts';
 import { checkOwner } from './instance.ts';
+import { withOwnMedia, withoutOwnMedia } from './media.ts';
 import { type Actions, type ActionWorld, instanceOf } from './types.ts';
 
 /** Only the last of it can still be on its way when the sending side says that all is sent. */
@@ -45,7 +46,7 @@ function migrationHere(world: ActionWorld, uuid: string, epoch: number): Migrati
 
 export const describeInstance: Actions['instance.describe'] = async (world, args) => {
   const driver = hypervisorOf(world.drivers, args.hypervisor);
-  const guest = await driver.describe(args.name);
+  const guest = withoutOwnMedia(await driver.describe(args.name));
   return driver.platformOf ? { guest, platform: await driver.platformOf(args.name) } : { guest };
 };
 
@@ -77,13 +78,16 @@ export const receiveInstance: Actions['instance.receive'] = async (
   const { uid_pool = [] } = clusterOf(world.state);
   // This node's group may have other tags than that of the source.
   const { exclusive: _cpus, exclusive_memory: _memory, ...shared } = guest;
-  const copy = {
+  const bare = {
     ...shared,
     ...exclusiveOn(world.state, instance, world.node_uuid),
     disks,
     nics,
     ...(guest.uid_pool && { uid_pool }),
   };
+  const copy = guest.media ? await withOwnMedia(world, instance, bare) : bare;
+  // Copying an ISO can take minutes.
+  if (guest.media) migrationHere(world, guest.uuid, guest.epoch);
   const driver = hypervisorOf(world.drivers, hypervisor);
   const refusal = await featureOf(driver, 'migration').receive(copy, with_disks, address, port, postcopy);
   // The copy stays paused until after this step.

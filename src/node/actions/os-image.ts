@@ -1,33 +1,63 @@
-/** Writes an image to the first disk of an instance whose guest does not run, fenced as a restore is. */
+/** Writes an image to a disk of an instance whose guest does not run, fenced as a restore is. */
+import { isLocal } from '../../config/disk-templates.ts';
+import type { ImagePiece } from '../../drivers/image/types.ts';
+import type { PlacedDisk } from '../../ops/node-verbs.ts';
+import { isImageLocation } from '../../ops/opcodes/instance/os-image.ts';
+import { activateDisk, withActiveDisks } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
-import { evictClients, hasClients } from './disk-clients.ts';
-import { withFencedStorage } from './fence-program.ts';
+import { storageOf } from '../host/drivers.ts';
+import { clientRecorder, evictClients, hasClients } from './disk-clients.ts';
+import { fenceProgram, withFencedStorage } from './fence-program.ts';
+import { cachedImage, imageDriver, imageTask } from './images.ts';
 import { needNoGuest, ownDisks } from './instance.ts';
-import { type Actions, instanceOf } from './types.ts';
+import { type ActionContext, type Actions, type ActionWorld, instanceOf } from './types.ts';
 
 const bytes_per_mib = 1 << 20;
 
-/** Done again, it begins anew. What is on the disk behind the image stays. */
+function writePieces(
+  world: ActionWorld,
+  { template, spec }: PlacedDisk,
+  pieces: AsyncIterable<ImagePiece>,
+  ctx: ActionContext,
+): Promise<void> {
+  return withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {
+    for await (const { offset, bytes, size_bytes } of pieces) {
+      // Holes in the disk stay holes.
+      const is_there = bytes.equals(await storage.read(spec, offset, bytes.length));
+      ctx.signal.throwIfAborted();
+      if (!is_there) await storage.write(spec, offset, bytes);
+      imageTask(ctx).progress('writing the image', offset + bytes.length, size_bytes);
+    }
+    await storage.sync(spec);
+  });
+}
+
+/** A repeated call starts from the beginning. Data on the disk beyond the end of the image is kept. */
 export const writeOsImage: Actions['os.image'] = async (world, { instance: uuid, image, disk }, ctx) => {
   const instance = instanceOf(world, uuid);
   const template = disk?.template ?? instance.disk_template;
   const spec = disk?.spec ?? diskSpecs(world.state, instance)[0];
   if (spec === undefined) throw new Error(`${instance.name} has no disk to write the OS image to`);
+  const placed = { template, spec };
   await needNoGuest(world, instance);
+  const task = imageTask(ctx);
+  const source = isImageLocation(image) ? image : await cachedImage(world, image, task);
   if (disk === undefined && hasClients(instance)) await evictClients(world, instance, ctx.signal);
-  const pieces = world.drivers.os.readImage(image, spec.size * bytes_per_mib, ctx.signal);
-  await withFencedStorage(world, template, [spec], ctx.signal, async (storage) => {
-    for await (const { offset, bytes, size_bytes } of pieces) {
-      // Only now: an image that is refused leaves the second copies in sync.
-      if (offset === 0 && disk === undefined) await ownDisks(world, instance);
-      // So holes stay holes.
-      const is_there = bytes.equals(await storage.read(spec, offset, bytes.length));
+  await imageDriver(world.drivers).open(source, spec.size * bytes_per_mib, task, (opened) =>
+    withActiveDisks(world, [placed], async () => {
       ctx.signal.throwIfAborted();
-      if (!is_there) await storage.write(spec, offset, bytes);
-      const done = offset + bytes.length;
-      ctx.progress({ text: 'writing the image', done, total: size_bytes, unit: 'bytes', eta_s: null });
-    }
-    await storage.sync(spec);
-  });
+      // This comes after the checks, so that an image which is refused leaves the secondary replicas in sync.
+      if (disk === undefined) await ownDisks(world, instance);
+      if (opened.kind === 'stream') return writePieces(world, placed, opened.pieces, ctx);
+      const record = clientRecorder(world, [placed]);
+      await opened.writeTo({
+        path: await activateDisk(world, placed),
+        size_mib: spec.size,
+        ...(!isLocal(template) && { admit: (pid: number) => fenceProgram(world, pid, ctx.signal) }),
+        ...(record && { opened: () => record() }),
+      });
+      await storageOf(world.drivers, template).sync(spec);
+    }),
+  );
   return null;
 };

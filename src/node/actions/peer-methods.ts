@@ -10,6 +10,7 @@ import { serveBackupReads } from './backup-read.ts';
 import { serveCommands } from './command-server.ts';
 import { serveDiskReads } from './disk-copy.ts';
 import { serveDryStarts } from './dry-start.ts';
+import { serveImageReads } from './images.ts';
 import type { StepServer } from './index.ts';
 import { serveMigrationEndpoints } from './migration-endpoint.ts';
 import { verifyReport } from './node.ts';
@@ -53,6 +54,7 @@ export function serveNodeMethods({
   serveHashes(node);
   serveDiskReads(node);
   serveBackupReads(node);
+  serveImageReads(node);
   serveFollow(node);
   serveMigrationEndpoints(node);
 }

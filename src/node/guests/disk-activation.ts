@@ -14,7 +14,7 @@ import type { Env } from '../host/env.ts';
 export interface ActivationDeps {
   readonly env: Pick<Env, 'log'>;
   readonly state: Pick<StateView, 'get'>;
-  readonly drivers: Pick<Drivers, 'storage'>;
+  readonly drivers: Pick<Drivers, 'storage' | 'images'>;
 }
 
 /** Resolves to the path or URI by which this host opens the disk. */
@@ -67,6 +67,11 @@ export function heldDisks(
 export async function deactivateInstance(deps: ActivationDeps, uuid: string): Promise<void> {
   const instance = deps.state.get('instances', uuid);
   if (instance !== undefined) await deactivateDisks(deps, heldDisks(deps.state, instance));
+  await deps.drivers.images
+    ?.removeSeed(uuid)
+    .catch((error: Error) =>
+      deps.env.log('warn', 'cannot remove a cloud-init volume', { instance: uuid, error: error.message }),
+    );
 }
 
 /** For clean-up that runs outside a job: if the instance belongs here or is coming here, a step may have just activated its disks. */

@@ -1,11 +1,13 @@
 /**
  * The drivers of this host, by name: what the rest of node/ asks for an implementation.
  */
+
 import type { BackupDriver } from '../../drivers/backup/types.ts';
 import type { CommandDriver } from '../../drivers/commands/types.ts';
 import type { HealthDriver } from '../../drivers/health/types.ts';
 import type { HookDriver } from '../../drivers/hooks/types.ts';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import type { ImageDriver } from '../../drivers/image/types.ts';
 import type { MasterIpDriver } from '../../drivers/master-ip/types.ts';
 import type { MirrorDriver } from '../../drivers/mirror/types.ts';
 import type { NetworkDriver, SwitchDriver } from '../../drivers/network/types.ts';
@@ -22,6 +24,8 @@ export interface Drivers {
   readonly storage: ReadonlyMap<string, StorageDriver>;
   /** Absent in simulations. */
   readonly takeover?: Takeover;
+  /** Absent in simulations. */
+  readonly images?: ImageDriver;
   /** By NIC mode. Taps are made by the hypervisor's driver. */
   readonly network: ReadonlyMap<string, Pick<NetworkDriver, 'check'>>;
   /** Absent in simulations. */

@@ -9,6 +9,7 @@ import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
 import { createHealthDriver } from '../../drivers/health/health-driver.ts';
 import { createHookDriver } from '../../drivers/hooks/hook-driver.ts';
 import { createHypervisorDrivers } from '../../drivers/hypervisor/registry.ts';
+import { createImageDriver } from '../../drivers/image/image-driver.ts';
 import { createMasterIpDriver } from '../../drivers/master-ip/master-ip-driver.ts';
 import { createMirrorDriver } from '../../drivers/mirror/mirror-driver.ts';
 import { createBridgedNetworkDriver } from '../../drivers/network/bridged.ts';
@@ -92,6 +93,7 @@ export function createDrivers(
     network,
     switches: createSwitchDriver(),
     backup: createBackupDriver(join(options.data_dir, 'export')),
+    images: createImageDriver(join(options.data_dir, 'images'), join(options.run_dir, 'cloud-init')),
     transfer: createTransferDriver(join(options.data_dir, 'transfer')),
     mirror: createMirrorDriver({
       data_dir: join(options.data_dir, 'mirror'),

@@ -30,6 +30,8 @@ export async function proposeCommand(
 
 /** How long one attempt at a verb may stay unanswered. A second attempt with the same key joins the first. */
 const attempt_timeout_ms: Partial<Record<VerbName, number>> = {
+  'image.fetch': 60 * 60 * 1000,
+  'image.copy': 60 * 60 * 1000,
   'os.image': 60 * 60 * 1000,
   'os.create': 60 * 60 * 1000,
   'os.rename': 60 * 60 * 1000,

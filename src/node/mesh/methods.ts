@@ -66,6 +66,8 @@ export interface PeerMethods {
   /** Both return null if the range matches the caller's hash. */
   'disk.read': { params: ReadAsk; result: Uint8Array | null };
   'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
+  /** A range of a cached image, by its UUID. */
+  'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };
   'mirror.hash': { params: HashAsk; result: readonly string[] };
   'mirror.follow': { params: FollowAsk; result: MirrorPeer };
   /** Returns the migration endpoint on the target node. */

@@ -6,6 +6,7 @@ import { normalizeName } from '../../config/validate.ts';
 import { findNamedInstance } from '../../ops/engine/full-names.ts';
 import { cluster_fields } from './cluster-fields.ts';
 import { group_fields } from './group-fields.ts';
+import { image_fields, imageRows } from './image-fields.ts';
 import { instance_fields } from './instance-fields.ts';
 import { InstanceRow } from './instance-row.ts';
 import { job_fields, lock_fields } from './job-fields.ts';
@@ -110,6 +111,12 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     what: 'network',
     fields: network_fields,
     rows: ({ state }) => state.list('networks').map((network) => networkRow(state, network)),
+    names: ({ name, uuid }) => [name, uuid],
+  }),
+  image: createResource({
+    what: 'image',
+    fields: image_fields,
+    rows: ({ state }) => imageRows(state),
     names: ({ name, uuid }) => [name, uuid],
   }),
   filter: createResource({

@@ -23,6 +23,7 @@ export const query_kinds = [
   'os',
   // Not Ganeti's.
   'disk',
+  'image',
   'tag',
 ] as const;
 export type QueryKind = (typeof query_kinds)[number];

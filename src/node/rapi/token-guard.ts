@@ -51,6 +51,7 @@ async function query(who: Bearer, params: Params<'query2'>, pass: Pass): Promise
     }
     case 'cluster':
     case 'os':
+    case 'image':
     case 'filter':
       needAll(who, 'cluster', 'read', `a query of ${what}`);
       return pass(params);

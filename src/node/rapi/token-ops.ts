@@ -6,7 +6,7 @@
 import type { StateView } from '../../config/api.ts';
 import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../config/api-token.ts';
 import type { ApiToken, Disk, OpInput } from '../../config/model.ts';
-import { os_image_param } from '../../drivers/os/types.ts';
+import { os_image_param } from '../../config/os-parameters.ts';
 import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
 import { findNetwork } from '../../ops/opcodes/common/lookup.ts';
 import { findDetached } from '../../ops/opcodes/disk/detached-disks.ts';
@@ -175,7 +175,7 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   needNics(who, op['nics']);
   needDisks(who, op['disks']);
   // Root on a host would read any file or URL for it, into a disk that it can read.
-  if (isDict(op['osparams']) && op['osparams'][os_image_param])
+  if (isDict(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
     needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
   // Or it would come under other rights of this token.
   if ('new_name' in op) {

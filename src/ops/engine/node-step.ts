@@ -20,6 +20,8 @@ const abortable: ReadonlySet<string> = new Set<VerbName>([
   'backup.restore',
   'transfer.send',
   'transfer.receive',
+  'image.fetch',
+  'image.copy',
   'os.image',
   'os.create',
   'helper.run',

@@ -194,6 +194,22 @@ const scenarios: readonly Scenario[] = [
     check: (w) => assert.deepEqual([web(w)?.uuid, w.job(1).ops[0]!.result], ['inst-other', 'web']),
   },
   {
+    name: 'eject',
+    op: { OP_ID: 'OP_INSTANCE_EJECT', instance_name: 'web' },
+    prepare(w) {
+      w.apply({ type: 'cluster-set', time: 1, changes: { enabled_hypervisors: ['fake', 'kvm'] } });
+      const uuid = w.addInstance('web', { template: 'file', up: true, hypervisor: 'kvm' });
+      w.apply({
+        type: 'instance-set',
+        time: 1,
+        uuid,
+        if_epoch: null,
+        changes: { osparams: { 'os-iso': 'setup' } },
+      });
+    },
+    check: (w) => assert.deepEqual(web(w)?.osparams, {}),
+  },
+  {
     name: 'reinstall',
     op: { OP_ID: 'OP_INSTANCE_REINSTALL', instance_name: 'web', os_type: 'plain' },
     prepare: withWeb({ up: false }),

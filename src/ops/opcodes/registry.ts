@@ -44,8 +44,11 @@ import { groupEvacuate } from './group/group-evacuate.ts';
 import { groupRemove } from './group/group-remove.ts';
 import { groupRename } from './group/group-rename.ts';
 import { groupSetParams } from './group/group-set-params.ts';
+import { imageAdd } from './image/image-add.ts';
+import { imageRemove } from './image/image-remove.ts';
 import { instanceConsole } from './instance/instance-console.ts';
 import { instanceCreate } from './instance/instance-create.ts';
+import { instanceEject } from './instance/instance-eject.ts';
 import { instanceMultiAlloc } from './instance/instance-multi-alloc.ts';
 import { instanceQueryData } from './instance/instance-query-data.ts';
 import { instanceReboot } from './instance/instance-reboot.ts';
@@ -122,7 +125,10 @@ const all: readonly Opcode<unknown>[] = [
   hooksRun,
   instanceAwaitSync,
   instanceChangeGroup,
+  imageAdd,
+  imageRemove,
   instanceConsole,
+  instanceEject,
   instanceMultiAlloc,
   instanceRecreateDisks,
   instanceMove,

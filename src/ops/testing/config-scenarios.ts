@@ -54,6 +54,24 @@ const connected = (w: FakeWorld) => Object.keys(w.state.get('groups', 'group-1')
 
 export const config_scenarios: readonly Scenario[] = [
   {
+    name: 'add an image',
+    op: { OP_ID: 'OP_IMAGE_ADD', image_name: 'debian', source: 'https://images.example.org/debian.qcow2' },
+    check: (w) => assert.equal(w.state.get('images', 'debian')?.nodes.length, 2),
+  },
+  {
+    name: 'remove an image',
+    op: { OP_ID: 'OP_IMAGE_REMOVE', image_name: 'debian' },
+    prepare(w) {
+      const file = { format: 'raw', sha256: '0'.repeat(64), file_bytes: 1, disk_bytes: 1 } as const;
+      w.apply({
+        type: 'image-add',
+        time: 1,
+        image: { uuid: 'image-1', name: 'debian', source: '/a', nodes: [], ...file },
+      });
+    },
+    check: (w) => assert.deepEqual(w.state.list('images'), []),
+  },
+  {
     name: 'activate master ip',
     op: { OP_ID: 'OP_CLUSTER_ACTIVATE_MASTER_IP' },
     prepare: masterIp(true),

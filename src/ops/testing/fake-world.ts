@@ -536,6 +536,12 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         const fails = failing_hooks.has(`${String(args.hook)}-${String(args.phase)}`);
         return { scripts: [{ script: 'check', problem: fails ? 'no room' : '' }] };
       }
+      case 'image.fetch':
+        return { format: 'qcow2', sha256: '0'.repeat(64), file_bytes: 1 << 20, disk_bytes: 64 << 20 };
+      case 'instance.eject':
+      case 'image.copy':
+      case 'image.prune':
+        return null;
       case 'os.image':
       case 'os.create':
       case 'os.rename':

@@ -22,6 +22,7 @@ import { isStartedPaused, readConsoleLog } from './guest-console.ts';
 import { needGuestRecord } from './guest-directory.ts';
 import { command_timeout_ms } from './guest-monitor.ts';
 import { GuestProcesses, guestName } from './guest-processes.ts';
+import { ejectCdrom } from './hardware/eject.ts';
 import type { Networks } from './hardware/guest-nics.ts';
 import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
@@ -256,6 +257,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
       guests.turns.take(name, () => changeNicLimits(networks, guests.files(name), rates)),
     console: (name) => consoleOf(guests, starter, name),
     consoleLog: (name, most_bytes) => readConsoleLog(guests.files(name), most_bytes),
+    eject: (name) => guests.monitor(name, ejectCdrom),
     isStartedPaused: (name) => guests.monitor(name, isStartedPaused),
     migration: createMigration(migrating),
     postcopy: createPostcopy(migrating),

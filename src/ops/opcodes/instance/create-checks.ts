@@ -9,6 +9,7 @@ import { needNode } from '../common/lookup.ts';
 import { checkName } from '../common/name-check.ts';
 import { placed } from '../disk/new-disks.ts';
 import { fitNewDisks } from '../disk/whole-volumes.ts';
+import { checkDiskImage, checkMedia } from '../image/image-use.ts';
 import { cannotTake, isRefusal, most_targets, noOtherNode, type PassedOver } from '../move/target-check.ts';
 import type { CreateParams } from './create-params.ts';
 import { makePlan, type Plan } from './create-plan.ts';
@@ -28,7 +29,12 @@ export async function planAndCheck(
       .learn(passed.length === 0 ? 'plan' : replanStep(passed.length), async () => {
         const made = await (given.commit ? planCommit(ctx, given) : makePlan(ctx, given, passed));
         const nics = withEarlyAddresses(ctx, made.instance.uuid, made.instance.nics);
-        return { ...made, instance: { ...made.instance, nics }, image: imageFor(made, given) };
+        const image = imageFor(made, given);
+        checkMedia(ctx.state, made.instance);
+        checkDiskImage(ctx.state, image, made.disks[0]?.size ?? 0);
+        for (const [at, name] of (given.skein_disk_images ?? []).entries())
+          checkDiskImage(ctx.state, name, made.disks[at]?.size ?? 0);
+        return { ...made, instance: { ...made.instance, nics }, image };
       })
       .catch((error: unknown) => {
         throw refusal !== null && error instanceof OpError ? noOtherNode(refusal, error) : error;

@@ -3,7 +3,7 @@
 import { hasDisks, isReplicated, template_names } from '../../../config/disk-templates.ts';
 import { hypervisor_names } from '../../../config/hypervisors/index.ts';
 import type { Params } from '../../../config/model.ts';
-import { checkInstanceName, checkTag } from '../../../config/validate.ts';
+import { checkImageName, checkInstanceName, checkTag } from '../../../config/validate.ts';
 import {
   flag,
   integer,
@@ -73,6 +73,7 @@ const parse = parser({
   identify_defaults: optional(flag, false),
   // In an import no `nics` means those of the backup.
   skein_no_nics: optional(flag, false),
+  skein_disk_images: nullable(listOf(text, max_disks)),
   osparams_private: nullable(params),
   osparams_secret: nullable(params),
   source_handshake: nullable(signedText),
@@ -116,6 +117,8 @@ export interface CreateParams extends NameChecks, HelperTimeouts {
   readonly file_storage_dir: string | null;
   readonly identify_defaults: boolean;
   readonly skein_no_nics: boolean;
+  /** For each disk, the name of an image in the catalog that is written to it once, or ''. */
+  readonly skein_disk_images?: readonly string[] | null;
   readonly install: boolean;
   /** The OS must exist even where there is no disk to install it on. */
   readonly check_os: boolean;
@@ -167,6 +170,13 @@ export function parseCreate(input: OpInput): CreateParams {
   const is_new = !imports && sender === null && !adopts && !(no_install ?? false);
   const install = is_new && !diskless;
   const image = osImageIn(rest.osparams, rest.osparams_private, rest.osparams_secret);
+  const disk_images = (rest.skein_disk_images ?? []).filter((each) => each !== '');
+  const wrong_image = disk_images.map(checkImageName).find((verdict) => verdict !== null);
+  if (wrong_image) throw wrongInput(wrong_image);
+  if (disk_images.length > 0 && (!no_install || adopts || mode !== 'create' || image !== ''))
+    throw wrongInput(
+      'skein_disk_images needs no_install and new disks, and cannot be combined with os-image',
+    );
   if (install && rest.os_type === null && image === '' && !rest.forthcoming && !rest.commit)
     throw wrongInput('no OS was given; use -o OS (os_type), -O os-image=IMAGE or --no-install');
   const where = { pnode: pnode_uuid ?? pnode, snode: snode_uuid ?? snode };

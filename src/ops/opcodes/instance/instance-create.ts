@@ -21,6 +21,7 @@ import {
 } from '../backup/instance-import.ts';
 import { cluster_shared, clusterOf, diskLocks, findInstance, findNode, nodeLock } from '../common/lookup.ts';
 import { adoptVolume, withAdoptedSizes } from '../disk/adoption.ts';
+import { placed } from '../disk/new-disks.ts';
 import { waitForSync } from '../disk/secondary-replica.ts';
 import { checkSecond, planAndCheck, runsScripts } from './create-checks.ts';
 import { type CreateParams, parseCreate } from './create-params.ts';
@@ -123,6 +124,12 @@ export const instanceCreate: Opcode<CreateParams> = {
     if (found !== null) await restore(ctx, plan, found, given.compress);
     if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
     await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
+    for (const [at, disk] of placed(instance.name, disks).entries())
+      await writeOsImage(ctx, node, {
+        instance: instance.uuid,
+        image: given.skein_disk_images?.[at] ?? '',
+        disk,
+      });
     if (plan.image !== '' && helper === null)
       await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
     if (helper !== null) await installByHelper(ctx, instance, helper, given);

@@ -18,6 +18,7 @@ import {
   refuseBlacklisted,
 } from '../common/lookup.ts';
 import { checkHvConflicts } from '../common/param-check.ts';
+import { checkDiskImage } from '../image/image-use.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
 import { osImageIn, writeOsImage } from './os-image.ts';
@@ -76,6 +77,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
       const image = osImageIn({ ...instance.osparams, ...given.osparams });
       if (wanted === '' && image === '')
         throw wrongInput(`instance ${found.name} has no OS; use -o OS (os_type) or -O os-image=IMAGE`);
+      checkDiskImage(ctx.state, image, ctx.state.get('disks', instance.disks[0] ?? '')?.size ?? 0);
       if (wanted !== had) {
         refuseBlacklisted(clusterOf(ctx.state), wanted);
         checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });

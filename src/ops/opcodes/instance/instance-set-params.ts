@@ -4,6 +4,7 @@ import type { StateView } from '../../../config/api.ts';
 import type { Command } from '../../../config/commands.ts';
 import { isReplicated } from '../../../config/disk-templates.ts';
 import type { Instance, Params } from '../../../config/model.ts';
+import { os_iso_param } from '../../../config/os-parameters.ts';
 import { fillBeParams, fillHvParams } from '../../../config/params.ts';
 import { redactedParams } from '../../../config/secrets.ts';
 import { dataDisks } from '../../../config/state-disks.ts';
@@ -41,6 +42,7 @@ import { withAddedSizes } from '../disk/adoption.ts';
 import { type Conversion, conversionLocks, convertDisks, convertible } from '../disk/instance-convert.ts';
 import { waitForSync } from '../disk/secondary-replica.ts';
 import { sub_directory } from '../disk/sub-directory.ts';
+import { checkMedia } from '../image/image-use.ts';
 import { changePrimary } from '../move/new-primary.ts';
 import { communicationChanges } from './communication.ts';
 import { type PlugWish, whenToPlug } from './device-plug.ts';
@@ -237,6 +239,8 @@ export const instanceSetParams: Opcode<SetParams> = {
         refuseBlacklisted(clusterOf(ctx.state), changes.os);
       if (changes.hvparams !== undefined || changes.os !== undefined)
         checkHvConflicts(clusterOf(ctx.state), { ...instance, ...changes });
+      if (changes.hvparams ?? changes.osparams ?? changes.osparams_private)
+        checkMedia(ctx.state, { ...instance, ...changes });
       const devices = planDevices(ctx, instance, given, when, changes.hvparams);
       if (changes.hvparams !== undefined || changes.beparams !== undefined)
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
@@ -298,7 +302,9 @@ export const instanceSetParams: Opcode<SetParams> = {
     ]);
     ctx.pointOfNoReturn();
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
-    const restart = [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
+    const restart =
+      os_iso_param in given.osparams ||
+      [given.beparams, given.hvparams].some((set) => Object.keys(set).length > 0);
     if (plan.up && restart && !plan.resize)
       await ctx.log('the new parameters take effect at the next start (skein instance reboot)', 'warning');
     if (plan.resize && Object.keys(given.hvparams).length > 0)

@@ -53,10 +53,17 @@ test('the zeroing image may be a URL, unless the guest is in a chroot', async ()
 
 test('what is no image, or has no disk, is refused before a node is asked', async () => {
   const { world, add, run } = setUp();
-  for (const image of ['raw', '/a/../b', 'ftp://host/raw', 'file:///raw', 'http://ann:secret@host/raw', 7]) {
+  for (const image of [
+    'images/raw',
+    '/a/../b',
+    'ftp://host/raw',
+    'file:///raw',
+    'http://ann:secret@host/raw',
+    7,
+  ]) {
     const wrong = { osparams: { 'os-image': image } };
-    assert.match(await add(wrong), /os-image is .*: expected the absolute path/);
-    assert.match(await run('INSTANCE_SET_PARAMS', wrong), /os-image is .*: expected the absolute path/);
+    assert.match(await add(wrong), /os-image is .*: expected the name of an image/);
+    assert.match(await run('INSTANCE_SET_PARAMS', wrong), /os-image is .*: expected the name of an image/);
   }
   assert.match(
     await add({ os_type: 'plain', osparams_secret: osparams }),

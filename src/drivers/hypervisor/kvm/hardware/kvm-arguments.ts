@@ -105,21 +105,28 @@ interface Cdrom {
   readonly driver: string;
 }
 
-function cdromsOf(params: Params): readonly Cdrom[] {
+function cdromsOf({ hvparams: params, media }: GuestSpec): readonly Cdrom[] {
   return cdrom_images.flatMap((name, index) => {
     const path = str(params, name);
     const type = str(params, 'cdrom_disk_type', 'ide');
     const driver = { ide: 'ide-cd', paravirtual: 'virtio-blk-pci', scsi: 'scsi-cd' }[type] ?? type;
-    return path === '' ? [] : [{ index, path, driver }];
+    return path === '' && !(index === 0 && media?.ejected) ? [] : [{ index, path, driver }];
   });
 }
 
 function cdrom(params: Params, { index, path, driver }: Cdrom, position?: object): readonly string[] {
   const node = `cdrom${index}`;
   const boot = bootIndex(params, 'cdrom', index);
-  const device = { driver, id: `dev-${node}`, drive: node, ...(boot !== null && { bootindex: boot }) };
+  const device = {
+    driver,
+    id: `dev-${node}`,
+    ...(path !== '' && { drive: node }),
+    ...(boot !== null && { bootindex: boot }),
+  };
   return [
-    ...['-blockdev', JSON.stringify({ ...imageSource(path), 'node-name': node, 'read-only': true })],
+    ...(path === ''
+      ? []
+      : ['-blockdev', JSON.stringify({ ...imageSource(path), 'node-name': node, 'read-only': true })]),
     ...['-device', JSON.stringify({ ...device, ...position })],
   ];
 }
@@ -197,7 +204,7 @@ function namedDevices(input: KvmArguments): readonly string[] {
     ...helperDisk(guest),
     ...scsi(guest),
     ...disks(guest),
-    ...cdromsOf(hvparams).flatMap((each) => cdrom(hvparams, each)),
+    ...cdromsOf(guest).flatMap((each) => cdrom(hvparams, each)),
     ...nics(input),
     ...display(hvparams),
     ...peripherals(hvparams, input.files.guest_agent),
@@ -228,7 +235,7 @@ function extra({ guest, accel }: KvmArguments): readonly ExtraOption[] {
 function ganetiDevices(input: KvmArguments): readonly string[] {
   const { guest } = input;
   const { hvparams } = guest;
-  const cdroms = cdromsOf(hvparams);
+  const cdroms = cdromsOf(guest);
   const on_ide = cdroms.filter(({ driver }) => driver === 'ide-cd');
   const ide_disks = str(hvparams, 'disk_type') === 'ide' ? guest.disks.length : 0;
   const positions = idePositions(hvparams, on_ide.length + ide_disks);

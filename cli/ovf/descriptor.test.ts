@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { readDescriptor } from './descriptor.ts';
+import { hypervisorParams, instanceName } from './machine-settings.ts';
+import { diskItem, envelope, item, memory, system } from './testing/packages.ts';
+
+const alone = (...hardware: string[]) => envelope([], [], system('vm', ...hardware));
+const withFile = (href: string) =>
+  envelope(
+    [`o:id="f" o:href="${href}"`],
+    ['o:diskId="d" o:fileRef="f"'],
+    system('vm', memory(64), diskItem('d')),
+  );
+
+test('each machine gets its own disks, in the order of its items', () => {
+  const disks = [1, 2, 3].map(
+    (n) => `o:diskId="d${n}" o:capacity="${n}" o:capacityAllocationUnits="byte*2^30"`,
+  );
+  const both =
+    system('a', memory(64), diskItem('d3'), diskItem('d1')) + system('b', memory(128), diskItem('d2'));
+  const machines = readDescriptor(
+    envelope([], disks, `<VirtualSystemCollection>${both}</VirtualSystemCollection>`),
+  );
+  assert.deepEqual(
+    machines.map(({ name, memory_mib, disks }) => [
+      name,
+      memory_mib,
+      disks.map((disk) => disk.size_bytes! / 2 ** 30),
+    ]),
+    [
+      ['a', 64, [3, 1]],
+      ['b', 128, [2]],
+    ],
+  );
+});
+
+test('a deployment option replaces the fields that it names', () => {
+  const options =
+    '<DeploymentOptionSection><Configuration o:id="big"/><Configuration o:id="small" o:default="true"/></DeploymentOptionSection>';
+  const big = item(4, { InstanceID: 'memory', VirtualQuantity: 4096 }, 'o:configuration="huge big"');
+  const most = item(4, { InstanceID: 'memory', VirtualQuantity: 9999 }, 'o:bound="max"');
+  const text = envelope([], [], options + system('vm', most, memory(512), big));
+  assert.deepEqual(
+    [undefined, 'big'].map((option) => readDescriptor(text, option)[0]!.memory_mib),
+    [512, 4096],
+  );
+  assert.throws(() => readDescriptor(text, 'tiny'), /no deployment option "tiny"; it has big, small/);
+});
+
+test("oVirt's sections, CPU topology and firmware are understood", () => {
+  const cpu = item(3, { InstanceId: 1, num_of_sockets: 2, cpu_per_socket: 3 });
+  const content = `<Content xsi:type="ovf:VirtualSystem_Type"><Name>Büro Server #1</Name><BiosType>2</BiosType>
+    <Section xsi:type="ovf:VirtualHardwareSection_Type">${cpu}${memory(64)}</Section></Content>`;
+  const [machine] = readDescriptor(envelope([], [], content));
+  assert.deepEqual(
+    [instanceName(machine!), machine!.vcpus, hypervisorParams(machine!)['uefi']],
+    ['buro-server-1', 6, true],
+  );
+});
+
+test('Windows gets devices that it has drivers for', () => {
+  const nic = item(10, { InstanceID: 3, ResourceSubType: 'VmxNet3' });
+  const linux = alone(memory(64), nic);
+  const windows = linux.replace(
+    '<VirtualHardware',
+    '<OperatingSystemSection vmw:osType="windows9_64Guest"/>$&',
+  );
+  const devices = (text: string) => hypervisorParams(readDescriptor(text)[0]!);
+  assert.deepEqual([devices(linux)['nic_type'], devices(linux)['disk_type']], [undefined, undefined]);
+  assert.deepEqual([devices(windows)['nic_type'], devices(windows)['disk_type']], ['e1000', 'ide']);
+});
+
+test('a descriptor that is dangerous or wrong is refused with the reason', () => {
+  const refused = (text: string, message: RegExp) => assert.throws(() => readDescriptor(text), message);
+  refused(alone(memory(64)).replace('<Envelope', '<!DOCTYPE a [<!ENTITY e "x">]>$&'), /has a DOCTYPE/);
+  for (const href of ['../disk', '/etc/disk', 'a/../../disk', 'http://example.org/disk', 'file:disk'])
+    refused(withFile(href), /which is outside the package/);
+  assert.equal(readDescriptor(withFile('./disks/one.vmdk'))[0]!.disks[0]!.file!.href, 'disks/one.vmdk');
+  refused(alone(memory(64)).slice(0, -30), /not well-formed XML/);
+  refused('<html/>', /not an OVF descriptor/);
+  refused(alone(), /the memory size is missing/);
+  refused(alone(memory(-1)), /the memory size is "-1"/);
+  refused(alone(memory(64), diskItem('d')), /does not describe the disk "ovf:\/disk\/d"/);
+});
+
+const public_dir = process.env['SKEIN_OVF_TESTDATA'] ?? '';
+const skip =
+  !existsSync(join(public_dir, 'INDEX.tsv')) &&
+  'set SKEIN_OVF_TESTDATA to a folder with descriptors and an INDEX.tsv';
+
+test("other programs' descriptors give the values that their index lists", { skip }, () => {
+  const rows = readFileSync(join(public_dir, 'INDEX.tsv'), 'utf8')
+    .trimEnd()
+    .split('\n')
+    .slice(1)
+    .map((row) => row.split('\t'));
+  for (const [file, own] of Map.groupBy(rows, (row) => row[0]!))
+    assert.deepEqual(
+      readDescriptor(readFileSync(join(public_dir, file), 'utf8')).map(
+        ({ name, vcpus, memory_mib, firmware, disks, nics }) => [
+          ...[name, String(vcpus), String(memory_mib), firmware],
+          disks.map(({ size_bytes }) => size_bytes ?? 'unstated').join(','),
+          nics.length === 0
+            ? '0'
+            : `${nics.length}: ${nics.map(({ model, network }) => `${model}@${network ?? ''}`).join(',')}`,
+        ],
+      ),
+      own.map((row) =>
+        row.slice(5, 11).map((value, at) => (at === 3 && value === 'unstated' ? 'bios' : value)),
+      ),
+      file,
+    );
+  assert.ok(rows.length > 0);
+});

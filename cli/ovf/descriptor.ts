@@ -1,0 +1,238 @@
+/** Reads the virtual machines of an OVF descriptor, in versions 0.9, 1.x and 2.0. Pure. */
+
+import { attribute, children, childText, descendants, type Element, OvfError, parseXml } from './xml.ts';
+
+export interface OvfFile {
+  /** Relative to the descriptor. */
+  readonly href: string;
+  /** The file may be stored in numbered parts. */
+  readonly chunked: boolean;
+}
+
+export interface OvfDisk {
+  /** null if only the file knows it. */
+  readonly size_bytes: number | null;
+  /** null for an empty disk. */
+  readonly file: OvfFile | null;
+  readonly on_ide: boolean;
+}
+
+export interface OvfNic {
+  readonly model: string | null;
+  readonly network: string | null;
+}
+
+export interface OvfMachine {
+  readonly name: string;
+  readonly vcpus: number;
+  readonly memory_mib: number;
+  readonly firmware: 'bios' | 'efi';
+  readonly is_windows: boolean;
+  readonly disks: readonly OvfDisk[];
+  readonly nics: readonly OvfNic[];
+  /** The files that are in its CD-ROM drives. */
+  readonly cdroms: readonly string[];
+}
+
+/** The values of `ResourceType`, from CIM. */
+const resource = { cpu: 3, memory: 4, ide: 5, nic: 10, cd: 15, dvd: 16, disk: 17, logical_disk: 31 } as const;
+const mib = 2 ** 20;
+const named_units: Readonly<Record<string, number>> = { k: 2 ** 10, m: mib, g: 2 ** 30, t: 2 ** 40 };
+
+/** The bytes in a unit such as `byte * 2^20` or `MegaBytes`. */
+function unitBytes(unit: string | undefined, fallback: number): number {
+  if (!unit) return fallback;
+  const text = unit.replaceAll(' ', '').toLowerCase();
+  const power = /^bytes?(?:\*(\d+)(?:\^(\d+))?)?$/.exec(text);
+  if (power !== null) return Number(power[1] ?? 1) ** Number(power[2] ?? 1);
+  if (/^([kmgt]i?b|(kilo|mega|giga|tera)bytes?)$/.test(text)) return named_units[text.charAt(0)]!;
+  throw new OvfError(`it has the unknown unit ${JSON.stringify(unit)}`);
+}
+
+function amount(what: string, text: string | undefined, unit = 1): number {
+  const value = Math.ceil(Number(text) * unit);
+  if (/^\d+(\.\d+)?$/.test(text ?? '') && Number.isSafeInteger(value) && value > 0) return value;
+  throw new OvfError(
+    `${what} is ${text === undefined ? 'missing' : `${JSON.stringify(text)}: expected a positive number`}`,
+  );
+}
+
+/** The deployment option that is wanted, or else the default one; null if the descriptor has none. */
+function chooseOption(envelope: Element, wanted: string | undefined): string | null {
+  const options = children(children(envelope, 'DeploymentOptionSection')[0], 'Configuration');
+  const ids = options.map((option) => attribute(option, 'id'));
+  if (wanted === undefined)
+    return (
+      attribute(
+        options.find((option) => /^(true|1)$/.test(attribute(option, 'default') ?? '')) ?? options[0],
+        'id',
+      ) ?? null
+    );
+  if (ids.includes(wanted)) return wanted;
+  throw new OvfError(
+    `it has no deployment option ${JSON.stringify(wanted)}; it has ${ids.join(', ') || 'none'}`,
+  );
+}
+
+function isFor(element: Element, option: string | null): boolean {
+  return (
+    attribute(element, 'configuration')
+      ?.split(/\s+/)
+      .includes(option ?? '') ?? true
+  );
+}
+
+/** The fields of a hardware item. Those of a later item with the same id replace earlier ones. */
+type Item = (field: string) => string | undefined;
+
+function itemsOf(system: Element, option: string | null): readonly Item[] {
+  const by_id = new Map<unknown, Element[]>();
+  const all = children(
+    children(system, 'VirtualHardwareSection')[0],
+    'Item',
+    'StorageItem',
+    'EthernetPortItem',
+  );
+  const general = (item: Element): boolean => attribute(item, 'configuration') === undefined;
+  for (const item of all) {
+    // An item with a bound only gives the range that a user may choose from.
+    if (!isFor(item, option) || /^m(in|ax)$/.test(attribute(item, 'bound') ?? '')) continue;
+    const id = `${childText(item, 'ResourceType')} ${childText(item, 'InstanceID')}`;
+    const same = by_id.get(id);
+    if (same === undefined) by_id.set(id, [item]);
+    else if (!general(item)) same.unshift(item);
+    else if (!same.some(general)) same.push(item);
+    // Some writers give two devices the same id.
+    else by_id.set(item, [item]);
+  }
+  return [...by_id.values()].map(
+    (layers) => (field) => layers.map((layer) => childText(layer, field)).find((text) => text !== undefined),
+  );
+}
+
+const ofType = (items: readonly Item[], ...types: readonly number[]): readonly Item[] =>
+  items.filter((item) => types.includes(Number(item('ResourceType'))));
+
+/** `ovf:/disk/ID`, `/disk/ID`, or oVirt's `GROUP/ID`. */
+const resourceId = (item: Item): string | undefined => item('HostResource')?.split('/').at(-1);
+
+function vcpusOf([cpu]: readonly Item[]): number {
+  if (cpu === undefined) return 1;
+  if (cpu('num_of_sockets') === undefined) return amount('the number of CPUs', cpu('VirtualQuantity'));
+  const levels = ['num_of_sockets', 'cpu_per_socket', 'threads_per_cpu'];
+  return levels.reduce((product, level) => product * amount(level, cpu(level) ?? '1'), 1);
+}
+
+/** The standard has no field for it, so each writer has its own. */
+function firmwareOf(system: Element): OvfMachine['firmware'] {
+  const vmware = descendants(system, 'Config').find((each) => attribute(each, 'key') === 'firmware');
+  const named = attribute(vmware, 'value') ?? attribute(descendants(system, 'Firmware')[0], 'type') ?? '';
+  return /^efi/i.test(named) || /^[23]$/.test(childText(system, 'BiosType') ?? '') ? 'efi' : 'bios';
+}
+
+function isWindows(system: Element): boolean {
+  const [os] = children(system, 'OperatingSystemSection');
+  return [attribute(os, 'osType'), childText(os, 'Description'), childText(os, 'OSType')].some((text) =>
+    /^win|windows/i.test(text ?? ''),
+  );
+}
+
+class Descriptor {
+  readonly #envelope: Element;
+  readonly #option: string | null;
+  readonly #disks: readonly Element[];
+
+  constructor(envelope: Element, wanted_option: string | undefined) {
+    this.#envelope = envelope;
+    this.#option = chooseOption(envelope, wanted_option);
+    this.#disks = children(children(envelope, 'DiskSection')[0], 'Disk');
+  }
+
+  machine(system: Element, is_only: boolean): OvfMachine {
+    const items = itemsOf(system, this.#option);
+    const [memory] = ofType(items, resource.memory);
+    const memory_bytes = amount(
+      'the memory size',
+      memory?.('VirtualQuantity'),
+      unitBytes(memory?.('AllocationUnits'), mib),
+    );
+    return {
+      name: childText(system, 'Name') ?? attribute(system, 'id') ?? '',
+      vcpus: vcpusOf(ofType(items, resource.cpu)),
+      memory_mib: Math.ceil(memory_bytes / mib),
+      firmware: firmwareOf(system),
+      is_windows: isWindows(system),
+      disks: this.#disksOf(items, is_only),
+      nics: ofType(items, resource.nic).map((nic) => ({
+        model: nic('ResourceSubType') ?? null,
+        network: nic('Connection') ?? null,
+      })),
+      cdroms: ofType(items, resource.cd, resource.dvd).flatMap((drive) =>
+        drive('HostResource')?.includes('/file/') ? [this.#file(resourceId(drive)).href] : [],
+      ),
+    };
+  }
+
+  /** In the order of the items. The only machine of a package also gets the disks that no item names, so that none is lost. */
+  #disksOf(items: readonly Item[], is_only: boolean): readonly OvfDisk[] {
+    const ide = ofType(items, resource.ide).map((controller) => controller('InstanceID'));
+    const on_ide = new Map<Element, boolean>();
+    for (const item of ofType(items, resource.disk, resource.logical_disk)) {
+      const disk = this.#disks.find(
+        (each) => attribute(each, 'diskId')?.split('/').at(-1) === resourceId(item),
+      );
+      if (disk === undefined)
+        throw new OvfError(`it does not describe the disk ${JSON.stringify(item('HostResource') ?? '')}`);
+      on_ide.set(disk, ide.includes(item('Parent') ?? ''));
+    }
+    return [...new Set([...on_ide.keys(), ...(is_only ? this.#disks : [])])].map((disk) => {
+      if (attribute(disk, 'parentRef'))
+        throw new OvfError('it has a disk that only holds the changes to another one');
+      const file = attribute(disk, 'fileRef') ? this.#file(attribute(disk, 'fileRef')) : null;
+      const capacity = this.#withProperty(attribute(disk, 'capacity'));
+      const unit = unitBytes(attribute(disk, 'capacityAllocationUnits'), 1);
+      const size_bytes =
+        capacity === undefined && file !== null ? null : amount('the capacity of a disk', capacity, unit);
+      return { size_bytes, file, on_ide: on_ide.get(disk) ?? false };
+    });
+  }
+
+  #withProperty(text: string | undefined): string | undefined {
+    const key = /^\$\{(.+)\}$/.exec(text ?? '')?.[1];
+    if (key === undefined) return text;
+    const property = descendants(this.#envelope, 'Property').find((each) => attribute(each, 'key') === key);
+    const chosen = children(property, 'Value').find((value) => isFor(value, this.#option));
+    return attribute(chosen ?? property, 'value') ?? text;
+  }
+
+  #file(id: string | undefined): OvfFile {
+    const file = children(children(this.#envelope, 'References')[0], 'File').find(
+      (each) => attribute(each, 'id') === id,
+    );
+    const href = attribute(file, 'href');
+    if (href === undefined) throw new OvfError(`it does not describe the file ${JSON.stringify(id)}`);
+    return { href: insidePackage(href), chunked: attribute(file, 'chunkSize') !== undefined };
+  }
+}
+
+/** The path without `./`. @throws OvfError for a URL, and for a path that leads out of the package */
+export function insidePackage(path: string): string {
+  const parts = path.split('/').filter((part) => part !== '.');
+  if (
+    /^[a-z][a-z0-9+.-]*:|[\\\0]/i.test(path) ||
+    parts.length === 0 ||
+    parts.some((part) => part === '..' || part === '')
+  )
+    throw new OvfError(`it names the file ${JSON.stringify(path)}, which is outside the package`);
+  return parts.join('/');
+}
+
+/** @param option a deployment option; undefined means the default one. @throws OvfError */
+export function readDescriptor(text: string, option?: string): readonly OvfMachine[] {
+  const envelope = parseXml(text);
+  if (envelope.localName !== 'Envelope') throw new OvfError('it is not an OVF descriptor');
+  const systems = descendants(envelope, 'VirtualSystem');
+  if (systems.length === 0) throw new OvfError('it describes no virtual machine');
+  const descriptor = new Descriptor(envelope, option);
+  return systems.map((system) => descriptor.machine(system, systems.length === 1));
+}

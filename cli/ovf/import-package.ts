@@ -1,0 +1,199 @@
+/**
+ * `skein instance import`: creates the instances of an OVF package. The disks pass through the image catalog under
+ * temporary names, so they are checked like any other image and reach whichever node is chosen.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { createWriteStream, mkdtempSync, rmSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { hasDisks, template_names } from '../../src/config/disk-templates.ts';
+import { TextError } from '../../src/text/decode.ts';
+import { imageAddOp } from '../commands/image.ts';
+import { type InstanceAddOptions, instanceCreateOp } from '../commands/instance/instance-add.ts';
+import { CliError, type ExitStatus, exit_status, usageError } from '../runtime/exit-status.ts';
+import type { Session } from '../runtime/session.ts';
+import { submitJobs } from '../runtime/submit.ts';
+import { type OvfMachine, readDescriptor } from './descriptor.ts';
+import { hypervisorParams, instanceName, machineReport } from './machine-settings.ts';
+import {
+  contentOf,
+  descriptorText,
+  isArchive,
+  partsOf,
+  unpackArchive,
+  verifyManifest,
+} from './package-files.ts';
+import { OvfError } from './xml.ts';
+
+export interface ImportOptions extends InstanceAddOptions {
+  readonly vm?: string;
+  readonly deploymentOption?: string;
+  readonly tempDir: string;
+}
+
+interface Planned {
+  readonly name: string;
+  readonly machine: OvfMachine;
+}
+
+const mib = 2 ** 20;
+
+function plan(
+  machines: readonly OvfMachine[],
+  name: string | undefined,
+  { vm }: ImportOptions,
+): readonly Planned[] {
+  const chosen = machines.filter((machine) => vm === undefined || machine.name === vm);
+  const choices = `--vm NAME, which is one of: ${machines.map((machine) => machine.name).join(', ')}`;
+  if (chosen.length === 0) throw usageError(`the package has no virtual machine "${vm}"`, choices);
+  if (chosen.length > 1 && name !== undefined)
+    throw usageError(`one name was given for ${chosen.length} virtual machines`, choices);
+  const names = chosen.map(instanceName);
+  return chosen.map((machine, at) => {
+    const is_unique = names.filter((each) => each === names[at]).length === 1;
+    return { machine, name: name ?? (is_unique ? names[at]! : `${names[at]!.slice(0, 56)}-${at + 1}`) };
+  });
+}
+
+function describe({ name, machine }: Planned): readonly string[] {
+  const { vcpus, memory_mib, firmware, disks, nics } = machine;
+  return [
+    `${name} (from "${machine.name}"): vCPUs ${vcpus}, memory ${memory_mib} MiB, firmware ${firmware}`,
+    ...disks.map(({ size_bytes, file }, at) => {
+      const size = size_bytes === null ? 'the size of its image' : `${Math.ceil(size_bytes / mib)} MiB`;
+      return `  disk ${at}: ${size}, ${file === null ? 'empty' : `from ${file.href}`}`;
+    }),
+    ...nics.map(
+      ({ model, network }, at) => `  NIC ${at}: ${model ?? 'any model'}${network ? ` in "${network}"` : ''}`,
+    ),
+  ];
+}
+
+/** The opcode, before the sizes of the images are known. A NIC joins the cluster's network of the same name, if there is one. */
+function createOp({ name, machine }: Planned, networks: readonly unknown[], options: ImportOptions) {
+  const disks = machine.disks.map(({ size_bytes }) => ({ size: Math.ceil((size_bytes ?? 1) / mib) }));
+  const shape =
+    disks.length === 0 ? { diskTemplate: template_names.find((each) => !hasDisks(each))! } : { osSize: '1' };
+  const given = instanceCreateOp(name, { ...options, ...shape, install: false });
+  const own_nics = machine.nics.map(({ network }) =>
+    networks.includes(network) ? { network, ip: 'pool' } : {},
+  );
+  return {
+    ...given,
+    disks,
+    nics: options.net !== undefined || !options.nics ? given.nics : own_nics,
+    beparams: {
+      ...(!/mem/.test(options.backendParameters ?? '') && { memory: machine.memory_mib }),
+      vcpus: machine.vcpus,
+      ...(given.beparams as object),
+    },
+    hvparams: { ...hypervisorParams(machine), ...(given.hvparams as object) },
+    hypervisor: given.hypervisor ?? 'kvm',
+    start: options.start,
+  };
+}
+
+async function importMachine(
+  session: Session,
+  op: ReturnType<typeof createOp>,
+  files: readonly (string | null)[],
+  options: ImportOptions,
+): Promise<ExitStatus> {
+  const prefix = `ovf-import-${randomBytes(4).toString('hex')}`;
+  const images = files.map((file, at) => (file === null ? '' : `${prefix}-${at}`));
+  const catalog = async () =>
+    (await session.query('image', [], false)).filter(({ name }) => images.includes(String(name)));
+  const quietly = (ops: Parameters<typeof submitJobs>[1][number]) =>
+    ops.length === 0 ? exit_status.ok : submitJobs(session, [ops], { ...options, quiet: true });
+  try {
+    const adds = files.flatMap((file, at) =>
+      file === null ? [] : imageAddOp(session, images[at]!, file, { copies: '1' }),
+    );
+    const status = await quietly(await Promise.all(adds));
+    if (status !== exit_status.ok) return status;
+    const added = await catalog();
+    const disks = op.disks.map(({ size }, at) => ({
+      size: Math.max(size, Number(added.find(({ name }) => name === images[at])?.disk_size ?? 0)),
+    }));
+    return await submitJobs(session, [[{ ...op, disks, skein_disk_images: images }]], options);
+  } finally {
+    await quietly((await catalog()).map(({ name }) => ({ OP_ID: 'OP_IMAGE_REMOVE', image_name: name })));
+  }
+}
+
+/** For each disk, one file that has its image. */
+async function diskFiles(
+  dir: string,
+  { disks }: OvfMachine,
+  scratch: string,
+): Promise<readonly (string | null)[]> {
+  const files: (string | null)[] = [];
+  for (const { file } of disks) {
+    const parts = file === null ? [] : partsOf(dir, file);
+    const path = parts.length > 1 ? join(mkdtempSync(join(scratch, 'joined-')), 'disk') : (parts[0] ?? null);
+    if (parts.length > 1) await pipeline(contentOf(parts), createWriteStream(path!));
+    files.push(path);
+  }
+  return files;
+}
+
+async function importAll(
+  session: Session,
+  path: string,
+  planned: readonly Planned[],
+  options: ImportOptions,
+): Promise<ExitStatus> {
+  const networks = (await session.query('network', [], false, ['name'])).map(({ name }) => name);
+  const ops = planned.map((each) => createOp(each, networks, options));
+  // A name that is taken, or a lack of memory, should not be found after gigabytes were unpacked.
+  const status = await submitJobs(
+    session,
+    ops.map((op) => [op]),
+    { dryRun: true, quiet: true },
+  );
+  if (status !== exit_status.ok) return status;
+  const scratch = mkdtempSync(join(resolve(session.terminal.cwd, options.tempDir), 'skein-ovf-'));
+  try {
+    const descriptor = (await isArchive(path)) ? await unpackArchive(path, scratch) : path;
+    if (!(await verifyManifest(descriptor)))
+      session.terminal.err('WARNING: the package has no manifest, so its files were not verified\n');
+    for (const [at, { name, machine }] of planned.entries()) {
+      for (const cdrom of machine.cdroms)
+        session.terminal.err(
+          `WARNING: ${name} is created without its CD-ROM ${cdrom}; see skein instance modify --iso\n`,
+        );
+      const own = await importMachine(
+        session,
+        ops[at]!,
+        await diskFiles(dirname(descriptor), machine, scratch),
+        options,
+      );
+      if (own !== exit_status.ok) return own;
+    }
+    return exit_status.ok;
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}
+
+export async function importPackage(
+  session: Session,
+  file: string,
+  name: string | undefined,
+  options: ImportOptions,
+): Promise<ExitStatus> {
+  const path = resolve(session.terminal.cwd, file);
+  try {
+    const planned = plan(readDescriptor(await descriptorText(path), options.deploymentOption), name, options);
+    if (!options.dryRun) return await importAll(session, path, planned, options);
+    if (session.globals.json)
+      session.printJson(planned.map((each) => machineReport(each.machine, each.name)));
+    else session.printLines(planned.flatMap(describe));
+    return exit_status.ok;
+  } catch (error) {
+    const is_input =
+      error instanceof OvfError || error instanceof TextError || 'syscall' in (error as object);
+    throw is_input ? new CliError(`cannot import ${file}: ${(error as Error).message}`, '') : error;
+  }
+}

@@ -1,0 +1,54 @@
+/** Reads XML by local names. The writers of OVF use four namespaces and any prefixes, so those say nothing reliable. */
+
+import { DOMParser, type Element } from '@xmldom/xmldom';
+
+export type { Element };
+
+/** An OVF package is wrong or unsupported. The message follows the name of the file. */
+export class OvfError extends Error {}
+
+/** @throws OvfError */
+export function parseXml(text: string): Element {
+  // Entities could name files, or expand to gigabytes.
+  if (/<!DOCTYPE/i.test(text)) throw new OvfError('it has a DOCTYPE, which an OVF descriptor may not have');
+  let problem = '';
+  const onError = (level: string, message: string): void => {
+    if (level === 'warning') return;
+    problem ||= message;
+    throw new Error(message);
+  };
+  try {
+    return new DOMParser({ onError }).parseFromString(text.trimStart(), 'text/xml').documentElement!;
+  } catch (error) {
+    throw new OvfError(`it is not well-formed XML: ${(problem || (error as Error).message).slice(0, 200)}`);
+  }
+}
+
+export function attribute(element: Element | undefined, name: string): string | undefined {
+  return [...(element?.attributes ?? [])].find(({ localName }) => localName === name)?.value;
+}
+
+/** OVF 0.9 and oVirt write `<Section xsi:type="ovf:DiskSection_Type">` for `<DiskSection>`. */
+function kindOf(element: Element): string {
+  const { localName } = element;
+  const type = localName === 'Section' || localName === 'Content' ? attribute(element, 'type') : undefined;
+  return (type?.replace(/^.*:|_Type$/g, '') ?? localName ?? '').toLowerCase();
+}
+
+function ofKind(elements: Iterable<Element>, kinds: readonly string[]): readonly Element[] {
+  const wanted = kinds.map((kind) => kind.toLowerCase());
+  return [...elements].filter((element) => wanted.includes(kindOf(element)));
+}
+
+export function children(parent: Element | undefined, ...kinds: readonly string[]): readonly Element[] {
+  return ofKind(parent?.children ?? [], kinds);
+}
+
+export function descendants(parent: Element | undefined, ...kinds: readonly string[]): readonly Element[] {
+  return ofKind(parent?.getElementsByTagName('*') ?? [], kinds);
+}
+
+/** Undefined if there is no such child, or if it is empty. */
+export function childText(parent: Element | undefined, kind: string): string | undefined {
+  return children(parent, kind)[0]?.textContent?.trim() || undefined;
+}

@@ -1,0 +1,100 @@
+/**
+ * Writes an image file of any format to a volume. Two processes share the work. An unprivileged qemu-nbd parses the image
+ * and cannot reach the volume. qemu-img copies raw data from it to the volume, and is the one that the keeper fences.
+ */
+
+import { existsSync } from 'node:fs';
+import { chown, mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Image } from '../../config/model.ts';
+import { containedArgv } from '../process/contained-argv.ts';
+import { outputTail, runCommand } from '../process/run-command.ts';
+import { withDiskFiles } from '../storage/uri/uri-files.ts';
+import { parserSaid, qemuFormat } from './inspect.ts';
+import type { ImageTarget } from './types.ts';
+import { isRoot, parser_env, parser_input, parser_uid, unprivileged } from './unprivileged.ts';
+
+const start_timeout_ms = 60_000;
+const poll_ms = 5;
+/** The step that writes the image ends it sooner if it is canceled. */
+const copy_timeout_ms = 86_400_000;
+
+/** Serves the image's raw content on a Unix socket while `use` runs. */
+async function withParser(
+  path: string,
+  format: Image['format'],
+  signal: AbortSignal,
+  use: (socket: string) => Promise<void>,
+): Promise<void> {
+  // Only root can enter the outer directory. The parser reaches the inner one as its working directory.
+  const outer = await mkdtemp(join(tmpdir(), 'skein-image-'));
+  const cwd = join(outer, 'parser');
+  const stop = new AbortController();
+  let ended: Promise<unknown> | undefined;
+  try {
+    await mkdir(cwd);
+    if (isRoot()) await chown(cwd, parser_uid, parser_uid);
+    const own = ['--socket=/proc/self/cwd/socket', '--pid-file=/proc/self/cwd/ready'];
+    const argv = ['qemu-nbd', '--read-only', `--format=${qemuFormat(format)}`, ...own, parser_input];
+    let failure: Error | undefined;
+    ended = runCommand(await unprivileged(argv, path), {
+      ...{ timeout_ms: copy_timeout_ms, env: parser_env, cwd, allow_failure: true },
+      signal: AbortSignal.any([signal, stop.signal]),
+    })
+      .then(({ stderr }) => Promise.reject(new Error(`qemu-nbd cannot open it: ${parserSaid(stderr)}`)))
+      .catch((error: Error) => {
+        failure = error;
+      });
+    for (
+      const deadline_ms = Date.now() + start_timeout_ms;
+      !existsSync(join(cwd, 'ready'));
+      await sleep(poll_ms)
+    ) {
+      if (failure !== undefined) throw failure;
+      if (Date.now() > deadline_ms)
+        throw new Error(`qemu-nbd did not open it within ${start_timeout_ms / 1000} s`);
+    }
+    await use(join(cwd, 'socket'));
+  } finally {
+    stop.abort();
+    await ended;
+    await rm(outer, { recursive: true, force: true });
+  }
+}
+
+/** Data on the volume beyond the end of the image is kept. The caller syncs the volume. */
+export function convertImage(
+  path: string,
+  format: Image['format'],
+  target: ImageTarget,
+  signal: AbortSignal,
+): Promise<void> {
+  const { admit, opened } = target;
+  return withParser(path, format, signal, (socket) =>
+    withDiskFiles([target], { signal, ...(admit && { admit }) }, async ({ paths, prefix }) => {
+      await opened?.();
+      // No write may wait in this host's page cache and land after a successor's. The file of a URI has no such cache.
+      const cache = admit !== undefined && prefix.length === 0 ? 'none' : 'unsafe';
+      const from = `nbd+unix:///?socket=${encodeURIComponent(socket)}`;
+      const argv = [
+        'qemu-img',
+        'convert',
+        '-n',
+        '-W',
+        '-t',
+        cache,
+        '-f',
+        'raw',
+        '-O',
+        'raw',
+        from,
+        paths[0]!,
+      ];
+      const options = { timeout_ms: copy_timeout_ms, allow_failure: true, admit, signal };
+      const { code, stderr } = await runCommand([...prefix, ...(await containedArgv(argv))], options);
+      if (code !== 0) throw new Error(`it cannot be copied to the disk: ${outputTail(stderr, 2)}`);
+    }),
+  );
+}

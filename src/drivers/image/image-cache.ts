@@ -1,0 +1,172 @@
+/** The files of catalog images on this host. `DIR/UUID` is complete and verified, and `DIR/UUID.*` is not. */
+
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Image } from '../../config/model.ts';
+import { runCommand } from '../process/run-command.ts';
+import { createTurns } from '../process/turns.ts';
+import { filesIn, type StorageFiles } from '../storage/storage-files.ts';
+import { inspectImage } from './inspect.ts';
+import { SaveError, savePieces } from './save.ts';
+import { type Pieces, piece_bytes, type Resume, readSource } from './source.ts';
+import type { ImageCache, ImageFacts, ImageTask } from './types.ts';
+import { withContent } from './unpack.ts';
+
+const digest_timeout_ms = 6 * 3_600_000;
+/** Attempts in a row that get no further than before. */
+const most_futile_attempts = 4;
+const retry_ms = 250;
+/** Requests to another host that are under way at a time. */
+const reads_ahead = 4;
+
+async function digest(path: string, algorithm: string, { signal, progress }: ImageTask): Promise<string> {
+  progress('computing the checksum', 0, null);
+  const argv = ['openssl', 'dgst', `-${algorithm}`, '-r', path];
+  const { stdout } = await runCommand(argv, { timeout_ms: digest_timeout_ms, signal });
+  return /[0-9a-f]+/.exec(stdout)?.[0] ?? '';
+}
+
+async function* peerPieces(image: Image, from: number, read: Parameters<ImageCache['copy']>[1]): Pieces {
+  const { file_bytes: size_bytes } = image;
+  for (let first = from; first < size_bytes; first += reads_ahead * piece_bytes) {
+    const offsets = Array.from({ length: reads_ahead }, (_, at) => first + at * piece_bytes);
+    yield* await Promise.all(
+      offsets
+        .filter((offset) => offset < size_bytes)
+        .map(async (offset) => {
+          const length = Math.min(piece_bytes, size_bytes - offset);
+          const bytes = await read(offset, length);
+          if (bytes.byteLength !== length) throw new Error('the copy on that node is too short');
+          return { offset, bytes: Buffer.from(bytes.buffer, bytes.byteOffset, length), size_bytes };
+        }),
+    );
+  }
+}
+
+export class FileImageCache implements ImageCache {
+  readonly #dir: string;
+  readonly #files: StorageFiles;
+  readonly #turns = createTurns();
+
+  constructor(dir: string) {
+    this.#dir = dir;
+    this.#files = filesIn(dir);
+  }
+
+  pathOf(uuid: string): string {
+    if (!/^[\w-]+$/.test(uuid)) throw new Error(`invalid image id ${JSON.stringify(uuid)}`);
+    return join(this.#dir, uuid);
+  }
+
+  async has(uuid: string): Promise<boolean> {
+    return (await this.#sizeOf(this.pathOf(uuid))) !== null;
+  }
+
+  add(uuid: string, source: string, checksum: string | null, task: ImageTask): Promise<ImageFacts> {
+    const path = this.pathOf(uuid);
+    const [download, unpacked] = [`${path}.download`, `${path}.unpacked`];
+    return this.#turns.take(uuid, async () => {
+      await this.#files.mkdir(this.#dir, { recursive: true, mode: 0o700 });
+      try {
+        await this.#download(source, download, checksum !== null, task);
+        const [algorithm = 'sha256', expected] = checksum?.split(':') ?? [];
+        const actual = await digest(download, algorithm, task);
+        if (expected !== undefined && actual !== expected)
+          throw new Error(`its checksum is ${algorithm}:${actual}, but ${checksum} was expected`);
+        const file = await withContent(readSource(download, task.signal), task.signal, async (content) => {
+          if (!content.unpacked) return download;
+          await savePieces(this.#files, unpacked, content.pieces, (end) =>
+            task.progress('unpacking', end, null),
+          );
+          return unpacked;
+        });
+        const shape = await inspectImage(file, task.signal);
+        const sha256 =
+          file === download && algorithm === 'sha256' ? actual : await digest(file, 'sha256', task);
+        const { size: file_bytes } = await this.#files.stat(file);
+        await this.#complete(file, path);
+        return { ...shape, sha256, file_bytes };
+      } finally {
+        // An agent that is being stopped continues later. The files of a canceled job are removed by its undo.
+        if (!task.signal.aborted) await this.#files.rm(download, { force: true });
+        await this.#files.rm(unpacked, { force: true });
+      }
+    });
+  }
+
+  copy(image: Image, read: Parameters<ImageCache['copy']>[1], task: ImageTask): Promise<void> {
+    const path = this.pathOf(image.uuid);
+    const part = `${path}.copy`;
+    return this.#turns.take(image.uuid, async () => {
+      if (await this.has(image.uuid)) return;
+      await this.#files.mkdir(this.#dir, { recursive: true, mode: 0o700 });
+      const pieces = peerPieces(image, await this.#resumeAt(part), read);
+      await savePieces(this.#files, part, pieces, (end, total) => {
+        task.signal.throwIfAborted();
+        task.progress(`copying image ${image.name}`, end, total);
+      });
+      if ((await digest(part, 'sha256', task)) === image.sha256) return this.#complete(part, path);
+      await this.#files.rm(part);
+      throw new Error('the copy has the wrong checksum');
+    });
+  }
+
+  read(uuid: string, offset: number, length: number): Promise<Uint8Array> {
+    if (!(length > 0 && length <= piece_bytes && offset >= 0))
+      throw new Error(`invalid range of ${length} bytes at offset ${offset}`);
+    return this.#files.withFile(this.pathOf(uuid), 'r', (file) => file.read(length, offset));
+  }
+
+  async keepOnly(isWanted: (uuid: string) => boolean): Promise<void> {
+    if ((await this.#sizeOf(this.#dir)) === null) return;
+    for (const name of await this.#files.readdir(this.#dir)) {
+      // The directory may be a mount point with other things in it.
+      const uuid = /^([0-9a-f-]{36})(\.download|\.unpacked|\.copy)?$/.exec(name)?.[1];
+      if (uuid !== undefined && !isWanted(uuid)) await this.#files.rm(join(this.#dir, name), { force: true });
+    }
+  }
+
+  async #sizeOf(path: string): Promise<number | null> {
+    try {
+      return (await this.#files.stat(path)).size;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+      throw error;
+    }
+  }
+
+  /** The last piece of a file may be incomplete. */
+  async #resumeAt(path: string): Promise<number> {
+    const size = (await this.#sizeOf(path)) ?? 0;
+    return Math.max(0, Math.ceil(size / piece_bytes) - 1) * piece_bytes;
+  }
+
+  /** @param is_checked a checksum will show whether the parts of several attempts belong together */
+  async #download(source: string, path: string, is_checked: boolean, task: ImageTask): Promise<void> {
+    const is_url = !source.startsWith('/');
+    const resume: Resume = { offset: 0, validator: null };
+    let furthest = 0;
+    let futile = 0;
+    for (;;) {
+      resume.offset = is_checked || resume.validator !== null ? await this.#resumeAt(path) : 0;
+      try {
+        return await savePieces(this.#files, path, readSource(source, task.signal, resume), (end, total) => {
+          if (end > furthest) [furthest, futile] = [end, 0];
+          task.progress(is_url ? 'downloading' : 'copying', end, total);
+        });
+      } catch (error) {
+        futile += 1;
+        // An address that has never worked is more likely wrong than busy.
+        const has_worked = furthest > 0 || resume.offset > 0;
+        if (!is_url || !has_worked || error instanceof SaveError || futile > most_futile_attempts)
+          throw error;
+        await sleep(retry_ms * 4 ** (futile - 1), undefined, { signal: task.signal });
+      }
+    }
+  }
+
+  async #complete(from: string, to: string): Promise<void> {
+    await this.#files.rename(from, to);
+    await this.#files.syncDirectory(this.#dir);
+  }
+}

@@ -1,0 +1,86 @@
+/** Opens an image for writing to a disk. A raw image is streamed. Other formats need a file, which may be a temporary copy. */
+
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { filesFor, filesIn } from '../storage/storage-files.ts';
+import { convertImage } from './convert.ts';
+import { type ImageShape, inspectImage } from './inspect.ts';
+import { savePieces } from './save.ts';
+import { type Pieces, readSource } from './source.ts';
+import type { ImageTask, OpenImage } from './types.ts';
+import { withContent } from './unpack.ts';
+
+const temporary_prefix = 'temporary-';
+/** The temporary files of this process. Any other was left by an agent that died. */
+const in_use = new Set<string>();
+const readable_by_all = 0o004;
+
+const tooLarge = (size: string, most_bytes: number): Error =>
+  new Error(`the image (${size} bytes) is larger than the disk (${most_bytes} bytes)`);
+
+async function* atMost(pieces: Pieces, most_bytes: number): Pieces {
+  for await (const piece of pieces) {
+    if (piece.offset + piece.bytes.length > most_bytes) throw tooLarge(`more than ${most_bytes}`, most_bytes);
+    yield piece;
+  }
+}
+
+export function openFile(path: string, shape: ImageShape, most_bytes: number, task: ImageTask): OpenImage {
+  if (shape.disk_bytes > most_bytes) throw tooLarge(String(shape.disk_bytes), most_bytes);
+  return {
+    kind: 'file',
+    writeTo(target) {
+      task.progress('writing the image', 0, null);
+      return convertImage(path, shape.format, target, task.signal);
+    },
+  };
+}
+
+async function withCopy<T>(
+  dir: string,
+  pieces: Pieces,
+  task: ImageTask,
+  use: (path: string) => Promise<T>,
+): Promise<T> {
+  const files = filesIn(dir);
+  await files.mkdir(dir, { recursive: true, mode: 0o700 });
+  for (const name of await files.readdir(dir))
+    if (name.startsWith(temporary_prefix) && !in_use.has(name))
+      await files.rm(join(dir, name), { force: true });
+  const name = `${temporary_prefix}${randomUUID()}`;
+  in_use.add(name);
+  try {
+    await savePieces(files, join(dir, name), pieces, (end, total) =>
+      task.progress('reading the image', end, total),
+    );
+    return await use(join(dir, name));
+  } finally {
+    in_use.delete(name);
+    await files.rm(join(dir, name), { force: true });
+  }
+}
+
+/** @param dir for temporary files */
+export function openSource<T>(
+  dir: string,
+  source: string,
+  most_bytes: number,
+  task: ImageTask,
+  use: (image: OpenImage) => Promise<T>,
+): Promise<T> {
+  return withContent(
+    readSource(source, task.signal),
+    task.signal,
+    async ({ format, unpacked, first, pieces }) => {
+      if (format === undefined) {
+        if ((first.size_bytes ?? 0) > most_bytes) throw tooLarge(String(first.size_bytes), most_bytes);
+        return use({ kind: 'stream', pieces: atMost(pieces, most_bytes) });
+      }
+      const useFile = async (path: string): Promise<T> =>
+        use(openFile(path, await inspectImage(path, task.signal), most_bytes, task));
+      const is_file = source.startsWith('/') && !unpacked;
+      if (is_file && (await filesFor(source).stat(source)).mode & readable_by_all) return useFile(source);
+      return withCopy(dir, pieces, task, useFile);
+    },
+  );
+}

@@ -1,0 +1,151 @@
+/** Reads a file of this host or a URL in order, a MiB at a time. */
+
+import { constants } from 'node:fs';
+import { filesFor } from '../storage/storage-files.ts';
+import type { ImagePiece } from './types.ts';
+
+export const piece_bytes = 1 << 20;
+/** For each piece, so that a very slow server does not hold a job forever. */
+const default_patience_ms = 120_000;
+
+export type Pieces = AsyncGenerator<ImagePiece, void>;
+
+/** Where a download continues. The first piece has offset 0 if the server cannot continue there. */
+export interface Resume {
+  offset: number;
+  /** The ETag or modification time of what was received so far. Reading sets it. */
+  validator: string | null;
+}
+
+interface Source {
+  readonly offset: number;
+  readonly size_bytes: number | null;
+  readonly chunks: AsyncIterable<Uint8Array>;
+}
+
+async function* fileChunks(path: string): AsyncGenerator<Uint8Array> {
+  // It may have become a pipe since it was checked.
+  const file = await filesFor(path).open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    for (let at = 0; ; ) {
+      const bytes = await file.read(piece_bytes, at);
+      if (bytes.length === 0) return;
+      at += bytes.length;
+      yield bytes;
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+async function fromFile(path: string): Promise<Source> {
+  const found = await filesFor(path).stat(path);
+  if (!found.is_file) throw new Error('expected a regular file');
+  return { offset: 0, size_bytes: found.size, chunks: fileChunks(path) };
+}
+
+async function fromUrl(url: string, resume: Resume, signal: AbortSignal): Promise<Source> {
+  const { offset, validator } = resume;
+  const range = offset > 0 && { range: `bytes=${offset}-`, ...(validator && { 'if-range': validator }) };
+  const answer = await fetch(url, { signal, headers: { 'accept-encoding': 'identity', ...range } });
+  const { status, headers, body } = answer;
+  if (url.startsWith('https:') && !answer.url.startsWith('https:'))
+    throw new Error(`it redirects to ${answer.url}: expected https`);
+  const [, first, total] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers.get('content-range') ?? '') ?? [];
+  if (status === 206 && Number(first) === offset && body !== null)
+    return { offset, size_bytes: Number(total), chunks: body };
+  if (range && (status === 206 || status === 416)) {
+    await body?.cancel();
+    resume.offset = 0;
+    return fromUrl(url, resume, signal);
+  }
+  if (status !== 200 || body === null) throw new Error(`the server answered ${status}: expected 200`);
+  resume.validator = headers.get('etag') ?? headers.get('last-modified');
+  const length = headers.has('content-encoding') ? null : headers.get('content-length');
+  return { offset: 0, size_bytes: length === null ? null : Number(length), chunks: body };
+}
+
+/** All pieces but the last are whole. */
+export async function* inPieces({ offset, size_bytes, chunks }: Source): Pieces {
+  let piece = Buffer.allocUnsafe(piece_bytes);
+  let filled = 0;
+  let next = offset;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const part = chunk.subarray(at, at + piece_bytes - filled);
+      piece.set(part, filled);
+      at += part.length;
+      filled += part.length;
+      if (filled < piece_bytes) continue;
+      yield { offset: next, bytes: piece, size_bytes };
+      next += piece_bytes;
+      piece = Buffer.allocUnsafe(piece_bytes);
+      filled = 0;
+    }
+  }
+  const end = next + filled;
+  if (end === 0) throw new Error('it is empty');
+  if (size_bytes !== null && end !== size_bytes)
+    throw new Error(`it ended after ${end} of ${size_bytes} bytes`);
+  if (filled > 0) yield { offset: next, bytes: piece.subarray(0, filled), size_bytes };
+}
+
+/** Does not wait for a file system that hangs. */
+function inTime<T>(work: Promise<T>, signal: AbortSignal, patience_ms: number): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<T>();
+  const cancel = () => reject(new Error('reading was canceled'));
+  const timer = setTimeout(
+    () => reject(new Error(`less than 1 MiB was received in ${patience_ms / 1000} s`)),
+    patience_ms,
+  );
+  signal.addEventListener('abort', cancel);
+  if (signal.aborted) cancel();
+  work.then(resolve, reject);
+  return promise.finally(() => {
+    clearTimeout(timer);
+    signal.removeEventListener('abort', cancel);
+  });
+}
+
+/** Yields at least one piece, unless it fails. */
+export async function* readSource(
+  source: string,
+  signal: AbortSignal,
+  resume: Resume = { offset: 0, validator: null },
+  patience_ms = default_patience_ms,
+): Pieces {
+  const over = new AbortController();
+  const pieces = (async function* (): Pieces {
+    yield* inPieces(await (source.startsWith('/') ? fromFile(source) : fromUrl(source, resume, over.signal)));
+  })();
+  try {
+    for (;;) {
+      const next = await inTime(pieces.next(), signal, patience_ms);
+      if (next.done) return;
+      yield next.value;
+    }
+  } finally {
+    over.abort();
+    // This closes the file once a read that hangs has returned. A download can only say that it was aborted.
+    pieces.return().catch(() => undefined);
+  }
+}
+
+/** Gives `use` the first piece, and all pieces from the first on. The source is closed afterwards. */
+export async function withFirstPiece<T>(
+  pieces: Pieces,
+  use: (first: ImagePiece, all: Pieces) => Promise<T>,
+): Promise<T> {
+  const { value: first } = await pieces.next();
+  if (first === undefined) throw new Error('it is empty');
+  const all = (async function* (): Pieces {
+    yield first;
+    yield* pieces;
+  })();
+  try {
+    return await use(first, all);
+  } finally {
+    // A decompressor's read may still be pending, and this would wait for it.
+    pieces.return().catch(() => undefined);
+  }
+}

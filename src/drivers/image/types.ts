@@ -1,0 +1,75 @@
+/** The driver interface for disk images: reading them in any format, this host's cache of the catalog, and cloud-init volumes. */
+
+import type { Image } from '../../config/model.ts';
+import type { WriteFence } from '../storage/types.ts';
+
+/** A part of a file. */
+export interface ImagePiece {
+  readonly offset: number;
+  readonly bytes: Buffer;
+  /** Of the whole file; null if that is not known before its end. */
+  readonly size_bytes: number | null;
+}
+
+export interface ImageTask {
+  readonly signal: AbortSignal;
+  /** @param total_bytes null if it is not known */
+  progress(text: string, done_bytes: number, total_bytes: number | null): void;
+}
+
+/** What was found in a file. */
+export type ImageFacts = Pick<Image, 'format' | 'sha256' | 'file_bytes' | 'disk_bytes'>;
+
+/** An active volume that an image is written to. */
+export interface ImageTarget {
+  /** A path or a URI. */
+  readonly path: string;
+  readonly size_mib: number;
+  /** Present if another host can take the volume over. */
+  readonly admit?: WriteFence['admit'];
+  /** Runs when the volume is open on this host, before it is written. */
+  readonly opened?: () => Promise<void>;
+}
+
+/** An image that has passed all checks that are possible before it is written. */
+export type OpenImage =
+  | { readonly kind: 'stream'; readonly pieces: AsyncIterable<ImagePiece> }
+  /** The caller syncs the volume afterwards. */
+  | { readonly kind: 'file'; writeTo(target: ImageTarget): Promise<void> };
+
+/** The files of catalog images on this host. A file that is present is complete and was verified. */
+export interface ImageCache {
+  pathOf(uuid: string): string;
+  has(uuid: string): Promise<boolean>;
+  /**
+   * Copies a file or downloads a URL, unpacks it and checks it. A call that is repeated continues the download.
+   * @param checksum `ALGORITHM:HEX` of the source as it is published, or null
+   */
+  add(uuid: string, source: string, checksum: string | null, task: ImageTask): Promise<ImageFacts>;
+  /** Copies the file from another host, and continues where an earlier copy has ended. */
+  copy(
+    image: Image,
+    read: (offset: number, length: number) => Promise<Uint8Array>,
+    task: ImageTask,
+  ): Promise<void>;
+  read(uuid: string, offset: number, length: number): Promise<Uint8Array>;
+  /** Removes the files, complete or not, of all other images. */
+  keepOnly(isWanted: (uuid: string) => boolean): Promise<void>;
+}
+
+export interface ImageDriver {
+  readonly cache: ImageCache;
+  /**
+   * Opens an image for a disk of `most_bytes`.
+   * @param source a path, a URL, or a catalog image that is in the cache
+   */
+  open<T>(
+    source: string | Image,
+    most_bytes: number,
+    task: ImageTask,
+    use: (image: OpenImage) => Promise<T>,
+  ): Promise<T>;
+  /** Writes an instance's cloud-init volume with these files, and resolves with its path. */
+  writeSeed(instance: string, files: Readonly<Record<string, string>>): Promise<string>;
+  removeSeed(instance: string): Promise<void>;
+}

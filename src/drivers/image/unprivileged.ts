@@ -1,0 +1,24 @@
+/** Runs the programs that parse an image, which anybody may have made, without privileges or a network and with limits. */
+
+import { containedArgv } from '../process/contained-argv.ts';
+import { default_path, requireProgram } from '../process/program-path.ts';
+
+/** Debian reserves this id and gives it to no account. It is not `nobody`, which other services use. */
+export const parser_uid = 65_533;
+/** The name by which a parser opens the image. The kernel checks the file's mode, but not that of its directories. */
+export const parser_input = '/proc/self/fd/3';
+/** The C library would otherwise reserve 64 MiB of the address space for each thread. */
+export const parser_env = { PATH: default_path, LC_ALL: 'C', MALLOC_ARENA_MAX: '1' } as const;
+
+const limits = [`--as=${4 * 2 ** 30}`, '--fsize=4096', '--core=0'];
+
+export const isRoot = (): boolean => process.getuid?.() === 0;
+
+/** The command line that runs `argv` in that way. @param input becomes {@link parser_input} */
+export async function unprivileged(argv: readonly string[], input = '/dev/null'): Promise<readonly string[]> {
+  const [program = '', ...args] = argv;
+  const ids = [`--reuid=${parser_uid}`, `--regid=${parser_uid}`, '--clear-groups'];
+  const drop = isRoot() ? ['unshare', '--net', 'setpriv', ...ids, '--no-new-privs', '--'] : [];
+  const open = ['/bin/sh', '-c', 'exec 3<"$0" && exec "$@"', input];
+  return containedArgv([...open, ...drop, 'prlimit', ...limits, await requireProgram(program), ...args]);
+}

@@ -1,0 +1,64 @@
+/** The files of a guest's NoCloud volume. Pure. They are written as JSON, which is YAML that no value can break out of. */
+
+import { isIPv6 } from 'node:net';
+import { addressValue, contains, prefixRange } from '../../config/addresses.ts';
+import type { Params } from '../../config/model.ts';
+import { cloud_init_params, wordsIn } from '../../config/os-parameters.ts';
+import { communication_link, type NicSpec } from '../../drivers/network/types.ts';
+
+type Subnet = { readonly type: string; readonly address?: string; readonly gateway?: string };
+
+/** The addresses that a NIC has from its network. No prefix length is known for any other. */
+function staticSubnets({ ip, more_ips = [], network }: NicSpec): readonly Subnet[] {
+  return [...(ip === null ? [] : [ip]), ...more_ips].flatMap((address) => {
+    const is_v6 = isIPv6(address);
+    const [prefix, gateway] = is_v6
+      ? [network?.network6, network?.gateway6]
+      : [network?.network, network?.gateway];
+    const value = addressValue(address);
+    if (!prefix || value === null || !contains(prefixRange(prefix), { first: value, last: value })) return [];
+    const type = is_v6 ? 'static6' : 'static';
+    return [{ type, address: `${address}/${prefix.split('/')[1]}`, ...(gateway && { gateway }) }];
+  });
+}
+
+/** Version 1, which every renderer of cloud-init supports. */
+function networkConfig(nics: readonly NicSpec[], dns: readonly string[]): object {
+  const routed = new Set<string>();
+  const config = nics.map((nic, index) => {
+    const own = nic.link === communication_link ? [] : staticSubnets(nic);
+    const subnets = own.map(({ gateway, ...subnet }) => {
+      // A guest has one default route for each IP version.
+      const is_default = gateway !== undefined && !routed.has(subnet.type);
+      if (is_default) routed.add(subnet.type);
+      return { ...subnet, ...(is_default && { gateway }), ...(dns.length > 0 && { dns_nameservers: dns }) };
+    });
+    // A further NIC without a DHCP server would delay every boot.
+    const fallback = index === 0 ? [{ type: 'dhcp4' }] : [];
+    return {
+      type: 'physical',
+      name: `eth${index}`,
+      mac_address: nic.mac,
+      subnets: own.length > 0 ? subnets : fallback,
+    };
+  });
+  return { version: 1, config };
+}
+
+/** @param osparams with private values decrypted */
+export function seedFiles(
+  { uuid, name, nics }: { readonly uuid: string; readonly name: string; readonly nics: readonly NicSpec[] },
+  osparams: Params,
+): Readonly<Record<string, string>> {
+  const keys = String(osparams[cloud_init_params.ssh_keys] ?? '').split('\n');
+  const meta = {
+    'instance-id': uuid,
+    'local-hostname': name,
+    'public-keys': keys.filter((key) => key !== ''),
+  };
+  return {
+    'meta-data': JSON.stringify(meta),
+    'user-data': String(osparams[cloud_init_params.user_data] || '#cloud-config\n{}\n'),
+    'network-config': JSON.stringify(networkConfig(nics, wordsIn(osparams[cloud_init_params.dns]))),
+  };
+}

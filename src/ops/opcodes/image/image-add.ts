@@ -1,0 +1,96 @@
+/** Adds an image to the catalog: one node fetches and checks it, and others copy it from there. */
+
+import { levelHas } from '../../../config/levels.ts';
+import type { Node } from '../../../config/model.ts';
+import { checkImageName } from '../../../config/validate.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { integer, name, nullable, optional, type Param, parser, shorten, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { cluster_shared, clusterOf, needNode } from '../common/lookup.ts';
+import { isImageLocation } from '../instance/os-image.ts';
+
+const checksum: Param<string> = {
+  expected: 'sha256: with 64 hexadecimal digits, or sha512: with 128',
+  required: true,
+  read: (value) =>
+    typeof value === 'string' && /^(sha256:[\da-f]{64}|sha512:[\da-f]{128})$/i.test(value)
+      ? value.toLowerCase()
+      : undefined,
+};
+
+const source: Param<string> = {
+  expected: 'an absolute path, or an http or https URL without credentials',
+  required: true,
+  read: (value) => (typeof value === 'string' && isImageLocation(value) ? value : undefined),
+};
+
+const parse = parser({
+  image_name: name,
+  source,
+  checksum: nullable(checksum),
+  node_name: nullable(name),
+  copies: optional(integer(1, 16), 2),
+});
+
+type AddParams = ReturnType<typeof parse>;
+
+const isUsable = (node: Node): boolean => !node.offline && node.health === 'member';
+
+/** The node that fetches the image, and then those that copy it. Nodes with few images come first. */
+function chooseNodes({ state }: RunContext, { image_name, node_name, copies }: AddParams): readonly string[] {
+  if (!levelHas(clusterOf(state).feature_level, 'image-add'))
+    throw wrongInput('the image catalog needs feature level 3; run skein cluster upgrade');
+  if (state.get('images', image_name) !== undefined)
+    throw new OpError('OpPrereqError', `image ${image_name} already exists`, 'already_exists');
+  const held = state.list('images').flatMap(({ nodes }) => nodes);
+  const load = (uuid: string): number => held.filter((each) => each === uuid).length;
+  const named = node_name === null ? [] : [needNode(state, node_name)];
+  const unusable = named.find((node) => !isUsable(node));
+  if (unusable) throw new OpError('OpPrereqError', `node ${unusable.name} is offline or down`, 'wrong_state');
+  const others = state
+    .list('nodes')
+    .filter((node) => isUsable(node) && node.vm_capable)
+    .map(({ uuid }) => uuid)
+    .sort((a, b) => load(a) - load(b));
+  const nodes = [...new Set([...named.map(({ uuid }) => uuid), ...others])].slice(0, copies);
+  if (nodes.length === 0) throw new OpError('OpPrereqError', 'no node can store the image', 'wrong_state');
+  return nodes;
+}
+
+export const imageAdd: Opcode<AddParams> = {
+  id: 'OP_IMAGE_ADD',
+  version: 1,
+  parse(input) {
+    const given = parse(input);
+    const wrong = checkImageName(given.image_name);
+    if (wrong !== null) throw wrongInput(wrong);
+    if (given.source.startsWith('/') && given.node_name === null)
+      throw wrongInput(`${shorten(given.source)} is a file, so node_name must say which node has it`);
+    return given;
+  },
+  summary: ({ image_name }) => summary('OP_IMAGE_ADD', image_name),
+  locks: ({ image_name }) => [cluster_shared, { name: `image/${image_name}`, exclusive: true }],
+  async run(ctx: RunContext, given) {
+    const [first, ...others] = await ctx.learn('nodes', () => chooseNodes(ctx, given));
+    const uuid = await ctx.uuid('uuid');
+    const { image_name, source, checksum } = given;
+    const undo = { verb: 'image.prune', args: { image: uuid } } as const;
+    await ctx.log(`reading ${source} on node ${needNode(ctx.state, first!).name}`);
+    const facts = await ctx.step('fetch', first!, 'image.fetch', { image: uuid, source, checksum }, { undo });
+    if (checksum === null && !source.startsWith('/'))
+      await ctx.log(`no checksum was given, so the download was not verified`, 'warning');
+    const image = { uuid, name: image_name, source, ...facts, nodes: [first!, ...others] };
+    const time = ctx.wall();
+    await ctx.commit(
+      'add',
+      [{ type: 'image-add', time, image }],
+      [{ type: 'image-remove', time, name: image_name }],
+    );
+    for (const [at, node] of others.entries()) {
+      const args = { image: uuid, name: image_name };
+      await ctx.step(`copy-${at}`, node, 'image.copy', args, { undo });
+    }
+    return uuid;
+  },
+};

@@ -1,0 +1,76 @@
+/** Checks what an instance's OS parameters ask of the image catalog and of cloud-init. */
+
+import { isIP } from 'node:net';
+import type { StateView } from '../../../config/api.ts';
+import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
+import type { Image, Instance } from '../../../config/model.ts';
+import {
+  cloud_init_params,
+  os_image_param,
+  os_iso_param,
+  usesCloudInit,
+  wordsIn,
+} from '../../../config/os-parameters.ts';
+import { fillHvParams } from '../../../config/params.ts';
+import { shorten, wrongInput } from '../../params.ts';
+import { OpError } from '../../types.ts';
+import { clusterOf } from '../common/lookup.ts';
+import { isImageLocation } from '../instance/os-image.ts';
+
+const bytes_per_mib = 1 << 20;
+const media_level = 3;
+
+export function needImage(state: StateView, name: string): Image {
+  const image = state.get('images', name);
+  if (image !== undefined) return image;
+  throw new OpError(
+    'OpPrereqError',
+    `there is no image ${shorten(name)}; see skein image list`,
+    'unknown_entity',
+  );
+}
+
+/** Refuses an image of the catalog that is missing or does not fit. Only the node can check a path or a URL. */
+export function checkDiskImage(state: StateView, image: string, disk_mib: number): void {
+  if (image === '' || isImageLocation(image)) return;
+  const needed_mib = Math.ceil(needImage(state, image).disk_bytes / bytes_per_mib);
+  if (needed_mib > disk_mib)
+    throw wrongInput(`image ${image} needs a disk of ${needed_mib} MiB, not ${disk_mib} MiB`);
+}
+
+type Configured = Pick<Instance, 'hypervisor' | 'os' | 'hvparams' | 'osparams' | 'osparams_private'>;
+
+function checkCloudInit({ osparams, osparams_private = {} }: Configured): void {
+  const { enabled, user_data, ...open } = cloud_init_params;
+  const value = osparams[enabled] ?? 'no';
+  if (!['yes', 'no', '', true, false].includes(value as string))
+    throw wrongInput(`OS parameter ${enabled} is ${shorten(value)}: expected yes or no`);
+  const hidden = [enabled, os_iso_param, ...Object.values(open)].find((key) => key in osparams_private);
+  if (hidden !== undefined) throw wrongInput(`${hidden} cannot be a private OS parameter; pass it with -O`);
+  const server = wordsIn(osparams[open.dns]).find((word) => isIP(word) === 0);
+  if (server !== undefined)
+    throw wrongInput(`OS parameter ${open.dns} contains ${shorten(server)}: expected IP addresses`);
+}
+
+/** Refuses an ISO or a cloud-init volume that the instance could not be started with. */
+export function checkMedia(state: StateView, instance: Configured): void {
+  checkCloudInit(instance);
+  const iso = String(instance.osparams[os_iso_param] ?? '');
+  const drives = [
+    ...(iso === '' ? [] : [['an ISO from the catalog', 'cdrom_image_path'] as const]),
+    ...(usesCloudInit(instance.osparams) ? [['cloud-init', 'cdrom2_image_path'] as const] : []),
+  ];
+  const cluster = clusterOf(state);
+  for (const [what, drive] of drives) {
+    if (cluster.feature_level < media_level)
+      throw wrongInput(`${what} needs feature level ${media_level}; run skein cluster upgrade`);
+    if (!hypervisorHas(instance.hypervisor, 'media'))
+      throw wrongInput(
+        `${what} needs the hypervisor ${hypervisorsWith('media')}, not ${instance.hypervisor}`,
+      );
+    if (fillHvParams(cluster, instance)[drive])
+      throw wrongInput(`${what} needs the CD-ROM drive that the hypervisor parameter ${drive} is using`);
+  }
+  if (iso !== '' && needImage(state, iso).format !== 'iso')
+    throw wrongInput(`image ${iso} is a disk image, not an ISO; use it with --image (${os_image_param})`);
+}

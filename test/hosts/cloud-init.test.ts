@@ -1,0 +1,69 @@
+/** From an image to a login: Debian with its own cloud kernel, cloud-init and OpenSSH, as a compressed qcow2. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { findProgram } from '../../src/drivers/process/program-path.ts';
+import { allMembers, cliOk, onClient, waitUntil, withLab } from '../cluster/support.ts';
+import { consoleLog } from '../cluster/support-guest.ts';
+import { debianRoot } from './support/systemd-container.ts';
+
+const slow_ms = 1_200_000;
+const programs = await Promise.all(['mmdebstrap', 'ssh'].map((name) => findProgram(name)));
+const skip =
+  (process.getuid?.() !== 0 || programs.includes(null)) && 'needs root, mmdebstrap and openssh-client';
+
+/** The image has no boot loader, so the host provides the kernel. */
+async function cloudImage(): Promise<{ readonly root: string; readonly image: string }> {
+  const packages = ['linux-image-cloud-amd64', 'cloud-init', 'openssh-server', 'ifupdown', 'udev', 'sudo'];
+  const root = await debianRoot('bookworm', packages);
+  const image = `${root}.qcow2.zst`;
+  const script = `mke2fs -q -F -t ext4 -d "$0" "$0.raw" 1g; qemu-img convert -O qcow2 "$0.raw" "$0.qcow2"
+    zstd -q -f -1 --rm "$0.qcow2"; rm "$0.raw"`;
+  if (!existsSync(image)) execFileSync('sh', ['-ec', script, root], { timeout: slow_ms });
+  return { root, image };
+}
+
+test('a Debian guest gets its name, address and user data, and accepts its SSH key', { skip }, async (t) => {
+  const { root, image } = await cloudImage();
+  const lab = await withLab(t, { nodes: 1, hypervisor: 'kvm', lease: 'default' });
+  const run = (line: string) => cliOk(lab, 'n1', line.split(/\s+/), { timeout_ms: slow_ms });
+  const [key, user_data] = [join(lab.dir, 'key'), join(lab.dir, 'user-data')];
+  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', key]);
+  writeFileSync(
+    user_data,
+    '#cloud-config\nssh_genkeytypes: [ed25519]\nwrite_files: [{path: /note, content: grüß}]\n',
+  );
+  await allMembers(lab, 'n1');
+  await run('network add --network 10.77.0.0/24 --gateway 10.77.0.1 lan');
+  await run('network connect -N mode=bridged,link=br0 lan');
+
+  await run(`image add debian ${image}`);
+  await run(`instance add -t file --image debian -s 2g --ssh-key ${key}.pub --user-data ${user_data} -B memory=768
+    --net 0:network=lan,ip=10.77.0.150 -H kernel_path=${root}/vmlinuz,initrd_path=${root}/initrd.img,root_path=/dev/vda,kernel_args=rw web1`);
+
+  const options = [
+    'StrictHostKeyChecking=no',
+    'UserKnownHostsFile=/dev/null',
+    'BatchMode=yes',
+    'ConnectTimeout=20',
+  ];
+  const ssh = [
+    'ssh',
+    '-F',
+    'none',
+    '-i',
+    key,
+    ...options.map((option) => `-o${option}`),
+    'debian@10.77.0.150',
+  ];
+  const logIn = () =>
+    onClient(lab, [...ssh, 'hostname; cat /note; echo; df -m --output=size /'], 60_000).catch(() => '');
+  const said = await waitUntil(logIn, 'a login by SSH', slow_ms, 5_000).catch((error: unknown) => {
+    t.diagnostic(consoleLog(lab, 'n1', 'web1').slice(-8_000));
+    throw error;
+  });
+  assert.match(said, /^web1\ngrüß\n/);
+  assert.ok(Number(/(\d+)\s*$/.exec(said)![1]) > 1_800, `the file system has grown: ${said}`);
+});
