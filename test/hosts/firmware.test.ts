@@ -64,34 +64,38 @@ describe('firmware state', () => {
     await withShell(join(lab().node(node).run_dir, 'kvm', name, 'serial.sock'), use);
   }
 
-  for (const template of ['mirror', 'sharedfile']) {
-    test(`it survives a migration and a power failure on ${template}`, async () => {
-      const name = `on-${template}`;
-      const mirrored = template === 'mirror';
-      await add(name, '-t', template, '-n', mirrored ? 'n1:n2' : 'n1', '-H', 'uefi=true,tpm=true');
-      await inGuest(name, async (shell) => {
+  test('it survives a migration and a power failure, on mirrored and on shared storage', async () => {
+    const both = (act: (name: string) => Promise<unknown>) => Promise.all(['mirrored', 'shared'].map(act));
+    await add('mirrored', '-t', 'mirror', '-n', 'n1:n2', '-H', 'uefi=true,tpm=true');
+    await add('shared', '-t', 'sharedfile', '-n', 'n1', '-H', 'uefi=true,tpm=true');
+    await both((name) =>
+      inGuest(name, async (shell) => {
         assert.equal(await hasTpmIndex(shell, 1), false);
         await store(shell, 1);
-      });
-      if (mirrored) await inSync(name);
-      await run('instance', 'migrate', '-f', ...(mirrored ? [] : ['-n', 'n2']), name);
-      if (mirrored) await inSync(name);
-      await inGuest(name, async (shell) => {
+      }),
+    );
+    await inSync('mirrored');
+    await both((name) => run('instance', 'migrate', '-f', '-n', 'n2', name));
+    await inSync('mirrored');
+    await both((name) =>
+      inGuest(name, async (shell) => {
         await expectStored(shell, [1]);
         await store(shell, 2);
-      });
+      }),
+    );
 
-      await labPowerOff(lab(), 'n2');
-      try {
-        await waitUntil(async () => (await row(name)).pnode !== 'n2', 'the failover', timeout_ms);
+    await labPowerOff(lab(), 'n2');
+    try {
+      await both(async (name) => {
+        await waitUntil(async () => (await row(name)).pnode !== 'n2', 'the failover', timeout_ms, 500);
         await inGuest(name, (shell) => expectStored(shell, [1, 2]));
-      } finally {
-        await labPowerOn(lab(), 'n2');
-      }
-      await allMembers(lab(), 'n3');
-      await remove(name);
-    });
-  }
+      });
+    } finally {
+      await labPowerOn(lab(), 'n2');
+    }
+    await allMembers(lab(), 'n3');
+    await both(remove);
+  });
 
   test('it survives a migration with disks, a conversion, a rename, and a backup and restore', async () => {
     await add('local', '-t', 'file', '-n', 'n1', '-H', 'uefi=true,tpm=true');
