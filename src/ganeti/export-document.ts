@@ -22,6 +22,7 @@ import type {
 import { ratesIn, withoutRates } from '../config/nic-rates.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../config/params.ts';
 import { addressesInUse, prefixesOf, reservedRanges } from '../config/pool.ts';
+import { dataDisks, stateDisks } from '../config/state-disks.ts';
 import { createNotes, type Note, type Notes } from './notes.ts';
 import { stateThere } from './static-state.ts';
 import type { Present } from './trial.ts';
@@ -88,7 +89,7 @@ export function exportDocument(present: Present, release: Release, master: strin
       nodegroups: table(present.groups, (group) => groupThere(present, group, known, notes)),
       nodes: table(present.nodes, (node) => nodeThere(node, notes)),
       instances: table(present.instances, (instance) => instanceThere(present, instance, known, notes)),
-      disks: table(present.disks, (disk) => diskThere(present, disk)),
+      disks: table(dataDisks(present.disks), (disk) => diskThere(present, disk)),
       networks: table(networks, (network) => networkThere(network, present.instances)),
       filters: table(present.filters, (filter) => filterThere(filter, notes)),
     },
@@ -221,13 +222,20 @@ function nodeThere(node: Node, notes: Notes): object {
 }
 
 function instanceThere(
-  { cluster, groups, nodes }: Present,
+  { cluster, groups, nodes, disks }: Present,
   instance: Instance,
   networks: ReadonlySet<string>,
   notes: Notes,
 ): object {
   const about = `instance ${instance.name}`;
   notePrivate([instance.osparams_private ?? {}], about, notes);
+  const state = stateDisks(disks).filter((disk) => disk.instance === instance.uuid);
+  const { uefi: _uefi, secure_boot: _secure_boot, tpm: _tpm, ...hvparams } = instance.hvparams;
+  if (state.length > 0)
+    notes.add(
+      about,
+      'it is exported without its UEFI variables and TPM, and Ganeti will boot it with a BIOS',
+    );
   if (instance.disk_template === 'mirror')
     notes.add(about, 'its mirrored disks are exported as file or plain disks, without the secondary replica');
   if (instance.disk_template === 'rbd')
@@ -246,13 +254,13 @@ function instanceThere(
     primary_node: instance.primary_node,
     os: instance.os,
     hypervisor: instance.hypervisor,
-    hvparams: instance.hvparams,
+    hvparams,
     beparams: instance.beparams,
     osparams: instance.osparams,
     osparams_private: {},
     admin_state: instance.admin_state,
     admin_state_source: instance.admin_state_source,
-    disks: instance.disks,
+    disks: instance.disks.filter((uuid) => !state.some((disk) => disk.uuid === uuid)),
     ...(instance.forthcoming && { forthcoming: true }),
     disks_active: instance.admin_state === 'up',
     nics: instance.nics.map(({ uuid, name, mac, ip, network, nicparams, more_ips = [] }) => {

@@ -15,6 +15,7 @@ import { growDisk } from './disks/grow-disk.ts';
 import { createMirroring } from './disks/mirroring.ts';
 import { changeLimits } from './disks/throttle.ts';
 import { dryStart } from './dry-start.ts';
+import { checkFirmwarePackages } from './firmware/firmware-checks.ts';
 import { variableTemplate } from './firmware/ovmf.ts';
 import { exportTpmDisk } from './firmware/tpm.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
@@ -123,6 +124,7 @@ function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuMo
       if (hvparams['kvm_path']) await choice.qemu(hvparams);
     },
     async checkPlatform(hvparams, running) {
+      await checkFirmwarePackages(hvparams);
       const qemu = await choice.qemu(hvparams);
       const { accel } = await choice.accelerator(qemu, hvparams);
       await checkPlatform(qemu, accel, await models.resolve(hvparams), running);

@@ -4,7 +4,6 @@ import { filesFor, isHanging } from '../../storage/storage-files.ts';
 import { isDiskUri } from '../../storage/uri/disk-uri.ts';
 import { DriverError } from '../../types.ts';
 import type { GuestSpec } from '../types.ts';
-import { checkFirmwarePackages } from './firmware/firmware-checks.ts';
 
 export function checkSize(guest: GuestSpec): void {
   for (const [what, value, least] of [
@@ -24,7 +23,6 @@ export function checkSize(guest: GuestSpec): void {
 export async function checkFiles(
   guest: Pick<GuestSpec, 'name' | 'hvparams' | 'disks' | 'helper'>,
 ): Promise<void> {
-  await checkFirmwarePackages(guest.hvparams);
   const parameters = [
     'kernel_path',
     'initrd_path',

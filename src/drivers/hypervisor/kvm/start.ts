@@ -12,7 +12,7 @@ import type { DisksOpened, GuestSpec } from '../types.ts';
 import { confine } from './confinement.ts';
 import { beginReplicas } from './disks/replica-disks.ts';
 import { limitNewDisks } from './disks/throttle.ts';
-import { checkStateDisks } from './firmware/firmware-checks.ts';
+import { checkFirmwarePackages, checkStateDisks } from './firmware/firmware-checks.ts';
 import { exportTpmDisk, prepareTpm, tpmGrants } from './firmware/tpm.ts';
 import {
   boundConsoleLog,
@@ -110,6 +110,7 @@ export class GuestStarter {
     checkSize(guest);
     checkStateDisks(guest);
     await checkFiles(guest);
+    await checkFirmwarePackages(guest.hvparams);
     for (const nic of guest.nics) networkOf(networks, nic.mode);
     const qemu = await choice.qemu(guest.hvparams);
     const { accel } = await choice.accelerator(qemu, guest.hvparams);

@@ -85,6 +85,33 @@ test('a running instance gets a state disk unless its disks are replicated', asy
   );
 });
 
+test('a state disk is stored like the first disk, without its I/O limits', async () => {
+  const world = await led();
+  const cluster = {
+    drbd_enabled: true,
+    volume_group_name: 'vg0',
+    enabled_disk_templates: ['drbd', 'sharedfile'],
+  };
+  world.apply({ type: 'cluster-set', time: 1, changes: cluster });
+  const disks = [{ size: 64, vg: 'fast', 'total-iops': 10 }];
+  await create(world, {
+    disk_template: 'drbd',
+    snode: 'n2',
+    disks,
+    ignore_ipolicy: true,
+    wait_for_sync: false,
+  });
+  await modify(world, { hvparams: { uefi: true, tpm: true }, ignore_ipolicy: true, wait_for_sync: false });
+  assert.deepEqual(
+    disksOf(world).map(({ params }) => [params?.['vg'], params?.['total-iops']]),
+    [
+      ['fast', 10],
+      ['fast', undefined],
+      ['fast', undefined],
+    ],
+  );
+});
+
 test('a value of the cluster is a default for new instances only', async () => {
   const world = await led();
   await create(world, { instance_name: 'old' });

@@ -290,7 +290,8 @@ function changeDisks(
       `cannot remove the last disk of instance ${instance.name}: the disk template ${disk_template} needs at least one`,
     );
   const kept = [...changed.after, ...state];
-  const added = missingStateDisks(instance.hvparams, kept).map((request) => plan(disk_template, request));
+  const like = kept.map((disk) => ({ ...disk, params: carriedParams(disk, disk_template) }));
+  const added = missingStateDisks(instance.hvparams, like).map((request) => plan(disk_template, request));
   const report = [...changed.report, ...removed.map((uuid) => [`disk/${uuid}`, 'remove'] as const)];
   return { after: inDiskOrder([...kept, ...added]), report, attach, detach, loose, sources, adopted };
 }
