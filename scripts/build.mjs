@@ -88,6 +88,12 @@ const bundles = [
     minify: true,
   },
   { entry: 'src/drivers/storage/storage-helper.ts', out: 'storage-helper.mjs', format: 'esm', minify: true },
+  {
+    entry: 'src/drivers/hypervisor/xen/monitor/main.ts',
+    out: 'xen-monitor.mjs',
+    format: 'esm',
+    minify: true,
+  },
   { entry: 'src/node/keeper/main.ts', out: 'keeper.cjs', ...cjs },
   { entry: 'src/node/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
   { entry: 'src/node/gate/main.ts', out: 'gate.cjs', ...cjs },

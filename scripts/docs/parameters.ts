@@ -38,7 +38,7 @@ export function clusterParametersPage(): string {
 export function hypervisorParametersPage(): string {
   return page('Hypervisor parameters', [
     'Set them with `-H` of `skein instance add`, `skein instance modify`, `skein os modify` or `skein cluster modify`. ' +
-      '`skein instance list-parameters` prints the same list, and [KVM](kvm.md) explains their effects.',
+      '`skein instance list-parameters` prints the same list, and [KVM](kvm.md) and [Xen](../guide/xen.md) explain their effects.',
     ...Object.entries(hypervisors).flatMap(([hypervisor, { params }]) => [
       `## ${hypervisor}`,
       table(

@@ -11,6 +11,7 @@ export type Simulator = (seed: number, nth: number) => Promise<void>;
 /** Virtual time under faults, a run. */
 const raft_ms = 30_000;
 const cluster_minutes = 5;
+const xen_runs = 50;
 const explored_states = 60_000;
 
 async function raft(): Promise<Simulator> {
@@ -73,6 +74,14 @@ async function rot(): Promise<Simulator> {
   return rotOnce;
 }
 
+async function xen(turn: Turn): Promise<Simulator> {
+  const { runSeed } = await import('../xen/run-seed.ts');
+  // A run takes a millisecond, and some races need thousands.
+  return async (seed) => {
+    for (let run = 0; run < xen_runs; run += 1) await runSeed(seed + run, turn);
+  };
+}
+
 /** `turn`: one turn of the event loop, for the agents' promises. */
 export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<Simulator>>> = {
   raft,
@@ -81,4 +90,5 @@ export const simulators: Readonly<Record<SimulatorName, (turn: Turn) => Promise<
   cluster,
   scenarios,
   rot,
+  xen,
 };

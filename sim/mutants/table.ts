@@ -13,6 +13,7 @@ import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
 import { storage_mutants } from './storage.ts';
 import { watchdog_mutants } from './watchdogs.ts';
+import { xen_mutants } from './xen.ts';
 
 export const mutants: readonly Mutant[] = [
   ...election_mutants,
@@ -28,4 +29,5 @@ export const mutants: readonly Mutant[] = [
   ...drbd_mutants,
   ...repair_mutants,
   ...watchdog_mutants,
+  ...xen_mutants,
 ];

@@ -2,6 +2,7 @@
  * Where the data of Ganeti's disks is, and where Skein will look for it. Every disk becomes an image file under a name of
  * its own: an administrator brings the data there, since nothing may touch a disk before its guest has ended.
  */
+import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Cluster, Disk } from '../config/model.ts';
 import type { GanetiDisk, GanetiDocument, GanetiInstance } from './document.ts';
 
@@ -17,7 +18,7 @@ export interface TakenDisks {
   readonly disk_template: string;
   readonly disks: readonly Omit<Disk, 'serial_no' | 'ctime' | 'mtime'>[];
   readonly bring: readonly Bringing[];
-  /** There were two copies of it. */
+  /** There were two copies of it, and its hypervisor can use the template `mirror`. */
   readonly was_mirrored: boolean;
 }
 
@@ -60,6 +61,11 @@ function sourceOf({
   }
 }
 
+function canMirror({ hypervisor }: GanetiInstance): boolean {
+  const devices = { disk_template: 'mirror', disks: [], nic_modes: [] };
+  return !hypervisorTraits(hypervisor)?.deviceProblem?.({}, devices);
+}
+
 /** @returns why not, in words */
 export function takeDisks(
   document: GanetiDocument,
@@ -99,5 +105,5 @@ export function takeDisks(
       instance: instance.uuid,
     });
   }
-  return { disk_template, disks, bring, was_mirrored: kinds.includes('drbd') };
+  return { disk_template, disks, bring, was_mirrored: kinds.includes('drbd') && canMirror(instance) };
 }

@@ -148,7 +148,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   const document = ganetiDocument(3, 9);
   const world = worldOf(2, document);
   const at = (index: number) => document.instances[uuidOf('f0f0', index)];
-  at(0).hypervisor = 'xen-pvm';
+  at(0).hypervisor = 'lxc';
   document.disks[at(1).disks[0]].dev_type = 'rbd';
   Object.assign(at(3), { forthcoming: true, primary_node: null, disks: [] });
   at(4).nics[0].ip = '10.99.0.1';
@@ -156,7 +156,7 @@ test('what has no place here is left out by name and reason, and comes when ther
   at(6).name = 'not a host';
   const planned = plan(world, document);
   const named = (...indices: readonly number[]) => indices.map((index) => `instance ${instanceName(index)}`);
-  assert.deepEqual(noteOf(planned, /uses the hypervisor xen-pvm/), named(0));
+  assert.deepEqual(noteOf(planned, /uses the hypervisor lxc/), named(0));
   assert.deepEqual(noteOf(planned, /disk template rbd/), named(1));
   assert.deepEqual(noteOf(planned, /node3.example.com has not joined this cluster yet/), named(2, 5, 8));
   assert.deepEqual(noteOf(planned, /has no primary node/), named(3));

@@ -97,7 +97,7 @@ export function additionOf(
 ): InstanceAddition | string {
   if (given.primary_node == null) return 'it has no primary node';
   if (!hypervisor_names.includes(given.hypervisor))
-    return `it uses the hypervisor ${given.hypervisor}, but only kvm is supported`;
+    return `it uses the hypervisor ${given.hypervisor}, which is not supported`;
   if (node === undefined)
     return `its node ${document.nodes[given.primary_node]?.name ?? ''} has not joined this cluster yet`;
   return typeof disks === 'string' ? disks : takeInstance(document, given, node, disks, notes);

@@ -1,4 +1,5 @@
 /** An instance of Ganeti's as it is entered here: down, on the same node, with the same UUIDs, addresses and tags. */
+import { usesDrbd } from '../config/disk-templates.ts';
 import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import type { Nic, Node, Params } from '../config/model.ts';
 import type { TakenDisks } from './disks.ts';
@@ -62,6 +63,15 @@ export function takeInstance(
     notes.add(
       about,
       'no secondary replica is reserved; after the instance is created, run skein instance modify -t mirror',
+    );
+  if (
+    !was_mirrored &&
+    given.disks.some((uuid) => document.disks[uuid]?.dev_type === 'drbd') &&
+    !usesDrbd(disk_template)
+  )
+    notes.add(
+      about,
+      `its disks lose their second copy, because ${given.hypervisor} does not support the template mirror; to keep DRBD, import it in place`,
     );
   // The last step of its takeover mirrors it again.
   const own = {

@@ -60,7 +60,7 @@ export interface NodeVerbs {
     result: { problem: string | null; unchecked: readonly string[] };
   };
   /** Fails if this host runs the guest, or has one of its disks open. */
-  'takeover.check': { args: { instance: string; disks: readonly PlacedDisk[] }; result: null };
+  'takeover.check': { args: { instance: string; name?: string; disks: readonly PlacedDisk[] }; result: null };
   'takeover.measure': {
     args: { disks: readonly PlacedDisk[] };
     result: readonly FoundVolume[];

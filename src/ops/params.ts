@@ -206,7 +206,7 @@ export function parser<S extends Table>(table: S): (input: OpInput) => Parsed<S>
 }
 
 /** Disk templates and hypervisors of Ganeti's. */
-const without_driver = /^(plain|xen-pvm|xen-hvm|lxc|chroot)$/;
+const without_driver = /^(plain|lxc|chroot)$/;
 
 /** Tells what is right for Ganeti from a slip of the pen. */
 function notYet(key: string, value: unknown): string {

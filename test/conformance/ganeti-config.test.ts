@@ -27,10 +27,13 @@ test('the sample of 2.16: all of it has its place, or is named', { skip }, () =>
   assert.deepEqual(as_it_is.fates, {
     networks: { taken: 1, there: 0, left_out: 0 },
     groups: { taken: 2, there: 0, left_out: 0 },
-    instances: { taken: 0, there: 0, left_out: 3 },
+    instances: { taken: 3, there: 0, left_out: 0 },
   });
-  const why = as_it_is.notes.find(({ text: note }) => /^not imported: .*xen-pvm/.test(note));
-  assert.equal(why?.about.length, 3, 'its guests run under Xen');
+  assert.ok(
+    as_it_is.guests.every(({ was_mirrored }) => !was_mirrored),
+    'Xen cannot use the template mirror',
+  );
+  assert.ok(as_it_is.notes.some(({ text: note }) => /lose their second copy/.test(note)));
   assert.ok(as_it_is.notes.some(({ about }) => about[0] === 'network a network'));
 
   const under_kvm = planImport(

@@ -230,7 +230,7 @@ export function applyInstanceRemove(draft: Draft, command: Of<'instance-remove'>
 /** A node that may own an instance, in that very boot: an epoch is good for one boot. */
 function isGuarded(
   draft: Draft,
-  instance: Pick<Instance, 'tags' | 'disk_template' | 'disks'>,
+  instance: Pick<Instance, 'tags' | 'disk_template' | 'disks' | 'hypervisor'>,
   node: Node,
   time: number,
 ): boolean {

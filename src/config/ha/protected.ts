@@ -3,6 +3,7 @@
  * cut off (docs/internals/fencing.md). Every replica, agent and keeper must come to the same answer: pure, and time comes in.
  */
 import { isReplicated, runsOnAnyNode, usesDrbd } from '../disk-templates.ts';
+import { hypervisorTraits } from '../hypervisors/index.ts';
 import type { Cluster, Disk, HaParams, Instance, Node, NodeGroup } from '../model.ts';
 
 export type AutorepairPolicy = HaParams['autorepair'];
@@ -161,7 +162,7 @@ export function tooSmallPool({ candidate_pool_size }: Pick<Cluster, 'candidate_p
 /** Whether a guest that is started now, under a new epoch, is to be guarded ({@link Instance.guarded}). `time` in seconds. */
 export function isToBeGuarded(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
-  instance: Pick<Instance, 'tags' | 'disk_template'>,
+  instance: Pick<Instance, 'tags' | 'disk_template' | 'hypervisor'>,
   disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
   group: Pick<NodeGroup, 'tags'> | null,
   nodes: Iterable<Pick<Node, 'master_capable'>>,
@@ -178,7 +179,7 @@ export function isToBeGuarded(
  */
 export function isProtected(
   cluster: Pick<Cluster, 'tags' | 'ha'>,
-  instance: Pick<Instance, 'tags' | 'disk_template'>,
+  instance: Pick<Instance, 'tags' | 'disk_template'> & Partial<Pick<Instance, 'hypervisor'>>,
   disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
   group: Pick<NodeGroup, 'tags'> | null,
   time: number,
@@ -187,6 +188,7 @@ export function isProtected(
   return (
     outlivesItsHost(instance, disks) &&
     !disks.some(isAsynchronous) &&
+    hypervisorTraits(instance.hypervisor ?? '')?.unfenced === undefined &&
     permitsFailover(autorepairPolicy(cluster, group, instance, time, node))
   );
 }

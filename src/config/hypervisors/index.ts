@@ -3,8 +3,12 @@ import type { Params } from '../model.ts';
 import { fake } from './fake.ts';
 import { kvm } from './kvm.ts';
 import type { HypervisorFeature, HypervisorTraits } from './traits.ts';
+import { xen_hvm, xen_pvm } from './xen.ts';
 
-export const hypervisors = { kvm, fake } as const satisfies Record<string, HypervisorTraits>;
+export const hypervisors = { kvm, fake, 'xen-pvm': xen_pvm, 'xen-hvm': xen_hvm } as const satisfies Record<
+  string,
+  HypervisorTraits
+>;
 
 export type HypervisorName = keyof typeof hypervisors;
 

@@ -5,6 +5,10 @@ import type { ParameterTable } from './parameter.ts';
 export type HypervisorFeature =
   /** Running guests can move to another node. */
   | 'migration'
+  /** A migration can copy local disks. */
+  | 'disk-migration'
+  /** Guests are processes of the host's QEMU, which may have to emulate their CPUs. */
+  | 'qemu'
   /** It can boot a helper image, to install an OS or to zero free space. */
   | 'helper'
   /** Guests can have exclusive CPUs and memory. */
@@ -23,6 +27,13 @@ export interface Conflict {
   readonly text: string;
 }
 
+/** The disks and NICs of an instance, with inherited parameters filled in. */
+export interface GuestDevices {
+  readonly disk_template: string;
+  readonly disks: readonly Params[];
+  readonly nic_modes: readonly string[];
+}
+
 export interface HypervisorTraits {
   /** One line of plain English. */
   readonly help: string;
@@ -34,6 +45,10 @@ export interface HypervisorTraits {
   conflicts(params: Params, disk_template: string): readonly Conflict[];
   /** Parameters that are stored with a new, empty instance. @param params with defaults filled in */
   forNewInstance?(params: Params, feature_level: number): Params;
+  /** Why it cannot use these devices, worded to follow its name; null if it can. */
+  deviceProblem?(params: Params, devices: GuestDevices): string | null;
+  /** Why the keeper cannot fence its guests, which therefore never fail over automatically. */
+  readonly unfenced?: string;
   /** Rewrites values that mean something else in Ganeti, when a cluster is imported. */
   fromGaneti?(params: Params): Params;
 }

@@ -6,6 +6,7 @@ import type { ProcessKeeper } from '../process/types.ts';
 import { createFakeDriver } from './fake/fake-driver.ts';
 import { createKvmDriver } from './kvm/kvm-driver.ts';
 import type { HypervisorDriver } from './types.ts';
+import { createXenDriver } from './xen/xen-driver.ts';
 
 /** What the agent gives to a hypervisor driver. */
 export interface HypervisorHost {
@@ -24,6 +25,8 @@ export interface HypervisorHost {
 const hypervisor_drivers: Readonly<Record<HypervisorName, (host: HypervisorHost) => HypervisorDriver>> = {
   kvm: (host) => createKvmDriver({ ...host, spice_dir: host.data_dir }),
   fake: ({ run_dir, boot_id }) => createFakeDriver({ dir: run_dir, boot_id }),
+  'xen-pvm': (host) => createXenDriver('xen-pvm', host),
+  'xen-hvm': (host) => createXenDriver('xen-hvm', host),
 };
 
 /** All drivers, by name. Creating one does no I/O, so it works on a host that lacks the hypervisor. */

@@ -42,6 +42,9 @@ const debian_packages: Readonly<Record<string, string>> = {
   unshare: 'util-linux',
   xz: 'xz-utils',
   zstd: 'zstd',
+  'xenstore-read': 'xenstore-utils',
+  'xenstore-write': 'xenstore-utils',
+  xl: 'xen-system-amd64',
 };
 
 /** The Debian package that brings a program; undefined when we know none. */

@@ -29,6 +29,13 @@ export interface Cpuset {
   readonly mems: string;
 }
 
+/** A Xen domain that the keeper pauses and destroys together with the process that creates it. */
+export interface KeptDomain {
+  readonly uuid: string;
+  /** The driver that it belongs to. */
+  readonly hypervisor: string;
+}
+
 export interface ProcessSpec {
   readonly name: string;
   /** Carried along and reported: an instance's `uuid:epoch`. */
@@ -46,6 +53,7 @@ export interface ProcessSpec {
   readonly cpuset?: Cpuset;
   /** It changes its user, and so outlives a keeper that is killed: refused if protected, or if the next one could not find it. */
   readonly untied?: boolean;
+  readonly domain?: KeptDomain;
 }
 
 export interface KeptProcess {
@@ -56,4 +64,5 @@ export interface KeptProcess {
   readonly frozen: boolean;
   /** Frozen as it was, until it is let go by name. Absent: no, or a keeper that never does so. */
   readonly held?: boolean;
+  readonly domain?: KeptDomain;
 }

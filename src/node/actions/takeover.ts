@@ -37,9 +37,9 @@ export const readGanetiRecord: Actions['takeover.record'] = async (world, { inst
   return { master, record: instanceRecord(parseConfig(config), instance) };
 };
 
-export const checkUnused: Actions['takeover.check'] = async (world, { instance, disks }) => {
+export const checkUnused: Actions['takeover.check'] = async (world, { instance, name, disks }) => {
   const takeover = takeoverOf(world);
-  await takeover.needStopped(instance);
+  await takeover.needStopped(instance, name);
   for (const { template, spec } of disks) await takeover.needUnused(template, spec);
   return null;
 };

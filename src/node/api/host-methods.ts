@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { isPoolEnabled } from '../../config/disk-templates.ts';
+import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import type { Cluster } from '../../config/model.ts';
 import { switchOfNode } from '../../config/node-switch.ts';
 import type { Finding, HostCheckSettings } from '../../drivers/host/host-check.ts';
@@ -32,7 +33,7 @@ function settingsOf(cluster: Cluster): HostCheckSettings {
     bridge: mode === 'bridged' ? String(link) : null,
     file_storage_dir: isPoolEnabled(cluster, 'file-dir') ? cluster.file_storage_dir : null,
     shared_file_storage_dir: isPoolEnabled(cluster, 'shared-dir') ? cluster.shared_file_storage_dir : null,
-    qemu: cluster.enabled_hypervisors.includes('kvm'),
+    qemu: cluster.enabled_hypervisors.some((name) => hypervisorHas(name, 'qemu')),
   };
 }
 
@@ -49,7 +50,9 @@ export function hostCheckMethod(
   member: () => Member | null,
 ): ApiHandler {
   async function kvmProblem(): Promise<string> {
-    const found = await drivers.hypervisors.get('kvm')?.capabilities();
+    const found = await [...drivers.hypervisors.values()]
+      .find(({ name }) => hypervisorHas(name, 'qemu'))
+      ?.capabilities();
     if (found?.details['accel'] === 'kvm') return '';
     return String(found?.details['accel_reason'] || found?.reason || 'reason unknown');
   }

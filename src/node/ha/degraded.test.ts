@@ -188,7 +188,7 @@ const stays: Readonly<Record<string, Scene>> = {
   'many nodes say so at once': { nodes: { n1: { ailing }, n2: { ailing } } },
   'it does not run': { ended: ['web'] },
   'it is down': { instances: [anInstance('web', 'n1', { admin_state: 'down' })] },
-  'it cannot be migrated': { instances: [anInstance('web', 'n1', { hypervisor: 'xen-pvm' })] },
+  'it cannot be migrated': { instances: [anInstance('web', 'n1', { hypervisor: 'lxc' })] },
   'its policy permits less': {
     instances: [anInstance('web', 'n1', { tags: ['ganeti:watcher:autorepair:fix-storage'] })],
   },

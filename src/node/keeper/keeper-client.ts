@@ -175,6 +175,8 @@ function createClient(
     armed: welcome.armed,
     processes_at_start: welcome.processes,
     async spawn(spec: ProcessSpec) {
+      if (spec.domain !== undefined && welcome.domains !== true)
+        throw new Error('the keeper is from a release without Xen support; restart skeind on this host');
       const started = (await request((id) => ({ type: 'spawn', id, spec }))) as {
         readonly pid: number;
       };

@@ -44,6 +44,8 @@ export type FromKeeper =
       readonly v: number;
       /** Absent: 1. */
       readonly revision?: number;
+      /** It can fence Xen domains. An older keeper would ignore `ProcessSpec.domain`. */
+      readonly domains?: true;
       /** Rises exactly when the kernel's boot id changed; synced before it is told. */
       readonly boot: number;
       readonly boot_id: string;

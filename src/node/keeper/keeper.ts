@@ -27,6 +27,7 @@ import type { KeeperInput } from './protocol-more.ts';
 import { epochOf, flushDisks, isReleased, type Release, signRelease, tellRelease } from './release.ts';
 import { Watchdog } from './watchdog.ts';
 import type { WatchdogDevice } from './watchdog-device.ts';
+import { DomainRecords, domainRefusal } from './xen-domain.ts';
 
 export interface KeeperOptions {
   readonly agent_argv: readonly string[];
@@ -91,6 +92,7 @@ export class Keeper {
     this.#file = options.file;
     this.#table = new ProcessTable({
       freezer: options.freezer,
+      domains: new DomainRecords(dirname(options.file_path), options.file.boot),
       env: options.env,
       refusal: () => this.#refusal(),
       onExit: (exit) => this.#onExit(exit),
@@ -448,6 +450,7 @@ export class Keeper {
       type: 'welcome',
       v: keeper_protocol_version,
       revision: keeper_revision,
+      domains: true,
       boot: this.#file.boot,
       boot_id: this.#file.boot_id,
       processes: this.#table.list(),
@@ -465,6 +468,8 @@ export class Keeper {
     if (this.#ending) throw new Error('the keeper is shutting down');
     if (this.#promising.has(spec.tag) || isReleased(this.#file.released ?? {}, spec.tag))
       throw new Error(`cannot start ${spec.name}: this host has already released ${spec.tag} for failover`);
+    const refusal = spec.protected && spec.domain ? domainRefusal(this.#watchdog.facts) : '';
+    if (refusal !== '') throw new Error(`cannot start ${spec.name}: ${refusal}`);
     if (spec.protected && this.#armed) this.#watchdog.begin();
     return this.#table.spawn(spec);
   }

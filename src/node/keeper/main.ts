@@ -17,6 +17,7 @@ import { first_delay_ms } from './restart-policy.ts';
 import { inhibitSleep, takePriority } from './standing.ts';
 import { delegatedCgroup } from './unit-cgroup.ts';
 import { findWatchdog, isLeftRunning } from './watchdog-device.ts';
+import { DomainRecords } from './xen-domain.ts';
 
 interface Arguments {
   readonly data_dir: string;
@@ -87,7 +88,7 @@ function log(message: string, fields: Record<string, unknown> = {}): void {
   process.stderr.write(`${JSON.stringify(line)}\n`);
 }
 
-function run({ data_dir, run_dir, agent_argv }: Arguments): void {
+async function run({ data_dir, run_dir, agent_argv }: Arguments): Promise<void> {
   for (const dir of [data_dir, run_dir]) mkdirSync(dir, { recursive: true, mode: 0o700 });
   const unlock = takeKeeperLock(join(data_dir, 'keeper.pid'));
   const boot = beginBoot(data_dir, readBootId(process.env));
@@ -95,6 +96,8 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
   const path = process.env['SKEIN_WATCHDOG'] || '/dev/watchdog';
   const swept = sweepLeftovers(freezer, isLeftRunning(path));
   const cpusets = enableCpusets(freezer);
+  // Before the watchdog is taken over, which stops it.
+  await new DomainRecords(data_dir, boot.file.boot).sweep(log);
   const watchdog = findWatchdog(path, watchdogSeconds(process.env));
   log('keeper started', {
     pid: process.pid,
@@ -145,9 +148,7 @@ function run({ data_dir, run_dir, agent_argv }: Arguments): void {
 
 // A reader of our log that went away must not take the guests with it.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
-try {
-  run(parseArguments(process.argv.slice(2)));
-} catch (error) {
-  log('keeper cannot start', { error: (error as Error).message });
-  process.exitCode = 70;
-}
+Promise.try(() => run(parseArguments(process.argv.slice(2)))).catch((error: Error) => {
+  log('keeper cannot start', { error: error.message });
+  process.exit(70);
+});

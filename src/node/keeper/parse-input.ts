@@ -3,7 +3,7 @@
  * nothing and is named in the answer.
  */
 import type { MasterIpParams } from '../../drivers/master-ip/types.ts';
-import type { Cpuset, ProcessSpec } from '../../drivers/process/types.ts';
+import type { Cpuset, KeptDomain, ProcessSpec } from '../../drivers/process/types.ts';
 import type { KeeperInput } from './protocol-more.ts';
 
 export type ParsedInput =
@@ -124,6 +124,7 @@ function processSpec(value: unknown): ProcessSpec {
     protected: boolean(fields, 'protected'),
     ...(fields.untied === undefined ? {} : { untied: boolean(fields, 'untied') }),
     ...(fields.cpuset === undefined ? {} : { cpuset: cpuset(fields.cpuset) }),
+    ...(fields.domain === undefined ? {} : { domain: keptDomain(fields.domain) }),
     holds_sockets: fields.holds_sockets !== undefined && boolean(fields, 'holds_sockets'),
   };
 }
@@ -131,6 +132,15 @@ function processSpec(value: unknown): ProcessSpec {
 function cpuset(value: unknown): Cpuset {
   const fields = object(value, 'cpuset');
   return { cpus: string(fields, 'cpus'), mems: string(fields, 'mems') };
+}
+
+function keptDomain(value: unknown): KeptDomain {
+  const fields = object(value, 'domain');
+  const uuid = string(fields, 'uuid');
+  // Xen prints it in this form. With another, a running domain would seem to be gone.
+  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(uuid) || /^[0-]+$/.test(uuid))
+    throw new BadField(`uuid is ${JSON.stringify(uuid)}, expected a UUID in lower case that is not dom0's`);
+  return { uuid, hypervisor: string(fields, 'hypervisor') };
 }
 
 function object(value: unknown, key: string): Fields {

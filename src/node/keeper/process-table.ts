@@ -15,6 +15,7 @@ import { HeldSockets } from './held-sockets.ts';
 import { findSetpriv, isLaunched, isUntied, launchArguments } from './launch.ts';
 import { isRunning, procStat } from './proc-stat.ts';
 import type { Guarded } from './watchdog.ts';
+import { type DomainRecords, XenDomain } from './xen-domain.ts';
 
 export interface ProcessExit {
   readonly name: string;
@@ -25,10 +26,15 @@ export interface ProcessExit {
 }
 
 interface Entry {
-  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file' | 'untied'>;
+  readonly spec: Pick<ProcessSpec, 'name' | 'tag' | 'protected' | 'log_file' | 'untied' | 'domain'>;
   readonly child: Pick<ChildProcess, 'pid' | 'kill'>;
   readonly group: group.FreezerGroup;
   readonly ready: Promise<{ readonly pid: number }>;
+  readonly domain?: XenDomain;
+  /** Resolves when its domain is gone. Set once it is dying. */
+  destroyed?: Promise<void>;
+  /** Its storage keeps its pending writes from the next owner. */
+  fenced_io?: boolean;
   paused_proven: boolean;
   frozen: boolean;
   /** Thawed by `letGo` alone. */
@@ -41,6 +47,7 @@ interface Entry {
 
 export interface ProcessTableOptions {
   readonly freezer: group.Freezer;
+  readonly domains: DomainRecords;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Asked at the very moment of a start: why nothing protected may be started now; '' when it may. */
   readonly refusal: () => string;
@@ -132,6 +139,10 @@ export class ProcessTable {
       return `the keeper is already running its maximum of ${max_processes} processes`;
     if (spec.untied && (spec.protected || this.#options.freezer.kind === 'signals'))
       return `${spec.name} would outlive the keeper, because it changes its user; that is allowed only for instances that are not HA-managed, on hosts with cgroups`;
+    if (spec.domain && this.#options.freezer.kind === 'signals')
+      return `${spec.name} needs cgroups, as all Xen guests do`;
+    const twin = spec.domain && this.list().find(({ domain }) => domain?.uuid === spec.domain?.uuid);
+    if (twin) return `${spec.name} still has a Xen domain, as ${twin.name}`;
     return spec.protected ? this.#options.refusal() : '';
   }
 
@@ -149,6 +160,7 @@ export class ProcessTable {
     }
     const sockets = spec.holds_sockets === true ? this.#socketsOf(spec.name) : null;
     const { stdio = [], argv = [] } = sockets?.inheritance() ?? {};
+    if (spec.domain) this.#options.domains.add(spec.domain.uuid);
     const log_fd = openSync(spec.log_file, 'w', 0o600);
     const freezer_group = group.createGroup(this.#options.freezer, spec.name);
     let child: ChildProcess;
@@ -173,7 +185,8 @@ export class ProcessTable {
     freezer_group.leader = { pid, start_ticks: procStat(pid)?.start_ticks ?? 0 };
     const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()));
     const ready = this.#launched(spec, pid, exited);
-    const entry: Entry = { spec, child, group: freezer_group, ready, ...untouched };
+    const domain = spec.domain && { domain: new XenDomain(spec.domain.uuid, this.#options.log) };
+    const entry: Entry = { spec, child, group: freezer_group, ready, ...domain, ...untouched };
     this.#entries.set(spec.name, entry);
     child.once('exit', (code, signal) => this.#ended(entry, code, signal));
     child.on('error', (error) =>
@@ -238,6 +251,11 @@ export class ProcessTable {
     let waited_ms = 0;
     for (let step_ms = 2; this.#entries.get(name) === entry; step_ms = Math.min(step_ms * 2, 100)) {
       if (waited_ms >= timeout_ms) {
+        // Callers rely on the other message to mean that the guest runs no code.
+        if (entry.domain?.halted === false)
+          throw new Error(
+            `the Xen domain of ${name} was not destroyed within ${timeout_ms / 1000} s, and may be running`,
+          );
         const state = procStat(entry.child.pid ?? 0)?.state ?? 'gone';
         throw new Error(
           `${name} still exists ${timeout_ms / 1000} s after SIGKILL (process state ${state}; D means blocked on I/O)`,
@@ -255,7 +273,8 @@ export class ProcessTable {
       pid: entry.child.pid ?? 0,
       protected: entry.spec.protected,
       frozen: entry.frozen && (!entry.held || entry.paused_proven),
-      held: entry.held,
+      held: entry.held && entry.domain?.paused !== false,
+      ...(entry.spec.domain && { domain: entry.spec.domain }),
     }));
   }
 
@@ -291,10 +310,15 @@ export class ProcessTable {
     const entry = this.#entries.get(name);
     if (entry === undefined) throw new Error(`${name} is not running`);
     entry.held = true;
+    entry.fenced_io = fenced_io;
     if (!this.freezeNow(name)) throw new Error(`${name} could not be frozen`);
-    for (let waited_ms = 0; !group.isGroupFrozen(entry.group); waited_ms += hold_look_ms) {
+    for (
+      let waited_ms = 0;
+      !group.isGroupFrozen(entry.group) || !isDomainStill(entry);
+      waited_ms += hold_look_ms
+    ) {
       entry.in_kernel = fenced_io && group.isGroupInKernel(entry.group);
-      if (entry.in_kernel) break;
+      if (entry.in_kernel && isDomainStill(entry)) break;
       if (waited_ms >= hold_timeout_ms)
         throw new Error(`${name} is not frozen after ${hold_timeout_ms / 1000} s`);
       await new Promise((resolve) => setTimeout(resolve, hold_look_ms));
@@ -325,6 +349,11 @@ export class ProcessTable {
     if (entry === undefined) return false;
     try {
       group.freezeGroup(entry.group);
+      if (!entry.frozen)
+        this.#orKill(
+          entry,
+          entry.domain?.pause(() => isGroupStill(entry)),
+        );
       entry.frozen = true;
       return true;
     } catch (error) {
@@ -345,6 +374,7 @@ export class ProcessTable {
     if (entry === undefined || entry.dying) return false;
     try {
       group.thawGroup(entry.group);
+      this.#orKill(entry, entry.domain?.unpause());
       entry.frozen = false;
       entry.in_kernel = false;
       return true;
@@ -352,6 +382,18 @@ export class ProcessTable {
       this.#options.log('cannot unfreeze a process', { name, error: (error as Error).message });
       return false;
     }
+  }
+
+  /** After a failure, it is unknown whether the domain is paused. */
+  #orKill(entry: Entry, change: Promise<void> | undefined): void {
+    change?.catch((error: Error) => {
+      if (entry.dying) return;
+      this.#options.log('cannot pause or resume a Xen domain; destroying it', {
+        name: entry.spec.name,
+        error: error.message,
+      });
+      this.#kill(entry);
+    });
   }
 
   #kill(entry: Entry): void {
@@ -365,6 +407,7 @@ export class ProcessTable {
       });
       entry.child.kill('SIGKILL');
     }
+    if (entry.domain) entry.destroyed ??= entry.domain.destroy(() => group.isGroupGone(entry.group));
   }
 
   #ended(entry: Entry, code: number | null, signal: string | null): void {
@@ -378,6 +421,10 @@ export class ProcessTable {
       await new Promise((resolve) => setTimeout(resolve, step_ms));
       step_ms = Math.min(step_ms * 2, longest_look_ms);
     }
+    if (entry.spec.domain) {
+      await entry.destroyed;
+      this.#options.domains.remove(entry.spec.domain.uuid);
+    }
     this.#entries.delete(entry.spec.name);
     const { name, tag, log_file } = entry.spec;
     const how = entry.ended ?? { code: null, signal: null };
@@ -385,8 +432,16 @@ export class ProcessTable {
   }
 }
 
-function standsStill(entry: Entry): boolean {
+function isGroupStill(entry: Entry): boolean {
   return entry.in_kernel || group.isGroupFrozen(entry.group);
+}
+
+function isDomainStill({ domain, fenced_io }: Entry): boolean {
+  return domain === undefined || (fenced_io ? domain.paused : domain.drained);
+}
+
+function standsStill(entry: Entry): boolean {
+  return isGroupStill(entry) && isDomainStill(entry);
 }
 
 /** The last lines of a log; the reason it cannot be read when that is so. */

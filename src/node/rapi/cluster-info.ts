@@ -3,7 +3,7 @@
 import { ganetiParameters } from '../../config/cluster-parameters.ts';
 import { default_beparams, default_ndparams, default_nicparams } from '../../config/defaults.ts';
 import { policy_template_names, toGanetiTemplate } from '../../config/disk-templates.ts';
-import { default_hvparams } from '../../config/hypervisors/index.ts';
+import { default_hvparams, hypervisorTraits } from '../../config/hypervisors/index.ts';
 import { fillIPolicy } from '../../config/ipolicy.ts';
 import type { Cluster } from '../../config/model.ts';
 import { fillDiskParams, withoutMemoryAlias } from '../../config/params.ts';
@@ -23,7 +23,11 @@ const fixed = {
 
 /** @param master name of the node that leads */
 export function clusterInfo(cluster: Cluster, master: string | null, version: string) {
-  const hypervisors = new Set([...Object.keys(default_hvparams), ...Object.keys(cluster.hvparams)]);
+  // Xen has defaults to show only where it is enabled.
+  const shown = Object.keys(default_hvparams).filter(
+    (name) => !hypervisorTraits(name)?.level || cluster.enabled_hypervisors.includes(name),
+  );
+  const hypervisors = new Set([...shown, ...Object.keys(cluster.hvparams)]);
   const templates = new Set([...policy_template_names, ...cluster.enabled_disk_templates]);
   const named = <T>(names: Iterable<string>, value: (name: string) => T) =>
     Object.fromEntries([...names].map((name) => [name, value(name)]));

@@ -10,7 +10,7 @@ export interface Difference {
 
 export const differences: readonly Difference[] = [
   {
-    why: 'Skein has no such hypervisors',
+    why: 'Skein has no such hypervisors, and shows Xen only where it is enabled',
     asked: ['GET /2/info', 'GET /2/info reader'],
     differs: [
       'body.hvparams.xen-pvm: missing',

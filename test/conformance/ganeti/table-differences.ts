@@ -3,7 +3,7 @@ export const table_differences: readonly (readonly [pattern: RegExp, why: string
   // What there is not.
   [/^command gnt-(debug (wconfd|metad)|node list-drbd) \| refused/, 'no such daemons, no minors of DRBD'],
   [/^opcode OP_NODE_ADD \| refused/, 'a host joins by a token'],
-  [/ hypervisor \| refuses "(chroot|lxc|xen-\w+)"/, 'there are no such hypervisors'],
+  [/ hypervisor \| refuses "(chroot|lxc)"/, 'there are no such hypervisors'],
   [/ (disk_template|storage_type) \| refuses "(blockdev|ext|gluster|plain|rbd|rados)"/, 'disks are files'],
 
   // What Ganeti's tables let through, and is of no use.
@@ -22,5 +22,5 @@ export const table_differences: readonly (readonly [pattern: RegExp, why: string
   // Other defaults.
   [/ (name_check|ip_check|hotplug|kvm disk_discard|kvm vhost_net) \| default/, 'as from 3.1 on'],
   [/^setting kvm kernel_path \| default/, 'guests boot from disk'],
-  [/^setting nic link \| default "xen-br0"/, 'there is no Xen'],
+  [/^setting nic link \| default "xen-br0"/, 'the default hypervisor is kvm'],
 ];

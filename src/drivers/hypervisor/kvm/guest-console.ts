@@ -24,7 +24,10 @@ async function tail(path: string, most_bytes: number): Promise<Buffer> {
 }
 
 /** The end of what a guest has written to its serial port on this host, across one rotation of the log. */
-export async function readConsoleLog({ console_log }: GuestFiles, most_bytes: number): Promise<Uint8Array> {
+export async function readConsoleLog(
+  { console_log }: Pick<GuestFiles, 'console_log'>,
+  most_bytes: number,
+): Promise<Uint8Array> {
   const recent = await tail(console_log, most_bytes);
   return Buffer.concat([await tail(`${console_log}.1`, most_bytes - recent.length), recent]);
 }

@@ -46,11 +46,11 @@ export class GuestProcesses {
   }
 
   async all(): Promise<readonly KeptProcess[]> {
-    return (await this.#keeper.list()).filter((process) => process.name.startsWith(name_prefix));
+    return (await this.#keeper.list()).filter(({ name, domain }) => name.startsWith(name_prefix) && !domain);
   }
 
   async find(name: string): Promise<KeptProcess | undefined> {
-    return (await this.#keeper.list()).find((process) => process.name === `${name_prefix}${name}`);
+    return (await this.all()).find((process) => process.name === `${name_prefix}${name}`);
   }
 
   async exists(name: string): Promise<boolean> {

@@ -2,6 +2,8 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDom0 } from '../../hypervisor/xen/xen-host.ts';
+import { xl } from '../../hypervisor/xen/xl.ts';
 import { DriverError } from '../../types.ts';
 import { isOpenBelow } from '../open-devices.ts';
 import { runCeph } from '../rbd/ceph-command.ts';
@@ -64,7 +66,10 @@ export function createTakeover(
       master: (await read('ssconf_master_node')).trim(),
     }),
 
-    async needStopped(instance_uuid) {
+    async needStopped(instance_uuid, name) {
+      // Ganeti does not give its domains the instance's UUID.
+      if (isDom0() && (await xl(['list'])).includes(`\n${name} `))
+        throw new DriverError('failed', `the guest is still running, as the Xen domain ${name}`);
       const pid = await processWith(`\0-uuid\0${instance_uuid}\0`);
       if (pid !== null) throw new DriverError('failed', `the guest is still running, as process ${pid}`);
     },

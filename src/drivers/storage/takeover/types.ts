@@ -28,8 +28,8 @@ export interface GanetiFiles {
 
 export interface Takeover {
   readGaneti(): Promise<GanetiFiles>;
-  /** Rejects if a guest with this UUID runs on this host. */
-  needStopped(instance_uuid: string): Promise<void>;
+  /** Rejects if a guest with this UUID, or a Xen domain with this name, runs on this host. */
+  needStopped(instance_uuid: string, name?: string): Promise<void>;
   /** Rejects if the disk is open on this host. It activates and changes nothing. */
   needUnused(template: string, disk: DiskSpec): Promise<void>;
   /** Rejects if the volume is missing. Only a provider's volume is attached for this, and it is detached again. */

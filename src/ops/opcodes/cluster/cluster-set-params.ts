@@ -34,6 +34,7 @@ import { needLoss } from '../../planning/loss-query.ts';
 import { newViolators, violators } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import { checkKeptDevices } from '../common/device-check.ts';
 import { idle_cluster_params } from '../common/ignored-params.ts';
 import { changedClusterIPolicy, ipolicyChange } from '../common/ipolicy-change.ts';
 import { cluster_params, cluster_shared, clusterOf } from '../common/lookup.ts';
@@ -188,6 +189,8 @@ export const clusterSetParams: Opcode<ClusterParams> = {
       const defaults = { ...clusterOf(ctx.state), ...wanted };
       if (given.hvparams || given.os_hvp || wanted.uid_pool)
         for (const instance of ctx.state.list('instances')) checkHvConflicts(defaults, instance);
+      if (given.hvparams || given.nicparams || given.diskparams)
+        for (const instance of ctx.state.list('instances')) checkKeptDevices(ctx.state, defaults, instance);
       if (given.nicparams) checkNicDefaults(ctx.state, defaults);
       return wanted;
     });

@@ -22,6 +22,7 @@ import { wantedInstance } from '../../planning/placement-view.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import type { SizedDisk } from '../../planning/pool-space.ts';
 import { OpError } from '../../types.ts';
+import { checkDevices } from '../common/device-check.ts';
 import {
   clusterOf,
   diskLocks,
@@ -137,6 +138,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     given.file_storage_dir,
     given.params,
   );
+  checkDevices(clusterOf(state), groupOfNode(state, facts.owner.node), changed, disks);
   if (facts.forthcoming) await admitReservation(ctx, changed, disks);
   return {
     facts,

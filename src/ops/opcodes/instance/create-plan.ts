@@ -1,4 +1,5 @@
 /** Turns a request into the instance, disks and NICs to create, and chooses their nodes. It changes nothing. */
+
 import { hasDisks } from '../../../config/disk-templates.ts';
 import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Disk, Instance, Params } from '../../../config/model.ts';
@@ -12,6 +13,7 @@ import { pickNamed, pickNode } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubject, violationsIn } from '../../planning/policy-check.ts';
 import { newRuleProblem } from '../../planning/rule-check.ts';
 import { OpError } from '../../types.ts';
+import { checkDevices } from '../common/device-check.ts';
 import { checkExclusive } from '../common/exclusive-check.ts';
 import { clusterOf, findInstance, groupOfNode, needNetwork, refuseBlacklisted } from '../common/lookup.ts';
 import { checkCpuMask, checkHvConflicts, checkHvParams } from '../common/param-check.ts';
@@ -130,6 +132,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   const nics = planNics(state, given.nics, new Set(), ctx.draw);
   const group_there = groupOfNode(state, node.uuid);
   const osparams_private = osParamTexts(given.osparams_private ?? {});
+  checkDevices(cluster, group_there, { ...own, name: given.name, disk_template, nics }, disks);
   checkNics(state, group_there, own.hypervisor, nics, given.conflicts_check);
   return {
     instance: {

@@ -19,6 +19,7 @@ import { withEarlyAddresses } from '../../hooks/early-addresses.ts';
 import type { PlacedDisk } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
+import { checkDevices } from '../common/device-check.ts';
 import {
   clusterOf,
   factsOfAny,
@@ -126,6 +127,12 @@ export function planDevices(
   const nics = given.nics.length === 0 ? null : changeNics(ctx, instance, given.nics);
   const new_nics = (nics?.after ?? []).filter((nic) => !hasAsIs(instance.nics, nic));
   const group = groupOfNode(ctx.state, node);
+  checkDevices(
+    clusterOf(ctx.state),
+    group,
+    { ...instance, hvparams, nics: nics?.after ?? instance.nics },
+    disks?.after ?? had,
+  );
   checkNics(ctx.state, group, instance.hypervisor, new_nics, given.conflicts_check);
   const limits_change = given.nics.some(({ fields }) => namesRates(fields));
   const limited = limits_change ? (nics?.after ?? []).filter((nic) => !new_nics.includes(nic)) : [];

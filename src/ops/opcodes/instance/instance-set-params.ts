@@ -17,6 +17,7 @@ import { admitGrowth, admitReservation, built_in_allocator } from '../../plannin
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
+import { checkKeptDevices } from '../common/device-check.ts';
 import { checkExclusive } from '../common/exclusive-check.ts';
 import { file_driver } from '../common/ignored-params.ts';
 import {
@@ -242,6 +243,8 @@ export const instanceSetParams: Opcode<SetParams> = {
       if (changes.hvparams ?? changes.osparams ?? changes.osparams_private)
         checkMedia(ctx.state, { ...instance, ...changes });
       const devices = planDevices(ctx, instance, given, when, changes.hvparams);
+      if (changes.hvparams !== undefined && devices === null)
+        checkKeptDevices(ctx.state, clusterOf(ctx.state), { ...instance, ...changes });
       if (changes.hvparams !== undefined || changes.beparams !== undefined)
         checkCpuMask(clusterOf(ctx.state), { ...instance, ...changes });
       checkExclusive(ctx, instance.owner.node, { ...instance, ...changes }, instance);

@@ -84,7 +84,11 @@ export const instanceTakeOver: Opcode<TakeOverParams> = {
     for (const warning of plan.warnings) await ctx.log(warning, 'warning');
     if (given.only_check) return await needStartable(ctx, addition);
     await needOffline(ctx, 'ganeti', given);
-    const args = { instance: instance.uuid, disks: placed(instance.name, addition.disks) };
+    const args = {
+      instance: instance.uuid,
+      name: instance.name,
+      disks: placed(instance.name, addition.disks),
+    };
     await Promise.all(nodes.map((node, at) => ctx.step(`unused-${at}`, node, 'takeover.check', args)));
     const measured = await withRealSizes(ctx, addition);
     if (usesDrbd(instance.disk_template))

@@ -14,6 +14,7 @@
 import { isLocal, isReplicated } from '../../../config/disk-templates.ts';
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
 import { postcopy_capability } from '../../../config/hypervisors/common-parameters.ts';
+import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import type { Migration, Owner, Params } from '../../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import { heldNics } from '../../../config/pool.ts';
@@ -295,7 +296,7 @@ function cannotMigrate(ctx: RunContext, facts: InstanceFacts): string | null {
   if (admin_state !== 'up') return `instance ${name} is ${admin_state}`;
   if (alwaysFailsOver(ctx, facts)) return `instance ${name} has always_failover set`;
   if (!canMigrate(clusterOf(ctx.state), needInstance(ctx.state, facts.uuid)))
-    return `instance ${name} cannot be migrated: hypervisor ${hypervisor} does not support migration`;
+    return `instance ${name} cannot be migrated: hypervisor ${hypervisor} does not support migration${hypervisorHas(hypervisor, 'migration') ? ' with local disks' : ''}`;
   if (owner.boot !== facts.node_boot || ctx.ports.evidence(owner.node) !== null)
     return `instance ${facts.node_name} is no longer running on node ${name}`;
   return null;

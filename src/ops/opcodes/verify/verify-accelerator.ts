@@ -1,5 +1,7 @@
 /** The part of `cluster verify` that reports emulation which nobody chose. Pure, like verify-checks.ts. */
+
 import type { StateView } from '../../../config/api.ts';
+import { hypervisorHas } from '../../../config/hypervisors/index.ts';
 import { fillHvParams } from '../../../config/params.ts';
 import type { NodeVerifyReport } from '../../node-verbs.ts';
 import { clusterOf } from '../common/lookup.ts';
@@ -13,9 +15,9 @@ export function verifyAccelerator(
   if (accelerator === undefined || accelerator.emulation_allowed) return [];
   const cluster = clusterOf(state);
   const found: Finding[] = [];
-  const takes_guests =
-    cluster.enabled_hypervisors.includes('kvm') && state.get('nodes', node.uuid)?.vm_capable;
-  if (accelerator.accel === 'tcg' && takes_guests && cluster.hvparams['kvm']?.['kvm_flag'] !== 'disabled') {
+  const qemu = cluster.enabled_hypervisors.find((name) => hypervisorHas(name, 'qemu'));
+  const takes_guests = qemu !== undefined && state.get('nodes', node.uuid)?.vm_capable;
+  if (accelerator.accel === 'tcg' && takes_guests && cluster.hvparams[qemu]?.['kvm_flag'] !== 'disabled') {
     const text = `would emulate new guests, which is slow (${accelerator.reason}); run skein host check there, or accept emulation with skein cluster modify -H kvm:kvm_flag=disabled`;
     found.push(['WARNING', 'ENODEHV', 'node', node.name, text]);
   }

@@ -1,0 +1,118 @@
+/**
+ * The parameters of `xen-pvm` and `xen-hvm`, with Ganeti's names. `xl` splits some values again after it has read them, so
+ * their rules exclude its separators.
+ */
+import { isIP } from 'node:net';
+import { user_shutdown } from './common-parameters.ts';
+import { cpu_mask_grammar, parseCpuMask } from './cpu-mask.ts';
+import {
+  bool,
+  integer,
+  oneOf,
+  type ParameterTable,
+  parameter,
+  parameterSince,
+  path,
+  text,
+  textRule,
+} from './parameter.ts';
+
+const matching = (syntax: string, expected: string, pattern: RegExp) =>
+  textRule(syntax, `${expected}, or ""`, (value) => value === '' || pattern.test(value));
+
+const cpu_mask = textRule(
+  'all, or CPUs such as 1,3-5',
+  cpu_mask_grammar,
+  (value) => value === '' || parseCpuMask(value) !== null,
+);
+const cpuid = matching(
+  'host,FEATURE=VALUE,...',
+  "host,FEATURE=VALUE,... or a list such as ['1:ecx=xx0x...']",
+  /^(host(,[\w.-]+=\w+)*|\[ *((['"])[\w:,=]+\4(, *| *(?=\])))+\])$/,
+);
+const script = matching(
+  'absolute path',
+  'an absolute path of letters, digits, ".", "_", "+" and "-"',
+  /^\/[\w./+-]+$/,
+);
+const pci_device = /([0-9a-f]{4}:)?[0-9a-f]{2}:[0-9a-f]{2}\.[0-7*](@[0-9a-f]{1,2})?(,\w+=\w+)*/.source;
+const pci_devices = matching(
+  'BB:DD.F;...',
+  'PCI addresses such as 0000:03:00.0, separated by ";"',
+  new RegExp(`^${pci_device}(;${pci_device})*$`, 'i'),
+);
+const boot_order = textRule('letters of acdn', 'one to four of the letters a, c, d and n', (value) =>
+  /^[acdn]{1,4}$/.test(value),
+);
+const address = textRule(
+  'IPv4 address',
+  'an IPv4 address or ""',
+  (value) => value === '' || isIP(value) === 4,
+);
+
+function commonParameters(prefix: string, migration_mode: string): ParameterTable {
+  return {
+    blockdev_prefix: parameter(oneOf('sd', 'hd', 'xvd'), prefix, 'Prefix of the device names of disks'),
+    cpu_cap: parameter(integer(0, 65_535), 0, 'Most CPU time, in percent of one CPU; 0 means no limit'),
+    cpu_mask: parameter(cpu_mask, 'all', 'Host CPUs for the guest, or for each vCPU, separated by ":"'),
+    cpu_weight: parameter(integer(1, 65_535), 256, 'Share of CPU time, relative to other domains'),
+    cpuid: parameter(cpuid, '', "CPU features that the guest sees, in the syntax of xl.cfg's cpuid"),
+    migration_mode: parameter(
+      oneOf('live', 'non-live'),
+      migration_mode,
+      'Has no effect, as in Ganeti: xl always migrates live',
+    ),
+    migration_port: parameter(integer(1, 65_535), 8002, 'First of 64 TCP ports for incoming migrations'),
+    reboot_behavior: parameter(
+      oneOf('reboot', 'exit'),
+      'reboot',
+      'Whether a guest that reboots starts again or stops',
+    ),
+    soundhw: parameter(
+      matching('name', 'the name of a sound card', /^\w+$/),
+      '',
+      'Emulated sound card; only HVM guests get one',
+    ),
+    // Ganeti has no such parameter for Xen, and always behaves as if it were set.
+    user_shutdown: { ...user_shutdown, default: true },
+    vif_script: parameter(script, '', 'Xen hotplug script that connects the NICs instead of Skein'),
+  };
+}
+
+export const xen_pvm_parameters: ParameterTable = {
+  ...commonParameters('sd', 'live'),
+  bootloader_args: parameter(text, '', 'Arguments of the boot loader, separated by spaces'),
+  bootloader_path: parameter(path, '', 'Boot loader that runs in dom0, such as pygrub'),
+  initrd_path: parameter(path, '', 'Initial RAM disk on the host'),
+  kernel_args: parameter(text, 'ro', 'Kernel command line, after root='),
+  kernel_path: parameter(path, '/boot/vmlinuz-3-xenU', 'Kernel on the host, or a GRUB image built for Xen'),
+  pvh_mode: parameterSince(3, bool, 'Run as a PVH guest, which needs hardware virtualization'),
+  root_path: parameter(text, '/dev/xvda1', 'Root device for the kernel command line'),
+  use_bootloader: parameter(bool, false, 'Boot with bootloader_path instead of kernel_path'),
+};
+
+export const xen_hvm_parameters: ParameterTable = {
+  ...commonParameters('hd', 'non-live'),
+  acpi: parameter(bool, true, 'Give the guest ACPI tables'),
+  boot_order: parameter(boot_order, 'cd', 'Boot devices: a floppy, c disk, d CD-ROM, n network'),
+  cdrom_image_path: parameter(path, '', 'CD-ROM image on the host'),
+  device_model: parameter(path, '', "QEMU program that emulates the devices; empty means Xen's own"),
+  disk_type: parameter(
+    oneOf('paravirtual', 'ioemu'),
+    'paravirtual',
+    'Has no effect, as in Ganeti: Xen offers each disk in both ways',
+  ),
+  kernel_path: parameter(path, '', "Firmware loader; empty means Xen's own hvmloader"),
+  nic_type: parameter(
+    oneOf('rtl8139', 'ne2k_isa', 'ne2k_pci', 'e1000', 'paravirtual', ''),
+    'rtl8139',
+    'Model of the emulated NICs; paravirtual means none is emulated',
+  ),
+  pae: parameter(bool, true, 'Offer Physical Address Extension'),
+  pci_pass: parameter(pci_devices, '', 'PCI devices of the host to pass through'),
+  use_localtime: parameter(bool, false, 'Set the hardware clock to local time instead of UTC'),
+  vif_type: parameter(oneOf('ioemu', 'vif', ''), 'ioemu', 'Whether NICs are emulated if nic_type is empty'),
+  viridian: parameter(bool, false, 'Offer the Hyper-V interfaces that Windows uses'),
+  vnc_bind_address: parameter(address, '127.0.0.1', 'Address of the VNC server; empty disables it'),
+  vnc_password_file: parameter(path, '', 'File on the host with the VNC password'),
+};

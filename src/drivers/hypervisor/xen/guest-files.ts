@@ -1,0 +1,68 @@
+/** The files through which the agent and a guest's monitor share what they know. None outlives the host's boot. */
+import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readJson } from '../../process/durable-file.ts';
+import { type GuestFiles, guestFiles } from '../kvm/guest-directory.ts';
+import type { GuestInfo, GuestSpec } from '../types.ts';
+import type { XenName } from './xl-config.ts';
+
+export interface XenFiles extends Pick<GuestFiles, 'directory' | 'serial' | 'console_log' | 'record'> {
+  readonly control: string;
+  readonly status: string;
+  readonly config: string;
+  readonly monitor_log: string;
+  /** A named pipe, from which `xl` reads an incoming migration. */
+  readonly stream: string;
+}
+
+export interface XenGuest extends GuestSpec {
+  /** What the guest was last asked to use. A reboot or a migration would otherwise give it all of its memory. */
+  readonly balloon_mib?: number;
+}
+
+/** Written by the agent. The monitor reads it again for each boot. */
+export interface XenRecord {
+  readonly hypervisor: XenName;
+  readonly guest: XenGuest;
+  /** It was started paused on purpose. */
+  readonly paused: boolean;
+  /** Where it waits for a migration, instead of booting. */
+  readonly incoming?: { readonly host: string; readonly port: number };
+}
+
+/** Written by the monitor. */
+export interface XenStatus {
+  readonly state: GuestInfo['state'];
+  /** Of its current domain. */
+  readonly id?: number;
+  readonly screen_port?: number;
+  readonly has_run?: boolean;
+}
+
+export function xenFiles(run_dir: string, name: string): XenFiles {
+  const { directory, serial, console_log, record } = guestFiles(run_dir, name);
+  return {
+    directory,
+    serial,
+    console_log,
+    record,
+    control: join(directory, 'ctl.sock'),
+    status: join(directory, 'status.json'),
+    config: join(directory, 'xl.cfg'),
+    monitor_log: join(directory, 'monitor.log'),
+    stream: join(directory, 'stream'),
+  };
+}
+
+export async function replaceFile(path: string, value: XenRecord | XenStatus): Promise<void> {
+  await writeFile(`${path}.new`, `${JSON.stringify(value)}\n`, { mode: 0o600 });
+  await rename(`${path}.new`, path);
+}
+
+export async function readRecord(files: XenFiles): Promise<XenRecord | null> {
+  return (await readJson(files.record)) as XenRecord | null;
+}
+
+export async function readStatus(files: XenFiles): Promise<XenStatus> {
+  return ((await readJson(files.status)) as XenStatus | null) ?? { state: 'starting' };
+}

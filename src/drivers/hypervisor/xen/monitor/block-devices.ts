@@ -1,0 +1,21 @@
+/** Gives each disk to Xen as a block device, so that the kernel's backend serves it and its requests can be counted. */
+import { openSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import type { GuestDisk } from '../../types.ts';
+import { runTool } from '../xl.ts';
+
+/**
+ * A file gets a loop device, which disappears when the monitor and the backend have both closed it. The one that Xen would
+ * set up writes through the page cache.
+ */
+export async function blockDevice({ path, mode, shared }: GuestDisk): Promise<string> {
+  if ((await stat(path)).isBlockDevice()) return path;
+  const options = [...(shared ? ['--direct-io=on'] : []), ...(mode === 'ro' ? ['--read-only'] : [])];
+  const device = (await runTool(['losetup', '--find', '--show', ...options, path])).trim();
+  openSync(device, 'r');
+  await runTool(['losetup', '--detach', device]);
+  if (shared && (await readFile(`/sys/block/${basename(device)}/loop/dio`, 'latin1')).trim() !== '1')
+    throw new Error(`the file system of ${path} does not support direct I/O, which shared disks need`);
+  return device;
+}

@@ -1,0 +1,216 @@
+/** The domain of one guest, through all of its reboots. Changes take turns. A new domain is always created paused. */
+import { execFileSync } from 'node:child_process';
+import { constants, openSync } from 'node:fs';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { NicSpec } from '../../../network/types.ts';
+import { createTurns } from '../../../process/turns.ts';
+import {
+  readRecord,
+  replaceFile,
+  type XenFiles,
+  type XenGuest,
+  type XenRecord,
+  type XenStatus,
+} from '../guest-files.ts';
+import { connectNic, type Networks } from '../nics.ts';
+import { command_timeout_ms, type Domain, domainsOf, runTool, xl } from '../xl.ts';
+import { xlConfig } from '../xl-config.ts';
+import { blockDevice } from './block-devices.ts';
+import { ConsoleRelay } from './console-relay.ts';
+import { migration_timeout_ms } from './incoming.ts';
+
+/** It includes the boot loader, and the scrubbing of memory. */
+export const create_timeout_ms = 300_000;
+const poll_ms = 200;
+
+export class GuestDomain {
+  readonly #files: XenFiles;
+  readonly #record: XenRecord;
+  readonly #networks: Networks;
+  readonly #console: ConsoleRelay;
+  readonly #turns = createTurns();
+  readonly #devices: string[] = [];
+  #guest: XenGuest;
+  #status: XenStatus = { state: 'starting' };
+  /** Xen counts pauses, and one of them may be the keeper's. So the monitor undoes only its own. */
+  #paused = true;
+  /** NICs that would draw the guest's traffic to this host before it runs here. */
+  #unconnected: readonly NicSpec[] = [];
+  #reset_key: string | undefined;
+
+  constructor(files: XenFiles, record: XenRecord, networks: Networks) {
+    this.#files = files;
+    this.#record = record;
+    this.#networks = networks;
+    this.#guest = record.guest;
+    this.#console = new ConsoleRelay(files);
+  }
+
+  get id(): number {
+    if (this.#status.id === undefined) throw new Error(`${this.#guest.name} has no domain yet`);
+    return this.#status.id;
+  }
+
+  async openDisks(): Promise<void> {
+    for (const disk of this.#guest.disks) this.#devices.push(await blockDevice(disk));
+  }
+
+  boot(): Promise<void> {
+    return this.#inTurn(() => this.#create());
+  }
+
+  /** The configuration is this host's, not the one in the stream, because the devices differ. */
+  restore(stream: Readable): Promise<void> {
+    return this.#inTurn(async () => {
+      const { config, stream: path } = this.#files;
+      await this.#writeConfig();
+      await rm(path, { force: true });
+      execFileSync('mkfifo', ['--mode=600', path], { timeout: command_timeout_ms });
+      // Opened for reading too, so that this does not wait for xl.
+      const fd = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
+      const pipe = new Socket({ fd, readable: false });
+      stream.on('close', () => pipe.destroy()).pipe(pipe);
+      await xl(['restore', '-p', '-e', config, path], migration_timeout_ms);
+      this.#unconnected = this.#guest.nics.filter(({ mode }) => this.#networks.get(mode)?.prepare);
+      await this.#setUp();
+    });
+  }
+
+  /** Resolves with warnings. */
+  resume(): Promise<readonly string[]> {
+    return this.#inTurn(async () => {
+      const warnings: string[] = [];
+      for (const nic of this.#unconnected)
+        await connectNic(this.#networks, this.#guest, nic, this.id).catch((error: Error) =>
+          warnings.push(`${this.#guest.name} may be unreachable on NIC ${nic.index}: ${error.message}`),
+        );
+      this.#unconnected = [];
+      await this.#unpause();
+      return warnings;
+    });
+  }
+
+  /** Keeps a domain that a migration has suspended from running when `xl` gives it back. */
+  pauseSuspended(id: number): Promise<void> {
+    return this.#inTurn(async () => {
+      if (id !== this.id) throw new Error('the guest rebooted during the migration');
+      if (!this.#paused) await xl(['pause', String(id)]);
+      this.#paused = true;
+      await this.#report({ state: 'paused' });
+      if ((await this.#find())?.shutdown !== 'suspend')
+        throw new Error('the guest resumed on this host after its state was sent');
+    });
+  }
+
+  state(): Promise<'running' | 'paused' | 'lost'> {
+    return this.#inTurn(async () => {
+      if ((await this.#find())?.shutdown === 'suspend') return 'lost';
+      return this.#paused ? 'paused' : 'running';
+    });
+  }
+
+  reset(key: string): Promise<void> {
+    return this.#inTurn(async () => {
+      if (key === this.#reset_key || this.#status.id === undefined) return;
+      this.#reset_key = key;
+      await this.#reboot();
+    });
+  }
+
+  /** Reboots the guest or exits, if its domain has shut down. */
+  followShutdown(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#status.id === undefined) return;
+      // An xl that fails is no reason to end a running guest.
+      const domain = await this.#find().catch((error: Error) => {
+        console.error(error.message);
+        return null;
+      });
+      if (domain === null) return;
+      if (domain === undefined || domain.dying) throw new Error('the domain was destroyed');
+      const { shutdown } = domain;
+      if (shutdown === null || shutdown === 'suspend') return;
+      if (shutdown === 'crash' || shutdown === 'watchdog') throw new Error(`the guest failed (${shutdown})`);
+      if (shutdown !== 'poweroff' && this.#guest.hvparams['reboot_behavior'] !== 'exit')
+        return await this.#reboot();
+      await this.#report({ state: 'shutdown' });
+      process.exit(0);
+    });
+  }
+
+  #inTurn<T>(act: () => Promise<T>): Promise<T> {
+    return this.#turns.take('', act);
+  }
+
+  async #find(): Promise<Domain | undefined> {
+    return (await domainsOf(this.#guest.uuid))[0];
+  }
+
+  async #report(news: Partial<XenStatus>): Promise<void> {
+    this.#status = { ...this.#status, ...news };
+    await replaceFile(this.#files.status, this.#status);
+  }
+
+  async #writeConfig(): Promise<void> {
+    this.#guest = (await readRecord(this.#files))?.guest ?? this.#guest;
+    const { vnc_bind_address, vnc_password_file } = this.#guest.hvparams;
+    const file = vnc_bind_address && vnc_password_file ? String(vnc_password_file) : null;
+    const vnc_password = file === null ? '' : (await readFile(file, 'utf8')).trim();
+    if (file !== null && vnc_password === '') throw new Error(`vnc_password_file ${file} is empty`);
+    const text = xlConfig(this.#record.hypervisor, this.#guest, { devices: this.#devices, vnc_password });
+    await writeFile(this.#files.config, text, { mode: 0o600 });
+  }
+
+  async #create(): Promise<void> {
+    await this.#writeConfig();
+    await xl(['create', '-q', '-p', '-e', this.#files.config], create_timeout_ms);
+    this.#unconnected = [];
+    await this.#setUp();
+  }
+
+  async #setUp(): Promise<void> {
+    const guest = this.#guest;
+    const id = (await this.#find())?.id;
+    if (id === undefined) throw new Error('xl succeeded, but the domain does not exist');
+    this.#paused = true;
+    for (const nic of guest.nics)
+      if (!this.#unconnected.includes(nic)) await connectNic(this.#networks, guest, nic, id);
+    if (guest.balloon_mib !== undefined) await xl(['mem-set', String(id), `${guest.balloon_mib}m`]);
+    const tty = this.#record.hypervisor === 'xen-hvm' ? 'serial/0/tty' : 'console/tty';
+    this.#console.attach(await storedValue(id, tty));
+    const port = guest.hvparams['vnc_bind_address'] ? await storedValue(id, 'console/vnc-port') : '';
+    const state = this.#record.paused ? 'paused' : 'starting';
+    await this.#report({ id, state, ...(port !== '' && { screen_port: Number(port) }) });
+  }
+
+  async #unpause(): Promise<void> {
+    if (this.#paused) await xl(['unpause', String(this.id)]);
+    this.#paused = false;
+    await this.#report({ state: 'running', has_run: true });
+  }
+
+  async #reboot(): Promise<void> {
+    const was_running = !this.#paused;
+    await xl(['destroy', String(this.id)], create_timeout_ms);
+    // A write of the old domain must not land after one of the new domain.
+    for (let waited_ms = 0; (await this.#find()) !== undefined; waited_ms += poll_ms) {
+      if (waited_ms > command_timeout_ms) throw new Error('cannot reboot: the old domain does not go away');
+      await sleep(poll_ms);
+    }
+    await this.#create();
+    if (was_running) await this.#unpause();
+  }
+}
+
+/** A value that one of Xen's daemons stores shortly after the domain is created; '' if it does not. */
+async function storedValue(id: number, key: string): Promise<string> {
+  for (let tries = 0; tries < 25; tries += 1) {
+    const value = await runTool(['xenstore-read', `/local/domain/${id}/${key}`]).catch(() => '');
+    if (value.trim() !== '') return value.trim();
+    await sleep(poll_ms);
+  }
+  return '';
+}

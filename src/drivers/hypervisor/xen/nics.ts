@@ -1,0 +1,48 @@
+/** Connects the interfaces that Xen creates for a domain's NICs, through the network driver of each NIC's mode. */
+import { emulatesNics } from '../../../config/hypervisors/xen.ts';
+import { tapName } from '../../network/tap.ts';
+import type { NetworkDriver, NicSpec } from '../../network/types.ts';
+import type { GuestSpec } from '../types.ts';
+import { runTool } from './xl.ts';
+
+/** By NIC mode. */
+export type Networks = ReadonlyMap<string, NetworkDriver>;
+
+/** The suffixes of Xen's names for the interfaces of one NIC; none if the administrator's script connects them. */
+function suffixes({ hvparams }: GuestSpec): readonly string[] {
+  if (hvparams['vif_script']) return [];
+  return emulatesNics(hvparams) ? ['', '-emu'] : [''];
+}
+
+/** They are renamed like taps, because Xen's names change with each reboot, and rules that name them would be left behind. */
+export function interfacesOf(guest: GuestSpec, nic: NicSpec): readonly string[] {
+  return suffixes(guest).map((suffix) => tapName(`${nic.uuid}${suffix}`));
+}
+
+export async function connectNic(
+  networks: Networks,
+  guest: GuestSpec,
+  nic: NicSpec,
+  id: number,
+): Promise<void> {
+  const at = guest.nics.indexOf(nic);
+  for (const suffix of suffixes(guest)) {
+    const name = tapName(`${nic.uuid}${suffix}`);
+    await runTool([
+      ...['ip', 'link', 'set', 'dev', `vif${id}.${at}${suffix}`, 'name', name],
+      // A bridge takes the lowest address of its ports.
+      ...['address', 'fe:ff:ff:ff:ff:ff', 'alias', `skein ${guest.name} nic ${nic.index}`],
+      // A guest on a switch must not reach the host through a link-local address.
+      ...(nic.mode === 'routed' ? [] : ['addrgenmode', 'none']),
+    ]);
+    await networks.get(nic.mode)?.connect?.(name, guest.name, nic, guest.tags);
+    // The backend gives the guest no link before this.
+    if (suffix === '')
+      await runTool(['xenstore-write', `backend/vif/${id}/${at}/hotplug-status`, 'connected']);
+  }
+}
+
+export async function disconnectNics(networks: Networks, guest: GuestSpec): Promise<void> {
+  for (const nic of guest.nics)
+    for (const name of interfacesOf(guest, nic)) await networks.get(nic.mode)?.disconnect?.(name);
+}

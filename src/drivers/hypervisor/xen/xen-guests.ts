@@ -1,0 +1,227 @@
+/** Starts, lists and stops the guests of one Xen hypervisor. The keeper's list decides which exist. */
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, rm } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { default_path } from '../../process/program-path.ts';
+import { outputTail } from '../../process/run-command.ts';
+import { createTurns } from '../../process/turns.ts';
+import type { KeptProcess, ProcessKeeper } from '../../process/types.ts';
+import { DriverError } from '../../types.ts';
+import { notRunning, otherGuestRunning, stillRunning, stoppedMeanwhile } from '../errors.ts';
+import { guestIdentity, guestName } from '../kvm/guest-processes.ts';
+import type { GuestInfo, GuestSpec } from '../types.ts';
+import { checkGuest } from './checks.ts';
+import { ask } from './control.ts';
+import {
+  readRecord,
+  readStatus,
+  replaceFile,
+  type XenFiles,
+  type XenGuest,
+  type XenRecord,
+  xenFiles,
+} from './guest-files.ts';
+import { disconnectNics, type Networks } from './nics.ts';
+import { XenHost, xenCapabilities } from './xen-host.ts';
+import { xl } from './xl.ts';
+import type { XenName } from './xl-config.ts';
+
+export interface XenOptions {
+  readonly run_dir: string;
+  readonly keeper: ProcessKeeper;
+  readonly network: Networks;
+  readonly onWarning: (text: string) => void;
+}
+
+const monitor = fileURLToPath(
+  new URL(import.meta.url.endsWith('.ts') ? './monitor/main.ts' : './xen-monitor.mjs', import.meta.url),
+);
+/** Longer than the monitor's own limit for creating a domain. */
+export const start_timeout_ms = 360_000;
+/** Xen takes long to free the memory of a large domain. */
+const kill_timeout_ms = 120_000;
+const poll_ms = 100;
+
+export class XenGuests {
+  readonly host: XenHost;
+  readonly #hypervisor: XenName;
+  readonly #options: XenOptions;
+  readonly #turns = createTurns();
+
+  constructor(hypervisor: XenName, options: XenOptions) {
+    this.#hypervisor = hypervisor;
+    this.#options = options;
+    this.host = new XenHost(options.onWarning);
+  }
+
+  files(name: string): XenFiles {
+    return xenFiles(this.#options.run_dir, name);
+  }
+
+  async #all(): Promise<readonly KeptProcess[]> {
+    // Hosts without Xen list guests just as often.
+    if (!existsSync('/proc/xen')) return [];
+    return (await this.#options.keeper.list()).filter(
+      ({ domain }) => domain?.hypervisor === this.#hypervisor,
+    );
+  }
+
+  async #find(name: string): Promise<KeptProcess | undefined> {
+    return (await this.#all()).find((process) => guestName(process) === name);
+  }
+
+  /** @throws DriverError `not-found` unless the guest exists */
+  async running(name: string): Promise<XenRecord & { readonly files: XenFiles }> {
+    const files = this.files(name);
+    const record = await readRecord(files);
+    if (record === null || (await this.#find(name)) === undefined) throw notRunning(name);
+    return { ...record, files };
+  }
+
+  /** Changes what the guest gets at its next reboot or migration. */
+  change(name: string, changed: (guest: XenGuest) => XenGuest): Promise<void> {
+    return this.#turns.take(name, async () => {
+      const { files, ...record } = await this.running(name);
+      await replaceFile(files.record, { ...record, guest: changed(record.guest) });
+    });
+  }
+
+  async list(): Promise<readonly GuestInfo[]> {
+    return await Promise.all(
+      (await this.#all()).map(async (process) => {
+        const name = guestName(process);
+        const files = this.files(name);
+        const [record, { state, id, screen_port }] = await Promise.all([
+          readRecord(files),
+          readStatus(files),
+        ]);
+        return {
+          name,
+          ...guestIdentity(process),
+          state: process.frozen ? 'paused' : state,
+          memory_mib: this.host.memoryOf(id) ?? record?.guest.memory_mib ?? 0,
+          vcpus: record?.guest.vcpus ?? 0,
+          pid: process.pid,
+          ...(screen_port && { screen_port }),
+          ...(process.held && { held: true }),
+        };
+      }),
+    );
+  }
+
+  /**
+   * Leaves no domain behind if it fails, and finishes a start that an earlier agent began.
+   * @param finish runs when the domain exists and is paused, or when its monitor waits for a migration
+   */
+  start(wanted: Omit<XenRecord, 'hypervisor'>, here: boolean, finish?: () => Promise<void>): Promise<void> {
+    const { name } = wanted.guest;
+    return this.#turns.take(name, async () => {
+      const process = await this.#find(name);
+      if (process !== undefined) await this.#checkSame(process, wanted.guest, wanted.incoming !== undefined);
+      else if (here) throw stoppedMeanwhile(name);
+      else await this.#spawn({ ...wanted, hypervisor: this.#hypervisor });
+      try {
+        await this.#ready(name);
+        await finish?.();
+      } catch (error) {
+        // An earlier start may have succeeded, and its guest may be in use.
+        if (process === undefined) await this.#kill(name);
+        throw new DriverError('failed', `cannot start ${name}: ${(error as Error).message}`);
+      } finally {
+        await this.host.refresh();
+      }
+    });
+  }
+
+  async #checkSame(process: KeptProcess, guest: GuestSpec, incoming: boolean): Promise<void> {
+    const identity = guestIdentity(process);
+    if (identity.uuid !== guest.uuid || identity.epoch !== guest.epoch)
+      throw otherGuestRunning(guest, identity);
+    const files = this.files(guest.name);
+    if (incoming || !(await readRecord(files))?.incoming || (await readStatus(files)).has_run) return;
+    const message = `${guest.name} is waiting for an incoming migration on this host`;
+    throw new DriverError('exists', message, `skein instance migrate --cleanup ${guest.name}`);
+  }
+
+  async #spawn(record: XenRecord): Promise<void> {
+    const { guest, hypervisor } = record;
+    const { available, reason } = await xenCapabilities(
+      hypervisor === 'xen-hvm' || guest.hvparams['pvh_mode'] === true,
+    );
+    if (!available) throw new DriverError('unsupported', `cannot start ${guest.name}: ${reason}`);
+    await checkGuest(hypervisor, guest);
+    const files = this.files(guest.name);
+    await this.#clear(files);
+    await mkdir(files.directory, { recursive: true, mode: 0o700 });
+    await replaceFile(files.record, record);
+    await this.#options.keeper.spawn({
+      name: `guest/${guest.name}`,
+      tag: `${guest.uuid}:${guest.epoch}`,
+      argv: [process.execPath, '--max-semi-space-size=1', monitor, this.#options.run_dir, guest.name],
+      env: { PATH: default_path, LC_ALL: 'C' },
+      cwd: '/',
+      log_file: files.monitor_log,
+      protected: guest.protected,
+      domain: { uuid: guest.uuid, hypervisor },
+    });
+  }
+
+  async #ready(name: string): Promise<void> {
+    const files = this.files(name);
+    for (const until_ms = performance.now() + start_timeout_ms; ; await sleep(poll_ms)) {
+      try {
+        return await ask(files.control, start_timeout_ms, 'ready');
+      } catch (error) {
+        if ((error as DriverError).code !== 'not-found' || performance.now() > until_ms) throw error;
+      }
+      if ((await this.#find(name)) === undefined)
+        throw new Error(outputTail(await readFile(files.monitor_log, 'utf8')) || 'it was killed');
+    }
+  }
+
+  /** Removes what a guest that is gone has left, except for its logs. */
+  async #clear(files: XenFiles): Promise<void> {
+    const record = await readRecord(files);
+    if (record !== null) await disconnectNics(this.#options.network, record.guest);
+    for (const path of [files.control, files.serial, files.status, files.config, files.record])
+      await rm(path, { force: true });
+  }
+
+  async #kill(name: string): Promise<void> {
+    if (await this.#find(name)) await this.#options.keeper.kill(`guest/${name}`, kill_timeout_ms);
+  }
+
+  async #shutDown(name: string, timeout_ms: number): Promise<void> {
+    const until_ms = performance.now() + timeout_ms;
+    const { id, state } = await readStatus(this.files(name));
+    if (state !== 'running' || (await this.#find(name))?.frozen !== false) return;
+    // -F presses the power button of a guest without Xen's drivers.
+    await xl(['shutdown', '-F', String(id)], timeout_ms);
+    while (performance.now() < until_ms && (await this.#find(name))) await sleep(poll_ms);
+  }
+
+  /** The kill does not wait for the guest's turn, because fencing must not wait for a start that hangs. */
+  async stop(name: string, timeout_ms: number): Promise<void> {
+    const { onWarning } = this.#options;
+    if (timeout_ms > 0)
+      await this.#shutDown(name, timeout_ms).catch((error: Error) =>
+        onWarning(`cannot ask ${name} to shut down: ${error.message}`),
+      );
+    await this.#kill(name);
+    await this.#turns.take(name, async () => {
+      // A start may have been under way.
+      await this.#kill(name);
+      await this.#clear(this.files(name));
+    });
+    if (existsSync('/proc/xen')) await this.host.refresh();
+  }
+
+  cleanup(name: string): Promise<void> {
+    return this.#turns.take(name, async () => {
+      if (await this.#find(name)) throw stillRunning(name);
+      await this.#clear(this.files(name));
+      await rm(this.files(name).directory, { recursive: true, force: true });
+    });
+  }
+}

@@ -1,0 +1,71 @@
+/** What Xen says about this host. `xl` is too slow for every lease renewal, so its answers are kept and renewed in the background. */
+import { existsSync, readFileSync } from 'node:fs';
+import type { Capabilities } from '../../types.ts';
+import { linuxResources } from '../linux-resources.ts';
+import type { HostResources } from '../types.ts';
+import { type Domain, parseDomains, parseInfo, xl } from './xl.ts';
+
+const max_age_ms = 5_000;
+const capabilities_file = '/proc/xen/capabilities';
+
+export const isDom0 = (): boolean =>
+  existsSync(capabilities_file) && readFileSync(capabilities_file, 'latin1').includes('control_d');
+
+export async function xenCapabilities(needs_hvm: boolean): Promise<Capabilities> {
+  const unavailable = (reason: string): Capabilities => ({ available: false, reason, details: {} });
+  if (!isDom0()) return unavailable('this host was not booted with Xen; install xen-system-amd64 and reboot');
+  try {
+    const info = await xl(['info']);
+    if (needs_hvm && !/^virt_caps *:.* hvm\b/m.test(info))
+      return unavailable('Xen found no hardware virtualization; enable it in the firmware');
+    return { available: true, reason: '', details: { version: parseInfo(info).version } };
+  } catch (error) {
+    return unavailable((error as Error).message);
+  }
+}
+
+export class XenHost {
+  readonly #onWarning: (text: string) => void;
+  #resources: HostResources | undefined;
+  #domains: readonly Domain[] = [];
+  #asked_ms = Number.NEGATIVE_INFINITY;
+  #asking = 0;
+
+  constructor(onWarning: (text: string) => void) {
+    this.#onWarning = onWarning;
+  }
+
+  /** Call it after a change. It never rejects. */
+  async refresh(): Promise<void> {
+    const asked_ms = performance.now();
+    this.#asked_ms = asked_ms;
+    this.#asking += 1;
+    try {
+      const [info, list] = await Promise.all([xl(['info']), xl(['list', '-v'])]);
+      if (this.#asked_ms !== asked_ms && this.#resources !== undefined) return;
+      const { version: _, ...resources } = parseInfo(info);
+      this.#resources = resources;
+      this.#domains = parseDomains(list);
+    } catch (error) {
+      this.#onWarning(`cannot query Xen: ${(error as Error).message}`);
+    } finally {
+      this.#asking -= 1;
+    }
+  }
+
+  #keepFresh(): void {
+    if (this.#asking === 0 && performance.now() - this.#asked_ms > max_age_ms && isDom0())
+      void this.refresh();
+  }
+
+  /** Until Xen has answered, or without Xen, no memory is free for guests. */
+  async resources(): Promise<HostResources> {
+    this.#keepFresh();
+    return this.#resources ?? { ...(await linuxResources()), free_memory_mib: 0 };
+  }
+
+  memoryOf(id: number | undefined): number | undefined {
+    this.#keepFresh();
+    return this.#domains.find((domain) => domain.id === id)?.memory_mib;
+  }
+}

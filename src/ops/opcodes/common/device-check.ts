@@ -1,0 +1,37 @@
+/** Refuses disks and NICs that an instance's hypervisor cannot use, when they are configured. */
+import type { StateView } from '../../../config/api.ts';
+import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
+import type { Cluster, Disk, Instance, NodeGroup } from '../../../config/model.ts';
+import { fillDiskParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { wrongInput } from '../../params.ts';
+import { groupOfNode } from './lookup.ts';
+
+type Subject = Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template' | 'nics'>;
+
+/** @throws OpError `wrong_input` */
+export function checkDevices(
+  cluster: Pick<Cluster, 'hvparams' | 'os_hvp' | 'diskparams' | 'nicparams'>,
+  group: NodeGroup | null,
+  instance: Subject,
+  disks: readonly Pick<Disk, 'dev_type' | 'params'>[],
+): void {
+  const problem = hypervisorTraits(instance.hypervisor)?.deviceProblem?.(fillHvParams(cluster, instance), {
+    disk_template: instance.disk_template,
+    disks: disks.map(({ dev_type, params }) => ({
+      ...fillDiskParams(cluster, group ?? undefined, dev_type),
+      ...params,
+    })),
+    nic_modes: instance.nics.map((nic) => fillNicParams(cluster, nic, group).mode),
+  });
+  if (problem) throw wrongInput(`instance ${instance.name}: hypervisor ${instance.hypervisor} ${problem}`);
+}
+
+/** The same for an instance that keeps its node and its disks. */
+export function checkKeptDevices(
+  state: StateView,
+  cluster: Parameters<typeof checkDevices>[0],
+  instance: Subject & Pick<Instance, 'disks' | 'owner'>,
+): void {
+  const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+  checkDevices(cluster, groupOfNode(state, instance.owner.node), instance, disks);
+}

@@ -1,0 +1,88 @@
+/**
+ * Runs in dom0 in place of the agent, which is too slow there: xen-server KEEPER. It has a real keeper and the real Xen
+ * drivers, and answers each line `[call, ...arguments]` on /run/xen-server.sock.
+ */
+import { once } from 'node:events';
+import { mkdirSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { createInterface } from 'node:readline';
+import type { GuestSpec, MigrationEndpoint } from '../../../src/drivers/hypervisor/types.ts';
+import { createXenDriver } from '../../../src/drivers/hypervisor/xen/xen-driver.ts';
+import { createBridgedNetworkDriver } from '../../../src/drivers/network/bridged.ts';
+import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
+import { bootTimeMs } from '../../../src/node/keeper/boot-clock.ts';
+import type { KeeperClient } from '../../../src/node/keeper/keeper-client.ts';
+import { KeeperHarness } from '../../../src/node/keeper/testing/keeper-harness.ts';
+
+const dir = '/run/skein';
+const exits: unknown[] = [];
+let harness: KeeperHarness;
+let client: KeeperClient;
+
+/** The keeper replaces an agent that is slow to answer, so the latest connection counts. */
+async function nextAgent(): Promise<void> {
+  ({ client } = await harness.agent(86_400_000));
+  client.onExit((exit) => exits.push(exit));
+  void nextAgent();
+}
+
+const keeper: ProcessKeeper = {
+  spawn: (spec) => client.spawn(spec),
+  kill: (name, timeout_ms) => client.kill(name, timeout_ms),
+  list: () => client.list(),
+  onExit: () => undefined,
+};
+const network = new Map([['bridged', createBridgedNetworkDriver()]]);
+const options = { keeper, network, onWarning: console.error };
+const pvm = createXenDriver('xen-pvm', { ...options, run_dir: `${dir}/xen-pvm` });
+const hvm = createXenDriver('xen-hvm', { ...options, run_dir: `${dir}/xen-hvm` });
+
+const calls = {
+  ...pvm,
+  ...pvm.migration!,
+  ...pvm.balloon!,
+  startHvm: (guest: GuestSpec) => hvm.start(guest, { paused: false }),
+  stopHvm: hvm.stop,
+  listHvm: hvm.list,
+  dryStartHvm: hvm.dryStart!,
+  arrive: (name: string) => pvm.migration!.arrive(name, 60_000, new Map()),
+  send(name: string, endpoint: MigrationEndpoint) {
+    const limits = { bandwidth_mib_s: 0, downtime_ms: 30, live: true, capabilities: [] };
+    return pvm.migration!.send(name, endpoint, limits, () => undefined, new AbortController().signal);
+  },
+  type: (name: string, text: string) => once(connect(pvm.console(name).path).end(text).resume(), 'close'),
+  output: async (name: string) => Buffer.from(await pvm.consoleLog!(name, 65_536)).toString(),
+  async startKeeper(watchdog: string) {
+    mkdirSync(dir, { recursive: true });
+    harness = await KeeperHarness.start(
+      { SKEIN_WATCHDOG: watchdog, SKEIN_WATCHDOG_S: '60' },
+      dir,
+      process.argv[2],
+    );
+    harness.keeper.stderr?.pipe(process.stderr);
+    await nextAgent();
+  },
+  async killKeeper() {
+    harness.keeper.kill('SIGKILL');
+    await once(harness.keeper, 'exit');
+  },
+  /** The slack is long, so that a slow `xl` does not reset the host. */
+  lease: (left_ms: number, slack_ms = 100_000) => client.setLease(bootTimeMs() + left_ms, slack_ms, true),
+  /** The fence falls at once, and the watchdog is petted for another minute. */
+  expireLease: () => client.setLease(Math.max(1, bootTimeMs() - 60_000), 120_000, true),
+  hold: (name: string) => client.hold(`guest/${name}`),
+  letGo: (name: string) => client.letGo(`guest/${name}`),
+  exits: () => exits,
+};
+export type XenCalls = Required<typeof calls>;
+
+createServer({ allowHalfOpen: true }, (socket) => {
+  createInterface({ input: socket }).once('line', async (line) => {
+    const [call, ...args] = JSON.parse(line) as [keyof XenCalls, ...unknown[]];
+    const reply = await Promise.try(() => Reflect.apply(calls[call] as () => unknown, calls, args)).then(
+      (value) => ({ value }),
+      (error: Error) => ({ error: error.message }),
+    );
+    socket.end(JSON.stringify(reply));
+  });
+}).listen('/run/xen-server.sock');
