@@ -26,6 +26,7 @@ export class GuestAgents implements FileSystemFreeze {
     const name = guestName(process);
     const known = this.#agents.get(name);
     if (known?.pid === process.pid) return known;
+    known?.freezer.interrupt('the guest has stopped');
     const warn = (text: string): void => this.#onWarning(`${name}: ${text}`);
     const agent = new GuestAgent(this.#guests.files(name), process.pid, warn);
     this.#agents.set(name, agent);
@@ -47,7 +48,8 @@ export class GuestAgents implements FileSystemFreeze {
   /** Forgets a guest only when its process has ended, because the list may be older than the guest. */
   async forgetAllBut(processes: readonly KeptProcess[]): Promise<void> {
     for (const [name, agent] of this.#agents) {
-      if (processes.some(({ pid }) => pid === agent.pid) || (await this.#guests.exists(name))) continue;
+      if (processes.some(({ pid }) => pid === agent.pid)) continue;
+      if ((await this.#guests.find(name))?.pid === agent.pid) continue;
       agent.freezer.interrupt('the guest has stopped');
       if (this.#agents.get(name) === agent) this.#agents.delete(name);
     }
