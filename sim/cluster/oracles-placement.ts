@@ -6,7 +6,7 @@
  */
 import type { StateView } from '../../src/config/api.ts';
 import type { Instance, Node } from '../../src/config/model.ts';
-import { fillBeParams } from '../../src/config/params.ts';
+import { leastMemory } from '../../src/ops/planning/ballooning.ts';
 
 export class PlacementOracle {
   readonly #fail: (what: string) => void;
@@ -38,12 +38,11 @@ export class PlacementOracle {
   #judge(state: StateView, instance: Instance, node: Node | undefined): void {
     const wrong = node === undefined ? 'a node that does not exist' : against(node, wentBack(instance));
     if (wrong !== null) this.#fail(`O9: instance ${instance.name} is given to ${wrong}`);
-    const cluster = state.get('cluster', 'cluster');
-    if (cluster === undefined || instance.admin_state !== 'up') return;
+    if (instance.admin_state !== 'up') return;
     let needed_mib = 0;
     for (const other of state.list('instances'))
       if (other.owner.node === instance.owner.node && other.admin_state === 'up')
-        needed_mib += Number(fillBeParams(cluster, other).maxmem);
+        needed_mib += leastMemory(state, other, other.owner.node);
     if (needed_mib > this.#total_memory_mib)
       this.#fail(
         `O9: instance ${instance.name} is given to ${node?.name}, which is then to run ${needed_mib} MiB of ${this.#total_memory_mib}`,

@@ -1,5 +1,7 @@
 /** All mutants of the source. Those of the lease model's rules are its parameters (sim/lease), and counted apart. */
+
 import { agent_mutants } from './agents.ts';
+import { balloon_mutants } from './balloons.ts';
 import { ceph_mutants } from './ceph.ts';
 import { damage_mutants } from './damage.ts';
 import { drbd_mutants } from './drbd.ts';
@@ -30,4 +32,5 @@ export const mutants: readonly Mutant[] = [
   ...repair_mutants,
   ...watchdog_mutants,
   ...xen_mutants,
+  ...balloon_mutants,
 ];

@@ -5,6 +5,8 @@
  *   web runs on n1 | web runs on n2|n3 | web runs nowhere      its virtual CPUs, as the hosts have it
  *   web belongs to n1 | web is gone | web is up | web is down | web migrates | web has template file    in the configuration
  *   web lacks memory                                it goes on after a migration, and part of its memory still follows
+ *   web has 1024 to 2048 MiB                        its guest's size, as its host has it
+ *   web has a balloon that is working               or another state, as its node reports it to the leader
  *   web is in sync                                  every copy of its mirrored disks counts
  *   web has a copy on n3                            of its mirrored disks, whether it counts or not
  *   web writes | web has frozen writes | web has two primaries      of its first DRBD disk, as the hosts have it
@@ -20,11 +22,13 @@
  * `not` before it turns it round. What is asked of the configuration is asked of the leader's; without one it does not
  * hold, turned round or not. They only look.
  */
+
 import type { StateView } from '../../src/config/api.ts';
 import { timeOnlyReason } from '../../src/config/ha/fencing.ts';
 import type { Job } from '../../src/config/model.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import { notConverged } from '../cluster/convergence.ts';
+import { sizeOf } from '../cluster/host/balloon.ts';
 import type { SimHost } from '../cluster/host/sim-host.ts';
 
 export type Condition = () => boolean;
@@ -88,6 +92,17 @@ function meaning(cluster: SimCluster, words: string): Look | null {
       /^node (\S+) is (member|lost|fenced|returning|drained|ailing|gone|vouched|disarmed|proven)$/,
       (name, what) => ofNode(cluster, name, what),
     ],
+    [
+      /^(\S+) has (\d+) to (\d+) MiB$/,
+      (name, least, most) => hasSize(cluster, name, Number(least), Number(most)),
+    ],
+    [
+      /^(\S+) has a balloon that is (\S+)$/,
+      (name, state) => () =>
+        [...(cluster.leader()?.member.liveNodes().values() ?? [])].some(({ guests }) =>
+          guests.some((guest) => guest.name === name && guest.balloon?.state === state),
+        ),
+    ],
     [/^(\S+) is gone$/, (name) => inState(cluster, (state) => instanceOf(state, name) === undefined)],
     [/^(\S+) (writes|has frozen writes|has two primaries)$/, (name, what) => ofDrbd(cluster, name, what)],
     [/^(\S+) votes$/, (name) => votes(cluster, name)],
@@ -147,6 +162,15 @@ function runsOn(cluster: SimCluster, name: string, where: readonly string[]): Lo
     const on = uuid === undefined ? [] : [...cluster.oracles.hostsRunning(uuid)];
     return where.length === 0 ? on.length === 0 : on.length === 1 && where.includes(on[0]!);
   };
+}
+
+function hasSize(cluster: SimCluster, name: string, least_mib: number, most_mib: number): Look {
+  return () =>
+    cluster.hosts.some((host) => {
+      const guest = host.kernel?.guests.get(`guest/${name}`);
+      const size_mib = guest ? sizeOf(cluster, guest) : -1;
+      return size_mib >= least_mib && size_mib <= most_mib;
+    });
 }
 
 function ofDrbd(cluster: SimCluster, name: string, what: string): Look {

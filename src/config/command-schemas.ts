@@ -213,6 +213,10 @@ const fields = {
     state: is.powerOffState,
     text: is.text,
   },
+  'node-ballooned': {
+    uuid: is.id,
+    changes: is.balloonChanges,
+  },
   'nodes-noted': {
     notes: z.array(is.nodeNote),
   },

@@ -9,6 +9,7 @@
 
 import type { Draft } from './apply/draft.ts';
 import { refuse } from './apply/refused.ts';
+import { setsBallooning } from './balloon-parameters.ts';
 import { cluster_parameter_list } from './cluster-parameters.ts';
 import type { Command } from './commands.ts';
 import { setsLimits } from './disk-limits.ts';
@@ -59,6 +60,7 @@ const since: { readonly [type in Feature]?: number } = {
   'a forthcoming instance': 2,
   'a custom API certificate': 2,
   'node-cpus': 3,
+  'node-ballooned': 3,
   'devices-retire': 3,
   'devices-release': 3,
   'image-add': 3,
@@ -180,6 +182,8 @@ export function checkLowerLevel(draft: Draft, level: number): void {
       if (hasLinkLocalGateway(network)) refuseFor('link-local IPv6 gateways');
     for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
       if (setsLimits(diskparams)) refuseFor('I/O limits in disk parameters');
+    for (const { ndparams } of [draft.cluster(), ...draft.values('groups'), ...draft.values('nodes')])
+      if (setsBallooning(ndparams)) refuseFor('the node parameters auto_balloon and balloon_reserve');
     if (allNicParams(draft).some(namesRates)) refuseFor('the NIC parameters rate_in and rate_out');
     for (const { tags } of draft.values('groups'))
       if (tags.some((tag) => /^skein:(cpu|memory|numa):exclusive$/.test(tag)))
@@ -216,6 +220,9 @@ export function levelHas(level: number, type: Command['type']): boolean {
 export function forgetAbove(draft: Draft, level: number): void {
   for (const { cpu_support, ...node } of [...draft.values('nodes')])
     if (cpu_support && !levelHas(level, 'node-cpus')) draft.put('nodes', node.uuid, node);
+  if (!levelHas(level, 'node-ballooned'))
+    for (const { ballooned, ...node } of [...draft.values('nodes')])
+      if (ballooned) draft.put('nodes', node.uuid, node);
   if (levelHas(level, 'nodes-noted')) return;
   for (const { noted, ...node } of [...draft.values('nodes')]) if (noted) draft.put('nodes', node.uuid, node);
 }

@@ -4,6 +4,8 @@
  */
 
 export const limits = {
+  /** In one command; more changes take several. */
+  balloon_changes: 64,
   /** Encoded command; the log's entries stay far below what one append may carry. */
   command_bytes: 8 * 1024 * 1024,
   /** Values (of any kind) inside one command. */

@@ -260,6 +260,11 @@ export const nodeCondition = z.enum(['suspect', 'repaired', 'heard']);
  */
 export const nodeNote = z.strictObject({ uuid: id, condition: nodeCondition, reason: text });
 
+/** Changes of balloon targets. `name` is that of the instance. */
+export const balloonChanges = z
+  .array(z.strictObject({ name: text, from_mib: count, to_mib: count, why: text }))
+  .max(limits.balloon_changes);
+
 export const node = z.strictObject({
   ...item,
   tags,
@@ -327,6 +332,8 @@ export const node = z.strictObject({
       repaired_count: count,
     }),
   ),
+  /** The last changes that automatic ballooning made here. Every replica turns them into events. */
+  ballooned: z.exactOptional(z.strictObject({ serial: count, time, changes: balloonChanges })),
   /** The operations for which it has hook scripts, such as `instance-add-pre`. */
   hooks: z.exactOptional(hookNames),
   /** As the node last reported it, the accelerator of new guests first. */

@@ -4,6 +4,7 @@
  */
 
 import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
+import { withoutBallooning } from '../config/balloon-parameters.ts';
 import { ganetiParameters } from '../config/cluster-parameters.ts';
 import { default_ndparams } from '../config/defaults.ts';
 import { isLimitName } from '../config/disk-limits.ts';
@@ -143,7 +144,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     hvparams: Object.fromEntries(hvparams),
     beparams: { default: fillBeParams(cluster, { beparams: {} }) },
     nicparams: { default: withoutRates({ ...fillNicParams(cluster, { nicparams: {} }) }) },
-    ndparams: { ...default_ndparams, ...cluster.ndparams },
+    ndparams: { ...default_ndparams, ...withoutBallooning(cluster.ndparams) },
     diskparams: {},
     ipolicy: policyThere(fillIPolicy(cluster, null), cluster.enabled_disk_templates),
     osparams_private_cluster: {},
@@ -194,7 +195,7 @@ function groupThere(
     tags: group.tags,
     name: group.name,
     alloc_policy: group.alloc_policy,
-    ndparams: group.ndparams,
+    ndparams: withoutBallooning(group.ndparams),
     diskparams: {},
     ipolicy: policyThere(group.ipolicy ?? {}, cluster.enabled_disk_templates),
     ...stateThere(group, `node group ${group.name}`, notes),
@@ -215,7 +216,7 @@ function nodeThere(node: Node, notes: Notes): object {
     master_candidate: node.master_candidate,
     master_capable: node.master_capable,
     vm_capable: node.vm_capable,
-    ndparams: node.ndparams,
+    ndparams: withoutBallooning(node.ndparams),
     powered: node.powered ?? true,
     ...stateThere(node, `node ${node.name}`, notes),
   };

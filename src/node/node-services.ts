@@ -22,6 +22,7 @@ import type { LeaderClient } from './leader/leader-client.ts';
 import type { NodeLease } from './lease/start.ts';
 import { startNodeLease } from './lease/start.ts';
 import type { MemberFile } from './membership/member-file.ts';
+import { HostMemory } from './memory/host-memory.ts';
 import type { Mesh } from './mesh/mesh-types.ts';
 import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
 import type { ClusterKey } from './secrets/cluster-key.ts';
@@ -99,11 +100,13 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();
 
   const ended_guests = createEndedGuests();
+  const memory = new HostMemory({ ...node, propose });
   const report = startNodeReport({
     ...node,
     options,
     events,
     ended_guests,
+    memory,
     measures: host.measures,
     mayStart: leaseRefusal,
     mirrorProgress: () => [...(mirrors?.progress() ?? []), ...drbd.progress()],
@@ -134,6 +137,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     unseal: secrets.unseal,
     certificate: deps.certificate ?? (async () => null),
     measures: host.measures,
+    memory,
     ask,
     propose,
     masterIpProblem: deps.masterIpProblem,

@@ -195,7 +195,8 @@ export interface NodeVerbs {
   };
   /** Asks its guest to do with so much memory; answers what it has a little later. */
   'instance.balloon': {
-    args: { instance: string; epoch: number; memory_mib: number };
+    /** `for_migration`: the size is an upper bound and is not manual, and the step fails unless the guest follows. */
+    args: { instance: string; epoch: number; memory_mib: number; for_migration?: true };
     result: { memory_mib: number };
   };
   /** Starts what the node's own applied state says, if it names this node, its boot and `epoch`. */
@@ -257,8 +258,10 @@ export interface NodeVerbs {
       with_disks: boolean;
       port: number;
       postcopy?: true;
+      /** The guest's balloon works, so it can be shrunk as far as this. The result has the size that it may have here. */
+      least_mib?: number;
     };
-    result: { no_postcopy: string } | null;
+    result: { no_postcopy?: string; memory_mib?: number } | null;
   };
   /** Ends a copy, and removes `disks` that were made for it, unless the instance is this node's by now. */
   'instance.unreceive': {

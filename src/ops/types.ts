@@ -82,10 +82,26 @@ export interface DiskSpace {
   readonly disk_problem?: string;
 }
 
+/** Only a `working` balloon is relied on. The guide explains each state (docs/guide/memory.md). */
+export type BalloonState =
+  | 'fixed'
+  | 'manual'
+  | 'booting'
+  | 'testing'
+  | 'working'
+  | 'no-driver'
+  | 'not-following';
+
 export interface LiveNode extends DiskSpace {
   readonly boot: number;
   readonly total_memory_mib: number;
   readonly free_memory_mib: number;
+  /** With automatic ballooning: the memory for guests, the part that no guest can claim now, and what guests have given up. */
+  readonly ballooning?: {
+    readonly capacity_mib: number;
+    readonly spare_mib: number;
+    readonly withheld_mib: number;
+  };
   readonly cpus: number;
   /** What new KVM guests get. Absent: not known. */
   readonly accelerator?: import('../drivers/hypervisor/types.ts').HostAccelerator;
@@ -111,6 +127,8 @@ export interface LiveNode extends DiskSpace {
     readonly epoch: number;
     readonly state: string;
     readonly memory_mib: number;
+    /** Absent unless automatic ballooning is on. */
+    readonly balloon?: { readonly state: BalloonState; readonly target_mib: number };
     readonly vcpus: number;
     readonly accel?: 'kvm' | 'tcg';
     /** Where VNC or SPICE listens. */

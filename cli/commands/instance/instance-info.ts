@@ -35,6 +35,21 @@ function stateOf({ status, forthcoming }: Row): unknown {
 const withCurrent = (configured: string, current: string): string =>
   current === '' || current === configured ? configured : `${configured} (currently ${current})`;
 
+const balloon_states: Readonly<Record<string, string>> = {
+  working: 'automatic',
+  booting: "waiting for the guest's balloon driver",
+  testing: "testing the guest's balloon driver",
+  'no-driver': 'not possible: the guest has no balloon driver',
+  'not-following': 'not possible: the guest does not return memory',
+  manual: 'suspended: the size was set with --runtime-memory',
+  fixed: 'not used for this instance',
+};
+
+function ballooning({ balloon, balloon_target, oper_ram }: Row): string {
+  const text = balloon_states[String(balloon)] ?? '';
+  return text === '' || balloon_target === oper_ram ? text : `${text} (target: ${size(balloon_target)})`;
+}
+
 function summary(row: Row): readonly Fact[] {
   const { maxmem, minmem, vcpus } = record(row.beparams);
   const memory = minmem === maxmem ? size(maxmem) : `${size(minmem)} to ${size(maxmem)}`;
@@ -45,6 +60,7 @@ function summary(row: Row): readonly Fact[] {
     ['Unreachable since', isGiven(row.unknown_since) ? formatTime(row.unknown_since) : ''],
     ['Returns to node', row.home],
     ['Memory', withCurrent(memory, row.oper_ram ? size(row.oper_ram) : '')],
+    ['Ballooning', ballooning(row)],
     ['CPUs', withCurrent(String(vcpus ?? ''), String(row.oper_vcpus || ''))],
     ['Addresses', joined(list(row.addresses)) || 'none assigned'],
     ['Guest addresses', joined(list(row.guest_addresses))],

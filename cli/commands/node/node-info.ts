@@ -59,6 +59,12 @@ export function nodeInfoLines(row: Row): readonly string[] {
     ]),
     ...section('Resources', [
       ['Memory', freeOf(row.mfree, row.mtotal)],
+      [
+        'Ballooning',
+        typeof row.mspare === 'number'
+          ? `${size(row.mballooned)} taken from guests, ${size(row.mspare)} spare`
+          : '',
+      ],
       ['Disk', freeOf(row.dfree, row.dtotal)],
       ['CPUs', row.ctotal],
       ['Accelerator', isGiven(row.accelerator) ? `${row.accelerator}${accelerator}` : ''],

@@ -17,6 +17,7 @@ import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
 import { DriverError } from '../../../src/drivers/types.ts';
 import type { Knobs } from '../../kit/knobs.ts';
 import { total_memory_mib, type World } from '../world.ts';
+import { availableMemory, checkStart, createSimBalloon, sizeOf, withSetting } from './balloon.ts';
 import type { Kernel, SimGuest } from './kernel.ts';
 import { beginSending, cancelSending, doorOf, isTorn, openDoor } from './migration.ts';
 import type { SimProcess } from './sim-process.ts';
@@ -125,6 +126,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         protected: guest.protected,
       });
       if (incoming) there(guest.name).awaits = true;
+      checkStart(world, kernel, there(guest.name));
       await confirmed();
     } catch (error) {
       await keeper.kill(`${prefix}${guest.name}`, kill_timeout_ms);
@@ -189,9 +191,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
     name: 'fake',
     capabilities: () => proc.answer(1, () => ({ available: true, reason: '', details: {} })),
     async resources() {
-      let used_mib = 0;
-      for (const { guest } of kernel.guests.values()) used_mib += guest.memory_mib;
-      return { total_memory_mib, free_memory_mib: total_memory_mib - used_mib, cpus: 16 };
+      return { total_memory_mib, free_memory_mib: availableMemory(world, kernel), cpus: 16 };
     },
     validate: () => undefined,
     start: (guest, { paused, here = false, opened }) =>
@@ -242,7 +242,8 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
         });
         world.marks.hit('guest resumed');
       }),
-    describe: (name) => proc.answer(5, () => there(name).guest),
+    describe: (name) => proc.answer(5, () => withSetting(world, there(name))),
+    balloon: createSimBalloon(world, kernel, there),
     migration: {
       receive: (guest) => turns.take(guest.name, () => start(guest, true, true)).then(() => null),
       endpoint: (name) =>
@@ -320,7 +321,7 @@ export function createSimHypervisor(deps: HypervisorDeps): HypervisorDriver {
             uuid: row.tag.slice(0, at),
             epoch: Number(row.tag.slice(at + 1)),
             state: stateOf(guest, row.frozen),
-            memory_mib: guest?.guest.memory_mib ?? 0,
+            memory_mib: guest ? sizeOf(world, guest) : 0,
             vcpus: guest?.guest.vcpus ?? 0,
             pid: row.pid,
             held: row.held ?? false,

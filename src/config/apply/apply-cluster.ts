@@ -22,6 +22,7 @@ import {
 import type { Cluster, NodeGroup } from '../model.ts';
 import { cluster as clusterShape } from '../object-schemas.ts';
 import { withoutMemoryAlias } from '../params.ts';
+import { checkBalloonLevel } from './apply-ballooning.ts';
 import { detachedInTheWay } from './apply-detached.ts';
 import { checkDrbdEnabled } from './apply-drbd.ts';
 import { type Draft, table_names, touched } from './draft.ts';
@@ -110,6 +111,7 @@ export function applyClusterSet(draft: Draft, command: Of<'cluster-set'>): null 
   checkTemplateLevels(after);
   checkRateLevel([after], after.feature_level);
   checkHypervisorLevels(hypervisorUses(after), after.feature_level);
+  checkBalloonLevel(after.ndparams, after.feature_level);
   checkDrbdEnabled(after);
   checkVolumeGroup(after);
   refuseBadPolicies(after, draft.values('groups'));

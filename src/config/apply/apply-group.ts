@@ -1,9 +1,11 @@
 /**
  * Commands on node groups.
  */
+
 import type { Command } from '../commands.ts';
 import { checkIPolicy, fillIPolicy } from '../ipolicy.ts';
 import type { NodeGroup } from '../model.ts';
+import { checkBalloonLevel } from './apply-ballooning.ts';
 import { born, type Draft, touched } from './draft.ts';
 import { refuse } from './refused.ts';
 
@@ -46,5 +48,6 @@ function putGroup(draft: Draft, group: NodeGroup): void {
   }
   const wrong = checkIPolicy(fillIPolicy(cluster, group), cluster.enabled_disk_templates, group);
   if (wrong !== null) refuse('invalid', wrong);
+  checkBalloonLevel(group.ndparams, cluster.feature_level);
   draft.put('groups', group.uuid, group);
 }

@@ -7,6 +7,7 @@ import type { Command } from '../commands.ts';
 import { isLostTooOften, withLoss } from '../ha/losses.ts';
 import { meta_key } from '../keys.ts';
 import type { Node, PowerOff } from '../model.ts';
+import { checkNodeBallooning } from './apply-ballooning.ts';
 import { detachedInTheWay } from './apply-detached.ts';
 import { copiesOn } from './apply-mirror.ts';
 import { refuseUnreached } from './apply-network.ts';
@@ -34,6 +35,8 @@ export function applyNodeSet(draft: Draft, command: Of<'node-set'>): null {
   const { returns = had, ...changes } = command.changes;
   const raised = roles.filter((role) => changes[role] === true);
   if (raised.length > 1) refuse('invalid', `${raised.join(' and ')} cannot be set at the same time`);
+
+  if (changes.ndparams) checkNodeBallooning(changes.ndparams, draft.cluster().feature_level);
 
   let after: Node = { ...before, ...changes };
   for (const role of roles) {

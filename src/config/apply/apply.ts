@@ -13,6 +13,7 @@ import { checkCommand } from '../command-schemas.ts';
 import type { Command } from '../commands.ts';
 import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
+import { applyNodeBallooned } from './apply-ballooning.ts';
 import { applyClusterDestroy, applyClusterInit, applyClusterSet } from './apply-cluster.ts';
 import { applyDiskRemove } from './apply-detached.ts';
 import { applyDiskGrow } from './apply-disk.ts';
@@ -170,6 +171,8 @@ function dispatch(
       return applyNodeHealth(draft, command);
     case 'node-power-off':
       return applyNodePowerOff(draft, command);
+    case 'node-ballooned':
+      return applyNodeBallooned(draft, command);
     case 'nodes-noted':
       return applyNodesNoted(draft, command);
     case 'node-ailing':

@@ -58,6 +58,8 @@ export interface GuestSpec {
   readonly memory_modules?: readonly MemoryModule[];
   /** Set by the hypervisor once SCSI disks were hotplugged: the SCSI ID of the first CD-ROM. */
   readonly first_cdrom_id?: number;
+  /** Undefined if it was never asked to. A guest that is started with it is asked before it runs. */
+  readonly balloon_setting?: BalloonSetting;
   readonly vcpus: number;
   readonly hvparams: Readonly<Record<string, string | number | boolean | null>>;
   readonly disks: readonly GuestDisk[];
@@ -317,7 +319,33 @@ export interface Resize {
 /** Runs when the hypervisor has opened disks, before the guest can write them. If it rejects, the guest never gets them. */
 export type DisksOpened = ((disk_uuid?: string) => Promise<void>) | undefined;
 
+export interface BalloonSetting {
+  /** The guest's maximum minus its target. */
+  readonly withheld_mib: number;
+  /** An administrator chose this size, so automatic ballooning leaves it alone. */
+  readonly manual?: true;
+}
+
+export interface BalloonReading {
+  readonly most_mib: number;
+  readonly setting?: BalloonSetting;
+  /** The host memory that the guest occupies now. The host measures it, so the guest cannot falsify it. */
+  readonly resident_mib: number;
+  /** The last sign of life of the guest's balloon driver, and what the guest says it could spare. Undefined if unknown. */
+  readonly report?: { readonly age_ms: number; readonly available_mib?: number };
+}
+
+/** The setting must outlive the agent, and be part of what {@link HypervisorDriver.describe} returns. */
+export interface AutomaticBalloon {
+  /** Called every few seconds for every guest, also for one without a balloon. It must not wait for a busy guest. */
+  inspect(name: string): Promise<BalloonReading>;
+  /** Sets a target that is not manual, and does not wait for the guest. */
+  ask(name: string, memory_mib: number): Promise<void>;
+}
+
 export interface Balloon {
+  /** Without it, guests always count with their maximum. With it, {@link resize} below the maximum sets a manual target. */
+  readonly automatic?: AutomaticBalloon;
   /** Asks a guest to use this much memory, waits briefly, and resolves with what it has. It may comply later, or never. */
   resize(name: string, memory_mib: number): Promise<number>;
 }

@@ -96,7 +96,7 @@ export const resizeInstance: Actions['instance.resize'] = async (world, args, { 
   };
   return {
     ...(memory && {
-      memory: await resize.memory(name, memory.total, async (mib) => memory.refusal ?? shortOfMemory(mib)),
+      memory: await world.memory.enlarge(driver, instance, memory.refusal ? 0 : memory.total, signal, (refusal) => resize.memory(name, memory.total, async (mib) => memory.refusal ?? refusal ?? shortOfMemory(mib))),
     }),
     ...(vcpus && {
       vcpus: await resize.vcpus(
@@ -109,9 +109,10 @@ export const resizeInstance: Actions['instance.resize'] = async (world, args, { 
   };
 };
 
-export const balloonInstance: Actions['instance.balloon'] = async (world, args) => {
+export const balloonInstance: Actions['instance.balloon'] = async (world, args, { signal }) => {
   const instance = ours(world, args.instance, args.epoch);
   if (instance === null) throw new Error('the instance was moved or restarted in the meantime; try again');
   const driver = hypervisorOf(world.drivers, instance.hypervisor);
-  return { memory_mib: await featureOf(driver, 'balloon').resize(instance.name, args.memory_mib) };
+  const how = args.for_migration ? 'shrinkTo' : 'resize';
+  return { memory_mib: await world.memory[how](driver, instance, args.memory_mib, signal) };
 };

@@ -12,6 +12,7 @@ import type { OsRun } from '../../drivers/os/types.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { disksOf, secondariesOf } from '../../ops/hooks/hook-environment.ts';
 import type { NodeVerbs, PlacedDisk } from '../../ops/node-verbs.ts';
+import { leastMemory } from '../../ops/planning/ballooning.ts';
 import { activateDisk, deactivateDisks, deactivateInstance, heldDisks } from '../guests/disk-activation.ts';
 import { diskSpecs, guestSpec, withGroupCpus } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
@@ -113,11 +114,13 @@ export async function bootInstance(
   // The configuration may have moved on while the disks were looked up.
   check();
   const opened = clientRecorder(world, placedDisks(world, instance), check);
-  // If it has ended since, another would run without its second copies, which the log believes in.
-  await driver.start(helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec, {
-    paused: args.paused,
-    here: mirrors === null,
-    ...(opened && { opened }),
+  const wanted = helper ? { ...spec, helper, nics: with_nics ? spec.nics : [] } : spec;
+  const least_mib = leastMemory(world.state, { ...now, beparams }, world.node_uuid);
+  await world.memory.launch(driver, wanted, least_mib, signal, (guest) => {
+    // The wait for memory may have outlived the lease, or the epoch.
+    check();
+    // If it has ended since, another would run without its second copies, which the log believes in.
+    return driver.start(guest, { paused: args.paused, here: mirrors === null, ...(opened && { opened }) });
   });
   return null;
 }

@@ -52,7 +52,8 @@ export const describeInstance: Actions['instance.describe'] = async (world, args
 
 export const receiveInstance: Actions['instance.receive'] = async (
   world,
-  { guest, with_disks, port, postcopy = false },
+  { guest, with_disks, port, postcopy = false, least_mib },
+  { signal },
 ) => {
   const instance = instanceOf(world, guest.uuid);
   const { hypervisor, disk_template } = instance;
@@ -89,11 +90,15 @@ export const receiveInstance: Actions['instance.receive'] = async (
   // Copying an ISO can take minutes.
   if (guest.media) migrationHere(world, guest.uuid, guest.epoch);
   const driver = hypervisorOf(world.drivers, hypervisor);
-  const refusal = await featureOf(driver, 'migration').receive(copy, with_disks, address, port, postcopy);
+  const refusal = await world.memory.launch(driver, copy, least_mib ?? guest.memory_mib, signal, (sized) =>
+    featureOf(driver, 'migration').receive(sized, with_disks, address, port, postcopy),
+  );
   // The copy stays paused until after this step.
   const opened = heldDisks(world.state, instance).filter(({ spec }) => paths.has(spec.uuid));
   if (hasClients(instance)) await clientRecorder(world, opened)?.();
-  return refusal === null ? null : { no_postcopy: refusal };
+  const result = refusal === null ? null : { no_postcopy: refusal };
+  const found = least_mib === undefined ? undefined : await driver.balloon?.automatic?.inspect(guest.name);
+  return found ? { ...result, memory_mib: found.most_mib - (found.setting?.withheld_mib ?? 0) } : result;
 };
 
 /** The guest's NICs; those in a network may reach it by another link here than where it comes from. */

@@ -58,7 +58,9 @@ export const checkNode: Actions['node.check'] = async (world, args) => {
   }
   if (problems.length === 0)
     await attempt(async () => void (await sizesHere(world, args.new_disks ?? [], false)));
-  const free = (await hostResources(world.drivers.hypervisors, args.hypervisor)).free_memory_mib;
+  const free =
+    (await world.memory.obtainable()) ??
+    (await hostResources(world.drivers.hypervisors, args.hypervisor)).free_memory_mib;
   if (free < args.memory_mib) problems.push(`needs ${args.memory_mib} MiB of memory, ${free} MiB are free`);
   return {
     problems,

@@ -1,6 +1,7 @@
 /**
  * What the verbs of a node may use.
  */
+
 import type { StateView } from '../../config/api.ts';
 import type { Command } from '../../config/commands.ts';
 import type { Instance } from '../../config/model.ts';
@@ -9,6 +10,7 @@ import type { Progress } from '../../ops/types.ts';
 import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Measures } from '../host/host.ts';
+import type { HostMemory } from '../memory/host-memory.ts';
 import type { AskNode } from '../mesh/methods.ts';
 
 export interface ActionWorld {
@@ -16,6 +18,7 @@ export interface ActionWorld {
   readonly state: StateView;
   readonly drivers: Drivers;
   readonly measures: Measures;
+  readonly memory: HostMemory;
   readonly node_uuid: string;
   readonly boot: number;
   readonly log_dir: string;

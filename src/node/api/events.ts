@@ -154,6 +154,15 @@ export function createEventLog(nodeName: (uuid: string) => string, known: KnownO
         const before = remember(last.nodes, change.key, node);
         const text = node ? describeNode(node, before) : 'removed';
         if (text) note(index, time, 'node', (node ?? before)?.name ?? change.key, text);
+        if (node?.ballooned && before && node.ballooned.serial !== before.ballooned?.serial)
+          for (const { name, from_mib, to_mib, why } of node.ballooned.changes)
+            note(
+              index,
+              time,
+              'instance',
+              name,
+              `ballooned from ${from_mib} to ${to_mib} MiB on ${node.name}: ${why}`,
+            );
         if (node?.noted && node.noted.condition !== before?.noted?.condition)
           note(index, time, 'node', node.name, `${node.noted.condition}: ${node.noted.reason}`);
       } else if (change.table === 'instances') {

@@ -11,6 +11,7 @@ import type { Drivers } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Measures, Space } from '../host/host.ts';
 import { haParams } from '../lease/start.ts';
+import type { HostMemory } from '../memory/host-memory.ts';
 import type { MirrorLoop } from '../mirror/loop.ts';
 import { createStallWatch } from '../mirror/stalls.ts';
 import type { EndedGuests } from './ended-guests.ts';
@@ -31,6 +32,7 @@ export interface NodeReportDeps {
   readonly measures: Measures;
   readonly events: Pick<EventLog, 'note'>;
   readonly ended_guests: Pick<EndedGuests, 'look'>;
+  readonly memory: Pick<HostMemory, 'report'>;
   readonly node_uuid: string;
   readonly boot: number;
   mayStart(): string | null;
@@ -110,7 +112,11 @@ export function startNodeReport(deps: NodeReportDeps): NodeReporter {
       void tryFullDisks(found.guests);
       void limitGuests(found.guests);
       void keepSwitch();
-      return progress.length === 0 ? found : { ...found, mirrors: progress };
+      return {
+        ...found,
+        ...deps.memory.report(found.guests),
+        ...(progress.length > 0 && { mirrors: progress }),
+      };
     },
     storageProblems,
     stop() {

@@ -229,6 +229,22 @@ const state: readonly Field<InstanceRow>[] = [
 
 const skeins_own: readonly Field<InstanceRow>[] = [
   field(
+    'balloon',
+    'Balloon',
+    'text',
+    'State of automatic ballooning: working, booting, testing, no-driver, not-following, manual or fixed',
+    (row) => row.ofGuest(({ balloon }) => balloon?.state ?? null),
+    live,
+  ),
+  field(
+    'balloon_target',
+    'BalloonTarget',
+    'unit',
+    'Memory that the guest was last asked to use, if automatic ballooning is on',
+    (row) => row.ofGuest(({ balloon }) => balloon?.target_mib ?? null),
+    live,
+  ),
+  field(
     'osparams_private',
     'PrivateOpSysParameters',
     'other',

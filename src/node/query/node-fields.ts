@@ -311,6 +311,20 @@ const skeins_own: readonly Field<NodeRow>[] = [
     ({ node: { noted } }) =>
       noted ? `${new Date(noted.time * 1000).toISOString()} ${noted.condition}: ${noted.reason}` : '',
   ),
+  reported(
+    'mspare',
+    'MSpare',
+    'unit',
+    'With automatic ballooning: memory that a new guest can have without shrinking others',
+    ({ ballooning }) => (ballooning ? Math.max(0, ballooning.spare_mib) : null),
+  ),
+  reported(
+    'mballooned',
+    'MBallooned',
+    'unit',
+    'With automatic ballooning: memory that guests have given up',
+    ({ ballooning }) => ballooning?.withheld_mib ?? null,
+  ),
   field(
     'suspect_cnt',
     'Suspect',

@@ -12,6 +12,7 @@ import {
   type AllocateAsk,
   explainRefusals,
   type PlacementAnswer,
+  type WantedInstance,
 } from '../../placement/placement-ask.ts';
 import { describeLoss, readLoss } from '../../placement/redundancy/loss.ts';
 import type { RunContext } from '../engine/op-context.ts';
@@ -20,6 +21,8 @@ import type { PassedOver } from '../opcodes/move/target-check.ts';
 import { oneOf, type Param, wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
 import { awaitNodeReports, needHeard } from './await-node-reports.ts';
+import { asksByBallooning, firstAnswer } from './balloon-asks.ts';
+import { countedMemory, leastMemory } from './ballooning.ts';
 import type { Choice, ChosenInstance, NewChoice } from './choices.ts';
 import { wantedInstance } from './placement-view.ts';
 import { type PolicySubject, violationsIn } from './policy-check.ts';
@@ -81,10 +84,13 @@ export async function pickNode(
     // Done above, in words that say by how much.
     check_policy: false,
   };
+  const asks = asksByBallooning(ctx.state, ask, wanted.instance);
   const choose = () =>
-    ctx.ports.placement.choose(
-      { ...ask, exclude: [...ask.exclude, ...locked.map((uuid) => [uuid, 'is locked'] as const)] },
-      (node, second) => newChoice(ctx, wanted, node, mirrored ? second : undefined),
+    firstAnswer(asks, (one) =>
+      ctx.ports.placement.choose(
+        { ...one, exclude: [...one.exclude, ...locked.map((uuid) => [uuid, 'is locked'] as const)] },
+        (node, second) => newChoice(ctx, wanted, node, mirrored ? second : undefined),
+      ),
     );
   let answer = await choose();
   const unheard = answer.refused.filter(({ code }) => code === 'no-live-data').map(({ node }) => node);
@@ -93,7 +99,7 @@ export async function pickNode(
     answer = await choose();
   }
   if (answer.nodes === null && locked.length > 0) {
-    const unlocked = await ctx.ports.placement.choose(ask, () => null);
+    const unlocked = await firstAnswer(asks, (one) => ctx.ports.placement.choose(one, () => null));
     // Throws where waiting would not help either.
     picked(ctx, unlocked);
     throw new OpError(
@@ -124,7 +130,7 @@ export async function pickNamed(
   const answer = await ctx.ports.placement.choose(
     {
       type: 'admit',
-      instance: rowOf(cluster, wanted),
+      instance: { ...rowOf(cluster, wanted), memory_mib: leastMemory(ctx.state, wanted.instance, node.uuid) },
       node: node.uuid,
       ...(second === null ? {} : { second: second.uuid }),
       ...(wanted.instance.forthcoming && { reserves: true }),
@@ -195,7 +201,10 @@ export async function admitReservation(
   disks: readonly Pick<Disk, 'size' | 'mirror'>[],
   node = instance.owner.node,
 ): Promise<void> {
-  const row = rowOf(clusterOf(ctx.state), { instance, disks, starts: false });
+  const row = {
+    ...rowOf(clusterOf(ctx.state), { instance, disks, starts: false }),
+    memory_mib: leastMemory(ctx.state, instance, node),
+  };
   const second = disks[0]?.mirror?.nodes[1];
   const ask = { type: 'admit', instance: row, node, reserves: true, admission: 'off' } as const;
   picked(ctx, await ctx.ports.placement.choose({ ...ask, ...(second && { second }) }, () => null));
@@ -203,13 +212,14 @@ export async function admitReservation(
 
 /** Whether an instance may run where it is. */
 function admitWhereItIs(
-  { state, ports }: RunContext,
+  ctx: RunContext,
   instance: Instance,
   admission: Pick<AdmitAsk, 'admission' | 'loss'>,
   choice: Choice,
 ): Promise<PlacementAnswer> {
+  const { state, ports } = ctx;
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  const row = runningRow(ctx, instance, disks);
   return ports.placement.choose(
     { type: 'admit', instance: row, node: instance.owner.node, ...admission },
     () => choice,
@@ -231,6 +241,18 @@ function againstPolicy(
       ? []
       : [[node.uuid, `is excluded by policy: ${violations.join('; ')}`] as const];
   });
+}
+
+/** An existing instance that is to run in its group, with the memory that the group's ballooning policy counts for it. */
+export function runningRow(
+  { state, ports }: RunContext,
+  instance: Instance,
+  disks: readonly SizedDisk[],
+): WantedInstance {
+  const { node } = instance.owner;
+  const guest = ports.live(node)?.guests.find(({ uuid }) => uuid === instance.uuid);
+  const memory_mib = countedMemory(state, instance, node, guest);
+  return { ...wantedInstance(clusterOf(state), instance, disks, 'running'), memory_mib };
 }
 
 /** A reservation goes where the instance could run now. */
@@ -296,7 +318,6 @@ export async function pickTargetWithDisks(
   passed: PassedOver = [],
 ): Promise<Picked> {
   const { state, ports } = ctx;
-  const cluster = clusterOf(state);
   const named = wanted === null ? null : needUsableNode(needNode(state, wanted));
   const { node: from } = instance.owner;
   if (named?.uuid === from)
@@ -306,7 +327,7 @@ export async function pickTargetWithDisks(
       'wrong_state',
     );
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  const row = wantedInstance(cluster, instance, disks, 'running');
+  const row = runningRow(ctx, instance, disks);
   const others = state.list('nodes').filter(({ uuid }) => named !== null && uuid !== named.uuid);
   const answer = await ports.placement.choose(
     {
@@ -345,7 +366,7 @@ function tryPlace(
 ): Promise<PlacementAnswer> {
   const { state, ports } = ctx;
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
-  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  const row = runningRow(ctx, instance, disks);
   return ports.placement.choose(
     { type: 'admit', instance: row, ...where, ...warningOnly(ctx, instance) },
     () => null,
@@ -381,7 +402,7 @@ export async function pickCopy(
     );
   await needHeard(ctx, needUsableNode(needNode(state, uuid)));
   const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
-  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  const row = runningRow(ctx, instance, disks);
   const answer = await ports.placement.choose(
     { type: 'admit', instance: row, node: uuid, ...warningOnly(ctx, instance) },
     () => moveChoice(ctx, instance, uuid, passed),
@@ -412,7 +433,7 @@ export async function pickSecond(
   disks: readonly SizedDisk[] = instance.disks.flatMap((uuid) => ctx.state.get('disks', uuid) ?? []),
 ): Promise<Node> {
   const { state, ports } = ctx;
-  const row = wantedInstance(clusterOf(state), instance, disks, 'running');
+  const row = runningRow(ctx, instance, disks);
   const answer = await ports.placement.choose(
     {
       type: 'allocate',

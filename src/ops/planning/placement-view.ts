@@ -28,6 +28,7 @@ import type {
 import type { PlacementView, Refusal, WantedInstance } from '../../placement/placement-ask.ts';
 import { joinView, type ViewInParts } from '../../placement/view-parts.ts';
 import type { LiveNode } from '../types.ts';
+import { countedMemory } from './ballooning.ts';
 import { canMigrate } from './can-migrate.ts';
 import type { Choice, ChosenInstance, MakingChoice, NewChoice } from './choices.ts';
 import { memoryPath, numaRows } from './numa-view.ts';
@@ -79,7 +80,7 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
 
   function keptLoad(frame: Frame, node: Node, report: LiveNode | undefined, chosen: readonly Chosen[]): Load {
     const made_of = [
-      ...[frame.cluster, frame.node_at, report?.guests, ownedBy(node.uuid)],
+      ...[frame.cluster, frame.node_at, report?.guests, ownedBy(node.uuid), state.get('groups', node.group)],
       // Choices are other objects each time; one that comes here is among the instances of its owner.
       ...chosen.flatMap(({ choice, instance }) => [JSON.stringify(choice), ownedBy(instance.owner.node)]),
     ];
@@ -125,8 +126,8 @@ export function createPlacementViewer(state: StateView): PlacementViewer {
     const unowned = choices.flatMap((choice) => {
       if (choice.kind !== 'new' || !frame.node_at.has(choice.node)) return [];
       const { guests = [] } = reports[frame.node_at.get(choice.node)!] ?? {};
-      const used_mib = guests.find(({ uuid }) => uuid === choice.instance.uuid)?.memory_mib;
-      return placed(frame, choice, used_mib, reportedSizeOf(cluster, choice.disks));
+      const guest = guests.find(({ uuid }) => uuid === choice.instance.uuid);
+      return placed(state, frame, choice, guest, reportedSizeOf(cluster, choice.disks));
     });
 
     const promised_mib = node_loads.map((load) => load?.promised_mib ?? 0);
@@ -208,7 +209,7 @@ function loadOf(
     else if (choice.kind === 'making') making.set(choice.instance, choice);
     else grown.set(choice.instance.uuid, choice.instance);
   }
-  const used = new Map(guests.map(({ uuid, memory_mib }) => [uuid, memory_mib]));
+  const running = new Map(guests.map((guest) => [guest.uuid, guest]));
   const here: Placed[] = [];
   let kept_mib = 0;
   const owned = state.find('instances', `owner ${node}`);
@@ -217,7 +218,7 @@ function loadOf(
     if ((moves.get(uuid) ?? owner.node) !== node) {
       // Until it is gone from here it may stay after all, or come to its end in both places.
       if (owner.node === node && instance.admin_state === 'up')
-        kept_mib += Math.max(0, fillBeParams(frame.cluster, instance).maxmem - (used.get(uuid) ?? 0));
+        kept_mib += promisedTo(running.get(uuid), countedMemory(state, instance, node, running.get(uuid)));
       continue;
     }
     const disks = instance.disks.flatMap((disk) => state.get('disks', disk) ?? []);
@@ -234,9 +235,10 @@ function loadOf(
     };
     here.push(
       placed(
+        state,
         frame,
         where,
-        used.get(uuid),
+        running.get(uuid),
         there ? (made?.disk_mib ?? 0) : reportedSizeOf(frame.cluster, disks),
       ),
     );
@@ -253,22 +255,32 @@ interface Where extends Pick<NewChoice, 'instance' | 'disks' | 'node' | 'starts'
   readonly second?: string | undefined;
 }
 
-/** @param used_mib of its guest on that node; undefined: there is none */
+type Guest = LiveNode['guests'][number];
+
+/** What an instance needs beyond what its guest has. It is negative if ballooning can take memory from the guest. */
+function promisedTo(guest: Guest | undefined, counted_mib: number): number {
+  const more_mib = counted_mib - (guest?.memory_mib ?? 0);
+  return guest?.balloon ? more_mib : Math.max(0, more_mib);
+}
+
+/** @param guest its guest on that node; undefined: there is none */
 function placed(
+  state: StateView,
   { cluster, node_at }: Frame,
   { instance, disks, node, second, starts }: Where,
-  used_mib: number | undefined,
+  guest: Guest | undefined,
   unmade_mib: number,
 ): Placed {
-  const status = statusOf(instance, used_mib !== undefined, starts);
+  const status = statusOf(instance, guest !== undefined, starts);
   const row = {
     ...wantedInstance(cluster, instance, disks, status),
+    memory_mib: countedMemory(state, instance, node, guest),
     primary: node_at.get(node)!,
     secondary: node_at.get(second ?? '') ?? -1,
   };
   return {
     row,
-    promised_mib: status === 'running' ? Math.max(0, row.memory_mib - (used_mib ?? 0)) : 0,
+    promised_mib: status === 'running' || guest?.balloon ? promisedTo(guest, row.memory_mib) : 0,
     // Placement takes off what is reserved by itself.
     promised_disk_mib: instance.forthcoming || !usesNodeSpace(instance.disk_template) ? 0 : unmade_mib,
   };
@@ -334,7 +346,10 @@ function nodeRow(
   const spindles = Number(nd['spindle_count'] ?? 1);
   const counted = report?.volume_group?.spindles;
   const total_memory_mib = report?.total_memory_mib ?? 0;
-  const reported_mib = report?.free_memory_mib ?? 0;
+  // With ballooning, memory that guests have not touched yet is not free, and neither is the host's reserve.
+  const reported_mib = report?.ballooning
+    ? report.ballooning.capacity_mib - place.guests_mib
+    : (report?.free_memory_mib ?? 0);
   return {
     name: node.name,
     uuid: node.uuid,

@@ -18,6 +18,7 @@ export type RuleTag =
       readonly level: string;
     }
   | { readonly kind: 'label'; readonly label: string }
+  | { readonly kind: 'balloon' }
   | { readonly kind: 'node'; readonly strength: Strength; readonly node: string }
   | {
       readonly kind: 'within';
@@ -133,6 +134,14 @@ const families: ReadonlyMap<string, Family> = new Map([
           ? { kind: 'spread', strength, level }
           : null;
       },
+    },
+  ],
+  [
+    'balloon',
+    {
+      on: ['instance'],
+      grammar: 'skein:balloon:first|last|never',
+      read: (parts) => (/^(first|last|never)$/.test(parts.join(':')) ? { kind: 'balloon' } : null),
     },
   ],
   ['cpu', exclusiveFamily('cpu')],

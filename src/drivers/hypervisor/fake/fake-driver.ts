@@ -73,6 +73,15 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     await write(update(await need(name)));
   }
 
+  function setTarget(name: string, memory_mib: number, manual: boolean): Promise<void> {
+    return change(name, ({ guest, ...record }) => {
+      const most_mib = Math.max(guest.memory_mib, memory_mib);
+      const withheld_mib = most_mib - memory_mib;
+      const balloon_setting = { withheld_mib, ...(manual && withheld_mib > 0 && { manual }) };
+      return { ...record, guest: { ...guest, memory_mib: most_mib, balloon_setting } };
+    });
+  }
+
   function validate(hvparams: GuestSpec['hvparams']): void {
     const [name] = Object.keys(hvparams).filter(
       (key) => !key.startsWith('migration_') && key !== 'user_shutdown',
@@ -135,7 +144,8 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
       for (const file of files.filter((name) => name.endsWith('.json')).sort()) {
         const record = await read(file.slice(0, -'.json'.length));
         if (record === null) continue;
-        const { name, uuid, epoch, memory_mib, vcpus } = record.guest;
+        const { name, uuid, epoch, vcpus, balloon_setting } = record.guest;
+        const memory_mib = record.guest.memory_mib - (balloon_setting?.withheld_mib ?? 0);
         const state = record.state === 'running' ? 'running' : 'paused';
         rows.push({ name, uuid, epoch, state, memory_mib, vcpus, pid: 0 });
       }
@@ -174,8 +184,17 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     },
     balloon: {
       async resize(name, memory_mib) {
-        await change(name, (record) => ({ ...record, guest: { ...record.guest, memory_mib } }));
+        await setTarget(name, memory_mib, true);
         return memory_mib;
+      },
+      automatic: {
+        ask: (name, memory_mib) => setTarget(name, memory_mib, false),
+        // A fake guest occupies and uses nothing, and follows at once.
+        async inspect(name) {
+          const { memory_mib: most_mib, balloon_setting: setting } = (await need(name)).guest;
+          const report = { age_ms: 0, available_mib: most_mib - (setting?.withheld_mib ?? 0) };
+          return { most_mib, resident_mib: 0, report, ...(setting && { setting }) };
+        },
       },
     },
     async cleanup(name) {

@@ -44,7 +44,7 @@ import { createSentGuests } from './migration/sent-guests.ts';
 import { createPoolUsers } from './pool-users.ts';
 import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
-import { balloon } from './resources/balloon.ts';
+import { createBalloon } from './resources/balloon.ts';
 import { checkNamedCpus, createCpuBinding } from './resources/cpu-binding.ts';
 import { followSockets } from './sandbox/sandbox.ts';
 import { GuestStarter } from './start.ts';
@@ -265,10 +265,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     postcopy: createPostcopy(migrating),
     hotplug,
     resize,
-    balloon: {
-      resize: async (name, memory_mib) =>
-        await balloon(guests.talkTo(name), (await guests.runningRecord(name)).guest, memory_mib),
-    },
+    balloon: createBalloon(guests),
     diskMoves: createDiskMoves(guests, status),
     mirror: createMirroring(guests, timeout_ms),
   };

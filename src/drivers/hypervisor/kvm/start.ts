@@ -35,6 +35,7 @@ import type { QemuChoice } from './host/qemu-choice.ts';
 import { forgetKey } from './migration/migration.ts';
 import type { createPoolUsers } from './pool-users.ts';
 import type { QmpClient } from './qmp.ts';
+import { sendTarget } from './resources/balloon.ts';
 import type { CpuBinding } from './resources/cpu-binding.ts';
 import { allocationMs } from './resources/exclusive-memory.ts';
 import { helper_scratch, screenGrants } from './sandbox/grants.ts';
@@ -201,6 +202,7 @@ export class GuestStarter {
     const disks = (await readGuestRecord(files))?.guest.disks ?? guest.disks;
     if ((await state()) === 'prelaunch') await beginReplicas(client, disks);
     await exportTpmDisk(client, files);
+    if ((await state()) === 'prelaunch') await sendTarget(client, guest, command_timeout_ms);
     if (paused) return;
     // A guest whose disk was full is paused at its write. Whoever starts it has freed space.
     if (['prelaunch', 'io-error'].includes(await state())) {

@@ -4,6 +4,7 @@
  * yes and no.
  */
 
+import { default_balloon_params } from '../../../config/balloon-parameters.ts';
 import {
   default_beparams,
   default_diskparams,
@@ -222,7 +223,7 @@ export function checkNicParams(given: Params): Params {
 }
 
 export function checkNdParams(given: Params): Params {
-  const checked = checkLike('node', default_ndparams, given);
+  const checked = checkLike('node', { ...default_ndparams, ...default_balloon_params }, given);
   const problem = switchParamsProblem(checked);
   if (problem !== null) throw wrongInput(problem);
   return checked;

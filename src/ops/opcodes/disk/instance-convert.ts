@@ -16,9 +16,9 @@ import {
   admitReservation,
   needUsableNode,
   pickSecond,
+  runningRow,
   warningOf,
 } from '../../planning/pick-node.ts';
-import { wantedInstance } from '../../planning/placement-view.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import type { SizedDisk } from '../../planning/pool-space.ts';
 import { OpError } from '../../types.ts';
@@ -193,7 +193,7 @@ async function admit(
 ): Promise<string> {
   const { state, ports } = ctx;
   const cluster = clusterOf(state);
-  const instance = wantedInstance(cluster, changed, disks, 'running');
+  const instance = runningRow(ctx, changed, disks);
   const where = { node: changed.owner.node, ...(second === null ? {} : { second: second.uuid }) };
   const ask = { type: 'admit', instance, ...where, ...admissionOf(cluster) } as const;
   const answer = await ports.placement.choose(ask, () => null);

@@ -8,6 +8,7 @@ import { dataDisks } from '../../../config/state-disks.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { wrongInput } from '../../params.ts';
+import { leastMemory } from '../../planning/ballooning.ts';
 import { nodesNotHeld } from '../../planning/opportunistic.ts';
 import { pickNamed, pickNode } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubject, violationsIn } from '../../planning/policy-check.ts';
@@ -154,7 +155,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     disks,
     node_name: node.name,
     boot: node.boot,
-    memory_mib: be.maxmem,
+    memory_mib: leastMemory(state, { ...own, tags }, node.uuid),
     warning,
     hvparams: fillHvParams(cluster, own),
     ignored,

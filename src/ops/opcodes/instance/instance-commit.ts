@@ -13,6 +13,7 @@ import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceBackup } from '../../node-verbs.ts';
 import { shorten, wrongInput } from '../../params.ts';
+import { leastMemory } from '../../planning/ballooning.ts';
 import { admitReserved, needUsableNode } from '../../planning/pick-node.ts';
 import { OpError } from '../../types.ts';
 import { disksOf } from '../backup/instance-import.ts';
@@ -80,7 +81,7 @@ export async function planCommit(ctx: RunContext, given: CreateParams): Promise<
     },
     node_name: node.name,
     boot: node.boot,
-    memory_mib: fillBeParams(cluster, instance).maxmem,
+    memory_mib: leastMemory(state, instance, node.uuid),
     hvparams: fillHvParams(cluster, instance),
     nics: found.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(state, node.uuid))),
     ignored: null,

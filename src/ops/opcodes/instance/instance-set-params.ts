@@ -13,6 +13,7 @@ import { instanceHooks } from '../../hooks/declare-hooks.ts';
 import { modifiedInstance } from '../../hooks/hook-subjects.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
 import { flag, integer, name, nullable, oneOf, optional, params, parser, wrongInput } from '../../params.ts';
+import { leastMemory } from '../../planning/ballooning.ts';
 import { admitGrowth, admitReservation, built_in_allocator } from '../../planning/pick-node.ts';
 import { obeyPolicy, policySubjectOf, violationsIn } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
@@ -396,7 +397,10 @@ function growthWarning(ctx: RunContext, before: Instance, { beparams }: Changes)
   if (beparams === undefined || before.admin_state !== 'up') return Promise.resolve('');
   const cluster = clusterOf(ctx.state);
   const grown = { ...before, beparams };
-  const grows = fillBeParams(cluster, grown).maxmem > fillBeParams(cluster, before).maxmem;
+  const least = (instance: Instance) => leastMemory(ctx.state, instance, before.owner.node);
+  const grows =
+    fillBeParams(cluster, grown).maxmem > fillBeParams(cluster, before).maxmem ||
+    least(grown) > least(before);
   return grows ? admitGrowth(ctx, grown) : Promise.resolve('');
 }
 

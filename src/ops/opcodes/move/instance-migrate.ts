@@ -48,6 +48,7 @@ import { startGuest } from '../instance/instance-steps.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { cleanUp } from './migration-cleanup.ts';
+import { migrationMemory, shrinkForMigration } from './migration-memory.ts';
 import { claimVolumes, shareVolumes } from './provider-access.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { firstAble, type Needs, type PassedOver, problemsOn } from './target-check.ts';
@@ -96,6 +97,8 @@ interface Plan {
   /** uuids of the disks that the target must see. */
   readonly shared_disks?: readonly string[];
   readonly memory_mib: number;
+  /** `memory_mib` is less than its maximum, because its balloon works. */
+  readonly shrinks?: true;
   readonly nics: readonly NicLink[];
   readonly limits: MigrationLimits;
   readonly port: number;
@@ -258,7 +261,7 @@ async function planMigration(
     with_disks,
     mirrored,
     ...(!with_disks && !mirrored && { shared_disks: instance.disks }),
-    memory_mib: Number(fillBeParams(cluster, instance).maxmem),
+    ...migrationMemory(ctx, instance, target.uuid),
     nics: heldNics(instance).map((nic) => fillNicParams(cluster, nic, groupOfNode(state, target.uuid))),
     limits: limitsOf(hvparams, given.mode),
     port: Number(hvparams['migration_port'] ?? 0),
@@ -359,9 +362,16 @@ async function migrate(ctx: RunContext, plan: Plan, guest: GuestSpec): Promise<v
     'receive',
     target.uuid,
     'instance.receive',
-    { guest: copy, with_disks, port: plan.port, ...(postcopy ? { postcopy } : {}) },
+    {
+      guest: copy,
+      with_disks,
+      port: plan.port,
+      ...(postcopy ? { postcopy } : {}),
+      ...(plan.shrinks && { least_mib: plan.memory_mib }),
+    },
     { undo: { verb: 'instance.unreceive', args: ended } },
   );
+  if (received?.memory_mib !== undefined) await shrinkForMigration(ctx, facts, received.memory_mib);
   const refusal = against ?? received?.no_postcopy ?? null;
   if (refusal !== null)
     await ctx.log(

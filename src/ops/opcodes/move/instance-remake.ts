@@ -7,11 +7,12 @@
 import type { Command } from '../../../config/commands.ts';
 import { remakeProblem, remakeView } from '../../../config/ha/recreate.ts';
 import type { Evidence, Instance, Owner, Params } from '../../../config/model.ts';
-import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { NicLink } from '../../../drivers/network/types.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, moveEnv } from '../../hooks/declare-hooks.ts';
 import { flag, optional, parser } from '../../params.ts';
+import { leastMemory } from '../../planning/ballooning.ts';
 import { needUsableNode, pickSecond, pickTargetWithDisks, placeWarning } from '../../planning/pick-node.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
@@ -153,7 +154,7 @@ function needsOf(
 ): Pick<NewPlace, 'memory_mib' | 'hvparams' | 'nics'> {
   const cluster = clusterOf(ctx.state);
   return {
-    memory_mib: instance.admin_state === 'up' ? fillBeParams(cluster, instance).maxmem : 0,
+    memory_mib: instance.admin_state === 'up' ? leastMemory(ctx.state, instance, target) : 0,
     hvparams: fillHvParams(cluster, instance),
     nics: instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(ctx.state, target))),
   };

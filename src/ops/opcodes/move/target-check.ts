@@ -2,10 +2,12 @@
  * Asks a node whether it could start a guest, before that guest is stopped or given to it, and finds another node if it
  * could not. It uses only verbs that every agent has.
  */
+
 import type { StateView } from '../../../config/api.ts';
-import { fillBeParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
+import { fillHvParams, fillNicParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { NodeVerbs } from '../../node-verbs.ts';
+import { leastMemory } from '../../planning/ballooning.ts';
 import { replanStep } from '../../planning/choices.ts';
 import { OpError } from '../../types.ts';
 import { clusterOf, groupOfNode, type InstanceFacts, needInstance } from '../common/lookup.ts';
@@ -35,7 +37,7 @@ export function needsOn(state: StateView, instance_uuid: string, node: string, h
   const instance = needInstance(state, instance_uuid);
   const { hypervisor, disk_template, disks } = instance;
   const hvparams = fillHvParams(cluster, instance);
-  const memory_mib = Math.max(0, fillBeParams(cluster, instance).maxmem - held_mib);
+  const memory_mib = Math.max(0, leastMemory(state, instance, node) - held_mib);
   const nics = instance.nics.map((nic) => fillNicParams(cluster, nic, groupOfNode(state, node)));
   return {
     check: { hypervisor, disk_template, os: '', memory_mib, hvparams, paths_of: hvparams, nics },

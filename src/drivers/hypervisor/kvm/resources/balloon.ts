@@ -1,14 +1,26 @@
-/** Memory that a guest gives back, or gets again, while it runs. QEMU remembers what was asked for, and sends that along. */
+/**
+ * The balloon of a QEMU guest. QEMU cannot be asked for its target, so the guest's record has it too. The record is
+ * written first, and {@link AutomaticBalloon.inspect} repeats a request that an agent did not live to send.
+ */
 
+import { readFile } from 'node:fs/promises';
 import { DriverError } from '../../../types.ts';
-import type { GuestSpec } from '../../types.ts';
-import type { Talk } from '../guest-monitor.ts';
+import { notRunning } from '../../errors.ts';
+import type { Balloon, BalloonReading, GuestSpec } from '../../types.ts';
+import { needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
 import { command_timeout_ms, pause } from '../guest-monitor.ts';
+import type { GuestProcesses } from '../guest-processes.ts';
 import type { QmpClient } from '../qmp.ts';
 
 const bytes_per_mib = 1024 * 1024;
 const follow_timeout_ms = 5_000;
 const poll_ms = 100;
+/** A pause for fencing may be waiting for the monitor. */
+const inspect_timeout_ms = 1_000;
+const statistics_interval_s = 2;
+const device_path = '/machine/peripheral/balloon0';
+/** About what QEMU occupies besides the guest's memory. */
+const overhead_mib = 48;
 
 /** MiB that a guest has now. */
 export async function memoryOf(client: QmpClient, guest: GuestSpec, timeout_ms: number): Promise<number> {
@@ -18,9 +30,14 @@ export async function memoryOf(client: QmpClient, guest: GuestSpec, timeout_ms: 
   return actual > 0 ? Math.min(guest.memory_mib, Math.ceil(actual / bytes_per_mib)) : guest.memory_mib;
 }
 
-/** As {@link import('../../types.ts').Balloon.resize}. */
-export async function balloon(talk: Talk, guest: GuestSpec, memory_mib: number): Promise<number> {
-  const { name, memory_mib: most_mib } = guest;
+/** Tells QEMU the guest's balloon target, if it has one. A guest that boots follows when its driver loads. */
+export async function sendTarget(client: QmpClient, guest: GuestSpec, timeout_ms: number): Promise<void> {
+  if (guest.balloon_setting === undefined) return;
+  const value = (guest.memory_mib - guest.balloon_setting.withheld_mib) * bytes_per_mib;
+  await client.execute('balloon', { value }, timeout_ms);
+}
+
+function checkTarget({ name, memory_mib: most_mib, balloon }: GuestSpec, memory_mib: number): void {
   const restart = `restart the instance: skein instance reboot --type full ${name}`;
   if (memory_mib > most_mib)
     throw new DriverError(
@@ -28,21 +45,101 @@ export async function balloon(talk: Talk, guest: GuestSpec, memory_mib: number):
       `cannot set the memory to ${memory_mib} MiB: ${name} was started with a maximum of ${most_mib} MiB`,
       restart,
     );
-  if (!guest.balloon) {
-    if (memory_mib === most_mib) return most_mib;
+  if (!balloon && memory_mib < most_mib)
     throw new DriverError(
       'unsupported',
       `${name} was started without a balloon device`,
       `set minmem below maxmem, then ${restart}`,
     );
-  }
-  await talk((client) =>
-    client.execute('balloon', { value: memory_mib * bytes_per_mib }, command_timeout_ms),
-  );
-  const deadline_ms = Date.now() + follow_timeout_ms;
-  for (;;) {
-    const now_mib = await talk((client) => memoryOf(client, guest, command_timeout_ms));
-    if (now_mib === memory_mib || Date.now() > deadline_ms) return now_mib;
-    await pause(poll_ms);
-  }
+}
+
+function setTarget(
+  guests: GuestProcesses,
+  name: string,
+  memory_mib: number,
+  manual: boolean,
+): Promise<GuestSpec> {
+  return guests.monitor(name, async (client, files) => {
+    const record = await needGuestRecord(files);
+    checkTarget(record.guest, memory_mib);
+    if (!record.guest.balloon) return record.guest;
+    const withheld_mib = record.guest.memory_mib - memory_mib;
+    const balloon_setting = { withheld_mib, ...(manual && withheld_mib > 0 && { manual }) };
+    const guest = { ...record.guest, balloon_setting };
+    await writeGuestRecord(files, { ...record, guest });
+    await sendTarget(client, guest, command_timeout_ms);
+    return guest;
+  });
+}
+
+interface Statistics {
+  /** Unix time on this host; 0 if the guest has never reported. */
+  readonly 'last-update': number;
+  readonly stats: Readonly<Record<string, number>>;
+}
+
+async function readReport(client: QmpClient, guest: GuestSpec): Promise<BalloonReading['report']> {
+  const execute = (command: string, property: string, more = {}) =>
+    client.execute(command, { path: device_path, property, ...more }, inspect_timeout_ms);
+  // QEMU ignores this if the interval is set already.
+  await execute('qom-set', 'guest-stats-polling-interval', { value: statistics_interval_s });
+  await sendTarget(client, guest, inspect_timeout_ms);
+  const { 'last-update': updated_s, stats } = (await execute('qom-get', 'guest-stats')) as Statistics;
+  if (updated_s === 0) return undefined;
+  // A figure that the guest has left out is 2^64 - 1, and the others can be anything.
+  const available_mib = [stats['stat-available-memory'], stats['stat-free-memory']]
+    .map((bytes = -1) => Math.floor(bytes / bytes_per_mib))
+    .find((mib) => mib >= 0 && mib <= guest.memory_mib);
+  const age_ms = Math.abs(Date.now() - updated_s * 1000);
+  return { age_ms, ...(available_mib !== undefined && { available_mib }) };
+}
+
+async function residentMib(pid: number, guest: GuestSpec): Promise<number> {
+  // Huge pages are reserved when QEMU starts, and are not part of the figures below.
+  if (guest.hvparams['mem_path']) return guest.memory_mib;
+  const status = await readFile(`/proc/${pid}/status`, 'latin1');
+  const kib = (field: string) => Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)?.[1] ?? 0);
+  return Math.max(0, Math.floor((kib('RssAnon') + kib('RssShmem')) / 1024) - overhead_mib);
+}
+
+async function inspect(guests: GuestProcesses, name: string): Promise<BalloonReading> {
+  const [process, record] = [await guests.find(name), await guests.record(name)];
+  if (process === undefined || record === null) throw notRunning(name);
+  const { guest } = record;
+  const may_ask = guest.balloon && !record.incoming && !process.frozen && !guests.turns.busy(name);
+  // The record is read again in the guest's turn, so that an old target is never sent.
+  const read = () =>
+    guests.monitor(
+      name,
+      async (client, files) => readReport(client, (await needGuestRecord(files)).guest),
+      inspect_timeout_ms,
+    );
+  const report = may_ask ? await read().catch(noReport) : undefined;
+  return {
+    most_mib: guest.memory_mib,
+    resident_mib: await residentMib(process.pid, guest),
+    ...(guest.balloon_setting && { setting: guest.balloon_setting }),
+    ...(report && { report }),
+  };
+}
+
+/** The monitor hangs, or the balloon device comes from `kvm_extra` and has another name. */
+function noReport(error: unknown): undefined {
+  if (!(error instanceof DriverError)) throw error;
+}
+
+export function createBalloon(guests: GuestProcesses): Required<Balloon> {
+  return {
+    async resize(name, memory_mib) {
+      const guest = await setTarget(guests, name, memory_mib, true);
+      for (const deadline_ms = Date.now() + follow_timeout_ms; ; await pause(poll_ms)) {
+        const now_mib = await guests.monitor(name, (client) => memoryOf(client, guest, command_timeout_ms));
+        if (now_mib === memory_mib || Date.now() > deadline_ms) return now_mib;
+      }
+    },
+    automatic: {
+      inspect: (name) => inspect(guests, name),
+      ask: async (name, memory_mib) => void (await setTarget(guests, name, memory_mib, false)),
+    },
+  };
 }

@@ -1,0 +1,93 @@
+/** Automatic ballooning with real Linux guests, on a host that has a kernel of its own and only 1 GiB of memory. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { waitUntil } from '../cluster/support.ts';
+import { commandsOn } from './support/lvm-host.ts';
+import { whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
+
+const skip = await whyNoUmlHosts();
+const make_initrd = join(import.meta.dirname, '../../src/drivers/os/definitions/skein-busybox/make-initrd');
+
+test('a host that is short of memory takes one more guest by ballooning', { skip }, async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'skein-balloon-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  chmodSync(dir, 0o755);
+  execFileSync(make_initrd, [dir], { timeout: 60_000 });
+  const host = (await withUmlHosts(t, 1))[0]!;
+  const { sh, skein, fails } = commandsOn(host);
+  const available = async () =>
+    Number(await sh(`awk '/MemAvailable/ { print int($2 / 1024) }' /proc/meminfo`));
+
+  async function until(
+    name: string,
+    what: string,
+    holds: (state: string, mib: number) => boolean,
+  ): Promise<void> {
+    let last = '';
+    const look = async () => {
+      const now = await skein(
+        `instance list --no-headers --units m -o balloon,oper_ram,balloon_target ${name}`,
+      );
+      if (now !== last) console.log(`${name}: ${now}; the host has ${await available()} MiB available`);
+      last = now;
+      const [state = '', mib] = now.split(/\s+/);
+      return holds(state, Number(mib));
+    };
+    await waitUntil(look, `${name} ${what}`, 180_000, 2_000);
+  }
+
+  await skein(`cluster init c1 --primary-ip ${host.address} --enabled-disk-templates diskless`);
+  const total = await available();
+  const [a_max, b_min, b_max] = [0.6, 0.4, 0.5].map((part) => 2 * Math.round((total * part) / 2)) as [
+    number,
+    number,
+    number,
+  ];
+  // With init_on_free, Linux writes to all of its memory while it boots.
+  const boot = `kernel_path=${dir}/vmlinuz,initrd_path=${dir}/initrd.gz,root_path=,kernel_args=init_on_free=1`;
+  const add = (name: string, minmem: number, maxmem: number) =>
+    `instance add -t diskless -o skein-busybox+default --no-install --no-nics --ignore-ipolicy -H kvm:${boot} -B minmem=${minmem},maxmem=${maxmem} ${name}`;
+
+  await skein(add('a', 96, a_max));
+  await waitUntil(async () => (await available()) < total - a_max, 'a to occupy its memory', 180_000, 2_000);
+  console.log(`${total} MiB were available without guests, and ${await available()} MiB are with a`);
+
+  await t.test('the guest is refused while the policy is off', async () => {
+    await fails(add('b', b_min, b_max), /memory/);
+    assert.equal(await skein('instance list --no-headers --units m -o oper_ram'), String(a_max));
+  });
+
+  await t.test('the guest starts once the other has given memory back', async () => {
+    await skein('group modify --node-parameters auto_balloon=yes,balloon_reserve=64 default');
+    await until('a', 'to prove its balloon', (state) => state === 'working');
+    assert.ok((await available()) < b_min);
+    await fails(add('huge', total, total + 64), /memory/);
+    await skein(add('b', b_min, b_max));
+    await until('b', 'to boot and prove its balloon', (state, mib) => state === 'working' && mib >= b_min);
+    await until('a', 'to be shrunk', (_, mib) => mib >= 96 && mib <= total - b_min - 64);
+    assert.match(await skein('node info h1'), /Ballooning: +\d+ ?\w+ taken from guests/);
+    assert.match(await skein('instance info a'), /Ballooning: +automatic/);
+  });
+
+  await t.test('the memory returns after the guest has stopped', async () => {
+    await skein('instance shutdown --timeout 0 b');
+    await until('a', 'to have all of its memory', (_, mib) => mib === a_max);
+    assert.equal(await sh("dmesg | grep -c 'Out of memory' || true"), '0');
+  });
+
+  await t.test('each change is an event', async () => {
+    const events = await skein('watch --since 1 --seconds 5');
+    console.log(
+      events
+        .split('\n')
+        .filter((line) => line.includes('ballooned'))
+        .join('\n'),
+    );
+    assert.match(events, /ballooned from \d+ to \d+ MiB on h1: b needs the memory/);
+    assert.match(events, new RegExp(`to ${a_max} MiB on h1: the node has memory to spare`));
+  });
+});
