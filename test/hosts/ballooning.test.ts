@@ -50,7 +50,7 @@ test('a host that is short of memory takes one more guest by ballooning', { skip
   // With init_on_free, Linux writes to all of its memory while it boots.
   const boot = `kernel_path=${dir}/vmlinuz,initrd_path=${dir}/initrd.gz,root_path=,kernel_args=init_on_free=1`;
   const add = (name: string, minmem: number, maxmem: number) =>
-    `instance add -t diskless -o skein-busybox+default --no-install --no-nics --ignore-ipolicy -H kvm:${boot} -B minmem=${minmem},maxmem=${maxmem} ${name}`;
+    `instance add -t diskless -o skein-busybox+default --no-nics --ignore-ipolicy -H kvm:${boot} -B minmem=${minmem},maxmem=${maxmem} ${name}`;
 
   await skein(add('a', 96, a_max));
   await waitUntil(async () => (await available()) < total - a_max, 'a to occupy its memory', 180_000, 2_000);

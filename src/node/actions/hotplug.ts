@@ -96,7 +96,14 @@ export const resizeInstance: Actions['instance.resize'] = async (world, args, { 
   };
   return {
     ...(memory && {
-      memory: await world.memory.enlarge(driver, instance, memory.refusal ? 0 : memory.total, signal, (refusal) => resize.memory(name, memory.total, async (mib) => memory.refusal ?? refusal ?? shortOfMemory(mib))),
+      memory: await world.memory.enlarge(
+        driver,
+        instance,
+        memory.refusal ? 0 : memory.total,
+        signal,
+        (refusal) =>
+          resize.memory(name, memory.total, async (mib) => memory.refusal ?? refusal ?? shortOfMemory(mib)),
+      ),
     }),
     ...(vcpus && {
       vcpus: await resize.vcpus(

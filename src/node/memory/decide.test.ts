@@ -9,7 +9,14 @@ function guest(uuid: string, changes: Partial<Guest> = {}): Guest {
   const size_mib = changes.target_mib ?? 4096;
   return {
     ...{ uuid, state: 'working', is_pinned: false, migration: null, priority: 0, shrunk_ms: 0 },
-    ...{ least_mib: 512, most_mib: 4096, target_mib: size_mib, size_mib, resident_mib: size_mib, used_mib: 1024 },
+    ...{
+      least_mib: 512,
+      most_mib: 4096,
+      target_mib: size_mib,
+      size_mib,
+      resident_mib: size_mib,
+      used_mib: 1024,
+    },
     ...changes,
   };
 }
@@ -19,13 +26,16 @@ function host(spare_mib: number, guests: readonly Guest[], changes: Partial<Host
   return { now_ms, capacity_mib, guests, may_shrink: true, shrunk_ms: 0, waiting: null, ...changes };
 }
 
-const targets = (given: Host) => Object.fromEntries(decide(given).changes.map(({ uuid, to_mib }) => [uuid, to_mib]));
-const waiting = (least_mib: number, most_mib: number) => ({ waiting: { least_mib, most_mib, since_ms: now_ms } });
+const targets = (given: Host) =>
+  Object.fromEntries(decide(given).changes.map(({ uuid, to_mib }) => [uuid, to_mib]));
+const waiting = (least_mib: number, most_mib: number) => ({
+  waiting: { least_mib, most_mib, since_ms: now_ms },
+});
 
 test('idle memory is taken first, by priority, and used memory only down to the minimum', () => {
   const guests = [guest('first', { priority: -1 }), guest('idle'), guest('busy', { used_mib: 4000 })];
   assert.deepEqual(Object.keys(targets(host(-1000, guests))), ['first']);
-  assert.deepEqual(targets(host(-4000, guests)), { first: 1344, idle: 2806 });
+  assert.deepEqual(targets(host(-4000, guests)), { first: 1344, idle: 2807 });
   assert.deepEqual(targets(host(-6000, guests)), { first: 816, idle: 1344 });
   assert.deepEqual(targets(host(-12_000, guests)), { first: 512, idle: 512, busy: 512 });
 });
@@ -95,7 +105,9 @@ test('from any state, guests stay within their bounds, grow only into spare memo
       assert.ok(round < 12, `run ${run} does not come to rest: ${JSON.stringify(now)}`);
       const after = now.guests.map((one) => {
         const mib = changes[one.uuid] ?? one.target_mib;
-        assert.ok(Number.isInteger(mib) && mib <= one.most_mib && mib >= Math.min(one.least_mib, one.target_mib));
+        assert.ok(
+          Number.isInteger(mib) && mib <= one.most_mib && mib >= Math.min(one.least_mib, one.target_mib),
+        );
         return { ...one, target_mib: mib, size_mib: mib, resident_mib: mib };
       });
       assert.ok(spareOf({ ...now, guests: after }) >= Math.min(0, spareOf(now)));

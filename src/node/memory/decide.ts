@@ -75,7 +75,7 @@ const comfortable = (guest: Guest): number => within(guest, (guest.used_mib ?? g
 
 /** It has used up most of the room that {@link comfortable} leaves it. */
 const isCramped = (guest: Guest): boolean =>
-  guest.target_mib < within(guest, (guest.used_mib ?? 0) * 1.1 + 16);
+  guest.used_mib !== undefined && guest.target_mib < within(guest, guest.used_mib * 1.1 + 16);
 
 const isAdjustable = ({ state, migration }: Guest): boolean => state === 'working' && migration === null;
 
@@ -195,23 +195,19 @@ function relieve(host: Host, expected_mib: number): Change[] {
 /** Moves memory to the guests that are running out of it, or whose minimum was raised. */
 function serveCramped(host: Host, expected_mib: number): Change[] {
   const adjustable = host.guests.filter(isAdjustable);
-  const cramped = adjustable.filter((guest) => isCramped(guest) && host.now_ms - guest.shrunk_ms >= hold_ms);
+  const below = adjustable.filter(({ target_mib, least_mib }) => target_mib < least_mib);
+  // Those below their minimum are served alone, or the guests that gave memory for them would get it back.
+  const cramped =
+    below.length > 0
+      ? below
+      : adjustable.filter((guest) => isCramped(guest) && host.now_ms - guest.shrunk_ms >= hold_ms);
   if (cramped.length === 0) return [];
-  const goal = (guest: Guest) => (guest.used_mib === undefined ? guest.least_mib : comfortable(guest));
+  const goal = below.length > 0 ? ({ least_mib }: Guest) => least_mib : comfortable;
   const extra_mib = marginOf(host) / 2;
   const given = grow(cramped, spareOf(host) - extra_mib, goal, 'need');
-  if (given.length > 0 || !host.may_shrink) return given;
-  const lacking = (size: (guest: Guest) => number): number => {
-    const mib = sum(cramped, (guest) => Math.max(0, size(guest) - guest.target_mib));
-    return mib > 0 && mib + extra_mib > expected_mib ? mib + 2 * extra_mib - expected_mib : 0;
-  };
-  const others = adjustable.filter((guest) => !cramped.includes(guest) || guest.target_mib > guest.least_mib);
-  return shrink(
-    others,
-    lacking(goal),
-    lacking(({ least_mib }) => least_mib),
-    'demand',
-  );
+  const lacking_mib = sum(cramped, (guest) => goal(guest) - guest.target_mib) + extra_mib - expected_mib;
+  if (given.length > 0 || !host.may_shrink || lacking_mib <= 0) return given;
+  return shrink(adjustable, lacking_mib + extra_mib, below.length > 0 ? lacking_mib : 0, 'demand');
 }
 
 function giveBack(host: Host): Change[] {

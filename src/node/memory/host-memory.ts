@@ -171,7 +171,13 @@ export class HostMemory {
   }
 
   /** Frees memory for a running guest whose maximum is to grow. @param plug gets the reason if that was impossible */
-  async enlarge<T>(driver: HypervisorDriver, guest: Named, total_mib: number, signal: AbortSignal, plug: (refusal: string | null) => Promise<T>): Promise<T> {
+  async enlarge<T>(
+    driver: HypervisorDriver,
+    guest: Named,
+    total_mib: number,
+    signal: AbortSignal,
+    plug: (refusal: string | null) => Promise<T>,
+  ): Promise<T> {
     const found = this.#is_on ? await driver.balloon?.automatic?.inspect(guest.name) : undefined;
     if (found === undefined || total_mib <= found.most_mib) return await plug(null);
     const mib = total_mib - (found.setting?.withheld_mib ?? 0);
