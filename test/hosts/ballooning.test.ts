@@ -53,6 +53,7 @@ test('a host that is short of memory takes one more guest by ballooning', { skip
     `instance add -t diskless -o skein-busybox+default --no-nics --ignore-ipolicy -H kvm:${boot} -B minmem=${minmem},maxmem=${maxmem} ${name}`;
 
   await skein(add('a', 96, a_max));
+  assert.equal(await skein('instance list --no-headers -o status'), 'running');
   await waitUntil(async () => (await available()) < total - a_max, 'a to occupy its memory', 180_000, 2_000);
   console.log(`${total} MiB were available without guests, and ${await available()} MiB are with a`);
 

@@ -1,8 +1,10 @@
 /** A node measures its own capacity before it lets a running guest grow. */
+
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { stateWith, three_nodes } from '../../config/testing/fixtures.ts';
 import type { MayAdd } from '../../drivers/hypervisor/types.ts';
+import { ballooning_off } from '../memory/testing/off.ts';
 import { resizeInstance } from './hotplug.ts';
 import type { ActionContext, ActionWorld } from './types.ts';
 
@@ -28,6 +30,7 @@ function resize(vcpus: number, memory_mib: number, refusal: string | null = null
       get: (table: 'cluster' | 'instances', key: string) =>
         table === 'instances' ? instance : state.get(table, key),
     },
+    memory: ballooning_off,
   } as unknown as ActionWorld;
   const wishes = { vcpus: { total: vcpus, refusal }, memory: { total: memory_mib, refusal } };
   return resizeInstance(world, { instance: 'web', epoch: 1, ...wishes }, context);

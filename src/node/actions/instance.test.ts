@@ -1,7 +1,9 @@
 /** Stopping: what a guest that its keeper has ended has left goes, too; another instance of that name is let be. */
+
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { instanceAdd, now, stateWith, three_nodes } from '../../config/testing/fixtures.ts';
+import { ballooning_off } from '../memory/testing/off.ts';
 import { createOs, startInstance, stopInstance } from './instance.ts';
 import type { ActionContext, ActionWorld } from './types.ts';
 
@@ -31,6 +33,7 @@ async function stopOn(uuids: readonly string[], more: { cleanup?: boolean; stuck
     state: { get: () => undefined },
     stopping: () => undefined,
     drivers: { hypervisors: new Map([['fake', driver]]) },
+    memory: ballooning_off,
   } as unknown as ActionWorld;
   return { ...(await stopInstance(world, { ...args, ...asked }, context)), stops };
 }
@@ -83,6 +86,7 @@ test('one with mirrored disks that ends just when it is started again is not sta
       hypervisors: new Map([[command.instance.hypervisor, driver]]),
       storage: new Map([['mirror', storage]]),
     },
+    memory: ballooning_off,
   } as unknown as ActionWorld;
   const call = { instance: 'instance-web1', epoch: 1, hvparams: {}, paused: false };
   await startInstance(world, call, context);
@@ -103,6 +107,7 @@ test('a system is installed where the guest has powered off, and is ended first;
       storage: new Map([['file', storage]]),
       os: { create: async () => void acts.push('create') },
     },
+    memory: ballooning_off,
   } as unknown as ActionWorld;
   const install = { instance: 'instance-web1', reinstall: true, osparams: {} };
   await createOs(world, install, context);
@@ -126,6 +131,7 @@ test('a start whose step ended while it looked for its disks starts nothing', as
       hypervisors: new Map([[hypervisor, { start: assert.fail }]]),
       storage: new Map([['file', { info, ...activation }]]),
     },
+    memory: ballooning_off,
   } as unknown as ActionWorld;
   const call = { instance: 'instance-web1', epoch: 1, hvparams: {}, paused: false };
   await assert.rejects(startInstance(world, call, { ...context, signal: step.signal }), /was canceled/);

@@ -1,10 +1,12 @@
 /** From what hosts have to what `cluster verify` says of it. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Disk } from '../../config/model.ts';
 import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { verifyNodes } from '../../ops/opcodes/verify/verify-checks.ts';
 import { aCluster, aNode, sceneState } from '../../ops/testing/placement-state.ts';
+import { ballooning_off } from '../memory/testing/off.ts';
 import { checkNode, verifyReport } from './node.ts';
 import type { ActionContext, ActionWorld } from './types.ts';
 
@@ -90,6 +92,10 @@ test('a node refuses new disks whose volumes it could not create with exactly th
     nics: [],
     new_disks,
   };
-  const { problems } = await checkNode({ drivers } as unknown as ActionWorld, needs, {} as ActionContext);
+  const { problems } = await checkNode(
+    { drivers, memory: ballooning_off } as unknown as ActionWorld,
+    needs,
+    {} as ActionContext,
+  );
   assert.deepEqual(problems, ['not whole extents']);
 });

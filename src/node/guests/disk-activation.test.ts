@@ -4,6 +4,7 @@ import { instanceAdd, stateWith, three_nodes } from '../../config/testing/fixtur
 import { cleanupInstance, createOs, startInstance, stopInstance } from '../actions/instance.ts';
 import { unreceiveInstance } from '../actions/migration.ts';
 import type { ActionWorld } from '../actions/types.ts';
+import { ballooning_off } from '../memory/testing/off.ts';
 import { deactivateIfElsewhere } from './disk-activation.ts';
 
 const context = { signal: new AbortController().signal, progress: () => undefined };
@@ -36,6 +37,7 @@ function setUp(node_uuid = 'node-1') {
       storage: new Map([['sharedfile', storage]]),
       os: { create: () => Promise.reject(new Error('the script failed')) },
     },
+    memory: ballooning_off,
   } as unknown as ActionWorld;
   return { world, calls, storage, guest: { instance, name: 'web1', hypervisor } };
 }
