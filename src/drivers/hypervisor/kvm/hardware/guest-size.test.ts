@@ -10,7 +10,7 @@ const guest = (given: Partial<GuestSpec> = {}) =>
 
 test('only a guest that is started below a maximum gets other hardware', () => {
   const words = (given: Partial<GuestSpec>) => sizeArguments(guest(given)).join(' ');
-  assert.equal(words({}), '-smp 2,maxcpus=4 -m size=256M,slots=32,maxmem=8192M');
+  assert.match(words({}), /^-smp 2,maxcpus=4 .*queues=4 -m size=256M,slots=32,maxmem=8192M$/);
   for (const others of [{}, { max_vcpus: 0, max_memory: 0 }, { max_vcpus: 1, max_memory: 256 }])
     assert.equal(words({ hvparams: others }), '-smp 2 -m size=256M');
 });

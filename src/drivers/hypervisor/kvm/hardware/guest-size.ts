@@ -10,8 +10,10 @@ import { str } from './guest-devices.ts';
 
 type Options = Readonly<Record<string, unknown>>;
 
-/** Never change this: a copy of a running guest must have as many. */
+// Never change these two: a copy of a running guest must have as many.
 const module_slots = 32;
+const most_queues = 16;
+
 /** Linux ignores a module that is not made of whole memory blocks. */
 export const module_step_mib = 128;
 export const bytes_per_mib = 1024 * 1024;
@@ -53,6 +55,16 @@ export function moduleParts(
   };
 }
 
+/** By default, QEMU gives these devices a queue for each vCPU that it is started with. A copy would get another number. */
+function fixedQueues(guest: GuestSpec): readonly string[] {
+  const queues = Math.min(mostVcpus(guest), most_queues);
+  if (queues === 0) return [];
+  return ['virtio-blk-device.num-queues', 'virtio-scsi-device.num_queues'].flatMap((property) => [
+    '-global',
+    `${property}=${queues}`,
+  ]);
+}
+
 export function sizeArguments(guest: GuestSpec): readonly string[] {
   const topology = ['sockets', 'cores', 'threads']
     .map((level) => [level, Number(guest.hvparams[`cpu_${level}`] ?? 0)] as const)
@@ -63,6 +75,7 @@ export function sizeArguments(guest: GuestSpec): readonly string[] {
   const slots = most_mib === 0 ? '' : `,slots=${module_slots},maxmem=${most_mib}M`;
   return [
     ...['-smp', `${guest.vcpus}${topology.join('')}`],
+    ...fixedQueues(guest),
     ...['-m', `size=${bootMemoryMib(guest)}M${slots}`],
     ...modulesOf(guest).flatMap((module) => {
       const { backend, device } = moduleParts(guest, module);

@@ -55,8 +55,11 @@ async function setUp(t: TestContext) {
 }
 
 test('vCPUs and memory are added once, are reported, and migrate', { skip }, async (t) => {
-  const { here, there, start, migrate } = await setUp(t);
-  await start({ hvparams: { max_vcpus: 8, cpu_cores: 2, cpu_threads: 2, max_memory: 1024 } });
+  const { here, there, start, migrate, disk } = await setUp(t);
+  // By default, the number of vCPUs at the start decides how many queues these devices have.
+  const scsi = { cdrom_disk_type: 'scsi-cd', scsi_controller_type: 'virtio-scsi-pci' };
+  const hvparams = { max_vcpus: 8, cpu_cores: 2, cpu_threads: 2, max_memory: 1024, ...scsi };
+  await start({ hvparams, disks: [await disk('first')] });
   const { resize } = here.driver;
   const full: MayAdd = async (more) => `no space for ${more}`;
   assert.deepEqual(await resize.vcpus(name, 5, full, never), { now: 1, problem: 'no space for 4' });
@@ -71,8 +74,10 @@ test('vCPUs and memory are added once, are reported, and migrate', { skip }, asy
   await migrate();
   const { vcpus, memory_mib } = (await there.driver.list())[0]!;
   assert.deepEqual([vcpus, memory_mib], [5, 260]);
-  const hardware = async ({ ask }: typeof here) => [
+  const hardware = async ({ ask, get }: typeof here) => [
     ((await ask('query-cpus-fast')) as { props: unknown }[]).map(({ props }) => props),
+    await get('dev-disk12', 'num-queues'),
+    await get('scsi', 'num_queues'),
     JSON.stringify(await ask('query-memory-devices')).replace(/"hotplugged":\w+/g, ''),
   ];
   assert.deepEqual(await hardware(there), await hardware(here));

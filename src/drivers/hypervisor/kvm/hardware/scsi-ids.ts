@@ -18,7 +18,7 @@ export const disksOnScsi = (params: Params): boolean => String(params['disk_type
 /** The guest with the IDs that it has, written down. Call it only if {@link scsiProblem} finds nothing. */
 export function withScsiIds(guest: GuestSpec): GuestSpec {
   if (!disksOnScsi(guest.hvparams) || guest.first_cdrom_id !== undefined) return guest;
-  const attached = guest.disks.filter((disk) => !('role' in disk));
+  const attached = guest.disks.filter(({ role }) => role === undefined);
   return {
     ...guest,
     hvparams: { ...guest.hvparams, hardware_revision: fixed_ids_revision },
