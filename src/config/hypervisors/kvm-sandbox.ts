@@ -2,7 +2,9 @@
 import type { Params } from '../model.ts';
 import { postcopy_capability } from './common-parameters.ts';
 import { type ExtraOption, extraOptions, wordsOf } from './kvm-extra.ts';
+import { kvm_parameters } from './kvm-parameters.ts';
 import { usbDevices } from './kvm-values.ts';
+import type { NewInstanceParams } from './traits.ts';
 
 const image_options = '-hda -hdb -hdc -hdd -fda -fdb -cdrom -pflash -mtdblock -sd'.split(' ');
 const privileged_options = '-chroot -sandbox -readconfig -overcommit -realtime -tpmdev -usbdevice'.split(' ');
@@ -36,8 +38,17 @@ export function needsRoot(params: Params): string | null {
 }
 
 /** Why a new instance gets no sandbox unless it asks for one; null if it gets one. */
-export function sandboxObstacle(params: Params): string | null {
+function sandboxObstacle(params: Params): string | null {
   if (String(params['migration_caps']).includes(postcopy_capability))
     return 'post-copy migration in the sandbox needs QEMU 8.0, or the sysctl vm.unprivileged_userfaultfd=1';
   return needsRoot(params);
+}
+
+/** A new instance gets the sandbox, unless it or the cluster says otherwise. */
+export function sandboxByDefault(params: Params, level: number): NewInstanceParams {
+  if (typeof params['sandbox'] === 'boolean' || level < kvm_parameters['sandbox']!.level!)
+    return { params: {} };
+  const obstacle = sandboxObstacle(params);
+  if (obstacle === null) return { params: { sandbox: true } };
+  return { params: {}, warning: `QEMU will run without its sandbox, because ${obstacle}` };
 }

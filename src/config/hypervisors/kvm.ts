@@ -7,7 +7,7 @@ import { extraOptions } from './kvm-extra.ts';
 import { firmwareConflicts } from './kvm-firmware.ts';
 import { forNewInstance, hotplugConflicts } from './kvm-hotplug.ts';
 import { kvm_parameters } from './kvm-parameters.ts';
-import { needsRoot } from './kvm-sandbox.ts';
+import { needsRoot, sandboxByDefault } from './kvm-sandbox.ts';
 import {
   cdrom_images,
   changesRoot,
@@ -82,6 +82,7 @@ export const kvm: HypervisorTraits = {
     ];
   },
   forNewInstance,
+  confineNewInstance: sandboxByDefault,
   // In Ganeti an empty type is QEMU's default model, which can migrate between different CPUs. Here it is the host's.
   fromGaneti: (params) => (params['cpu_type'] === '' ? { ...params, cpu_type: 'qemu64' } : params),
 };

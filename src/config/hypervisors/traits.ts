@@ -34,6 +34,12 @@ export interface GuestDevices {
   readonly nic_modes: readonly string[];
 }
 
+export interface NewInstanceParams {
+  readonly params: Params;
+  /** A warning for whoever creates the instance. */
+  readonly warning?: string;
+}
+
 export interface HypervisorTraits {
   /** One line of plain English. */
   readonly help: string;
@@ -45,6 +51,8 @@ export interface HypervisorTraits {
   conflicts(params: Params, disk_template: string): readonly Conflict[];
   /** Parameters that are stored with a new, empty instance. @param params with defaults filled in */
   forNewInstance?(params: Params, feature_level: number): Params;
+  /** The confinement that is stored with every new instance, also a restored one. @param params with defaults filled in */
+  confineNewInstance?(params: Params, feature_level: number): NewInstanceParams;
   /** Why it cannot use these devices, worded to follow its name; null if it can. */
   deviceProblem?(params: Params, devices: GuestDevices): string | null;
   /** Why the keeper cannot fence its guests, which therefore never fail over automatically. */

@@ -46,6 +46,7 @@ export async function planAndCheck(
     // As Ganeti: uuids here, names when it is done.
     ctx.answerIfDry(disks[0]?.mirror?.nodes ?? [node]);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.hypervisor_warning && refusal === null) await ctx.log(plan.hypervisor_warning, 'warning');
     if (plan.ignored) await ctx.log(plan.ignored, 'warning');
     await checkName(ctx, node, instance.name, given);
     try {

@@ -38,6 +38,8 @@ export interface Plan {
   readonly memory_mib: number;
   /** What placement has to say of it; '' or, in an older log, absent: nothing. */
   readonly warning?: string;
+  /** Why it does not get a setting that new instances usually get. */
+  readonly hypervisor_warning?: string;
   /** Filled, as the node is to check them. */
   readonly hvparams: Params;
   readonly nics: readonly NicLink[];
@@ -64,8 +66,11 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
   if (hasDisks(disk_template) && given.disks.length === 0)
     throw wrongInput(`the disk template ${disk_template} needs at least one disk; use -s SIZE or --disk`);
   const os = given.os_type ?? '';
-  const hvparams = ownHvParams(cluster, hypervisor, os, disk_template, given);
+  const named = ownHvParams(cluster, hypervisor, os, disk_template, given);
   refuseBlacklisted(cluster, os);
+  const filled = fillHvParams(cluster, { hypervisor, os, hvparams: named });
+  const added = hypervisorTraits(hypervisor)?.confineNewInstance?.(filled, cluster.feature_level);
+  const hvparams = { ...named, ...added?.params };
   const own = { hypervisor, os, hvparams, beparams: given.beparams };
   const be = fillBeParams(cluster, own);
   checkCpuMask(cluster, own);
@@ -157,6 +162,7 @@ export async function makePlan(ctx: RunContext, asked: CreateParams, passed: Pas
     boot: node.boot,
     memory_mib: leastMemory(state, { ...own, tags }, node.uuid),
     warning,
+    ...(added?.warning && { hypervisor_warning: added.warning }),
     hvparams: fillHvParams(cluster, own),
     ignored,
     nics: nics.map((nic) => fillNicParams(cluster, nic, group_there)),
