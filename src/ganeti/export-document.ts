@@ -9,6 +9,7 @@ import { ganetiParameters } from '../config/cluster-parameters.ts';
 import { default_ndparams } from '../config/defaults.ts';
 import { isLimitName } from '../config/disk-limits.ts';
 import { templateOf, volumeTemplate } from '../config/disk-templates.ts';
+import { hypervisorTraits } from '../config/hypervisors/index.ts';
 import { fillIPolicy } from '../config/ipolicy.ts';
 import type {
   Disk,
@@ -122,6 +123,15 @@ function policyThere({ 'memory-ratio': _, ...policy }: GroupIPolicy, enabled: re
   return { ...policy, 'disk-templates': [...new Set(there)] };
 }
 
+/** Ganeti refuses the parameters that came with a later feature level. */
+function hvParamsThere(hypervisor: string, params: Params, about: string, notes: Notes): Params {
+  const table = hypervisorTraits(hypervisor)?.params ?? {};
+  const left_out = Object.keys(params).filter((name) => table[name]?.level !== undefined);
+  for (const name of left_out)
+    notes.add(about, `hypervisor parameter ${name} is not exported: Ganeti has no such parameter`);
+  return Object.fromEntries(Object.entries(params).filter(([name]) => !left_out.includes(name)));
+}
+
 function clusterThere({ cluster }: Present, master: Node, notes: Notes): object {
   notes.add(
     'the cluster',
@@ -130,7 +140,12 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
   notePrivate(Object.values(cluster.osparams_private_cluster ?? {}), 'the cluster', notes);
   const hvparams = cluster.enabled_hypervisors.map((hypervisor) => [
     hypervisor,
-    fillHvParams(cluster, { hypervisor, os: '', hvparams: {} }),
+    hvParamsThere(
+      hypervisor,
+      fillHvParams(cluster, { hypervisor, os: '', hvparams: {} }),
+      'the cluster',
+      notes,
+    ),
   ]);
   return {
     ...aged(cluster),
@@ -255,7 +270,7 @@ function instanceThere(
     primary_node: instance.primary_node,
     os: instance.os,
     hypervisor: instance.hypervisor,
-    hvparams,
+    hvparams: hvParamsThere(instance.hypervisor, hvparams, about, notes),
     beparams: instance.beparams,
     osparams: instance.osparams,
     osparams_private: {},

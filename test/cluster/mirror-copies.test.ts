@@ -168,7 +168,7 @@ describe('both copies of a mirrored disk', { timeout: 600_000 }, () => {
     const errors = [{ event: 'write_aio', iotype: 'write', errno: 5, sector }];
     const qemu = await faultyQemu(lab.node(bad).dir, errors);
     await cliOk(lab, leader, ['instance', 'shutdown', '--timeout', '20', instance], { timeout_ms: 120_000 });
-    await cliOk(lab, leader, ['instance', 'startup', '-H', `kvm_path=${qemu}`, instance]);
+    await cliOk(lab, leader, ['instance', 'startup', '-H', `kvm_path=${qemu},sandbox=false`, instance]);
     await inSync(lab, leader);
     const write = (at: number) => `echo promised | dd of=/dev/vda seek=${at} conv=fsync`;
     await runInGuest(lab, leader, instance, write(sector - 8));

@@ -4,8 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -26,12 +25,12 @@ const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; rea
   { file: 'test/hosts/mirrored-record-guest.ts', on: both },
   { file: 'test/cluster/hotplug.test.ts', on: both },
   { file: 'test/cluster/postcopy.test.ts', on: both, only: 'it goes on before its memory is there' },
-  { file: `${drivers}/migration.test.ts`, on: both },
-  { file: `${drivers}/postcopy.test.ts`, on: both },
-  { file: `${drivers}/replica-migration.test.ts`, on: both },
-  { file: `${drivers}/platform.test.ts`, on: both },
-  { file: `${drivers}/hotplug.test.ts`, on: ['QEMU 10'] },
-  { file: `${drivers}/own-errors.test.ts`, on: ['QEMU 10'] },
+  { file: `${drivers}/migration/migration.test.ts`, on: both },
+  { file: `${drivers}/migration/postcopy.test.ts`, on: both },
+  { file: `${drivers}/migration/replica-migration.test.ts`, on: both },
+  { file: `${drivers}/host/platform.test.ts`, on: both },
+  { file: `${drivers}/hardware/hotplug.test.ts`, on: ['QEMU 10'] },
+  { file: `${drivers}/disks/own-errors.test.ts`, on: ['QEMU 10'] },
 ];
 
 const own_qemu = await findProgram('qemu-system-x86_64');
@@ -57,11 +56,20 @@ esac
 `;
 }
 
+/** A directory for scripts that stand in for QEMU, which a sandboxed guest can reach. */
+function programDirectory(t: TestContext): string {
+  const dir = mkdtempSync('/opt/qemu-versions-');
+  t.after(() => rmSync(dir, { recursive: true }));
+  chmodSync(dir, 0o755);
+  return dir;
+}
+
 async function runOn(t: TestContext, hosts: Hosts, file: string, only: string | undefined): Promise<void> {
   const qemu10 = qemu10Programs(mirror!);
-  const dir = mkdtempSync(join(tmpdir(), 'qemu-versions-'));
-  t.after(() => rmSync(dir, { recursive: true }));
+  const dir = programDirectory(t);
   const log = join(dir, 'started');
+  writeFileSync(log, '');
+  chmodSync(log, 0o666);
   for (const program of ['qemu-system-x86_64', 'qemu-storage-daemon']) {
     const script = chooser(hosts, await requireProgram(program), join(qemu10, program), log);
     writeFileSync(join(dir, program), script, { mode: 0o755 });
@@ -91,8 +99,7 @@ describe('versions of QEMU', { skip, concurrency: 2 }, () => {
 test('a guest that booted on QEMU 10 is not sent to 7.2, and its emulation is reported', {
   skip: skip || (!has_7_2 && 'needs QEMU 7.2 on this machine, as on Debian 12'),
 }, async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'qemu-versions-'));
-  t.after(() => rmSync(dir, { recursive: true }));
+  const dir = programDirectory(t);
   const script = `#!/bin/sh
 case "$*" in
   *'-accel kvm'*) echo 'no KVM module' >&2; exit 1 ;;

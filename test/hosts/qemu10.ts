@@ -4,6 +4,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import {
+  chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -13,7 +14,6 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const programs = ['qemu-system-x86_64', 'qemu-storage-daemon', 'qemu-img', 'qemu-nbd'];
@@ -65,7 +65,8 @@ function wrapper(root: string, program: string): string {
 
 /** Returns a directory that holds QEMU 10's programs under their usual names. The first call downloads them. */
 export function qemu10Programs(mirror: string): string {
-  const cache = process.env['SKEIN_TEST_CACHE'] ?? join(tmpdir(), 'skein-test-cache');
+  // A sandboxed guest can run only programs in the system's directories.
+  const cache = '/opt/skein-test-cache';
   const target = join(cache, 'qemu10');
   if (existsSync(target)) return join(target, 'bin');
   mkdirSync(cache, { recursive: true });
@@ -79,6 +80,7 @@ export function qemu10Programs(mirror: string): string {
       symlinkSync('../usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2', join(work, 'root/loader', program));
       writeFileSync(join(work, 'bin', program), wrapper(join(target, 'root'), program), { mode: 0o755 });
     }
+    chmodSync(work, 0o755);
     renameSync(work, target);
   } finally {
     rmSync(work, { recursive: true, force: true });

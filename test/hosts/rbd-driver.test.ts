@@ -15,6 +15,7 @@ import { accessPath, type DiskSpec, type StorageDriver } from '../../src/drivers
 import { withDiskFiles } from '../../src/drivers/storage/uri/uri-files.ts';
 import { waitUntil } from '../cluster/support.ts';
 import { type Ceph, ceph_user, isolateFromRealCeph, whyNoCeph, withCeph } from './support/ceph.ts';
+import { checkSandboxedWrites } from './support/sandboxed-writer.ts';
 
 const cluster = {} as Cluster;
 const confirmed = (): Promise<void> => Promise.resolve();
@@ -198,4 +199,5 @@ else {
   });
   fencingTests(ceph);
   usageTests(ceph);
+  test('a sandboxed guest writes to its image', () => checkSandboxedWrites(driverOf('n1'), newDisk()));
 }

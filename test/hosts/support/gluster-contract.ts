@@ -11,6 +11,7 @@ import { createGlusterDriver } from '../../../src/drivers/storage/gluster/gluste
 import { storageContract } from '../../../src/drivers/storage/testing/contract.ts';
 import { accessPath, type DiskSpec } from '../../../src/drivers/storage/types.ts';
 import { createUriIo } from '../../../src/drivers/storage/uri/uri-io.ts';
+import { checkSandboxedWrites } from './sandboxed-writer.ts';
 
 const [host = ''] = process.argv.slice(2);
 const driver = createGlusterDriver({
@@ -31,6 +32,10 @@ storageContract('gluster', async (t) => {
   });
   return { cluster: {} as Cluster, driver };
 });
+
+for (const access of ['kernelspace', 'userspace'])
+  test(`a sandboxed guest writes with access=${access}`, () =>
+    checkSandboxedWrites(driver, newDisk({ access })));
 
 test('nothing can be written while the volume is not mounted, and the next use mounts it again', async () => {
   const disk = newDisk();

@@ -121,15 +121,15 @@ test('the memory of a guest that runs is set between minmem and maxmem, and is n
   assert.deepEqual(instance('web').beparams, beparams);
 });
 
-test('a QEMU that changes its user is for file disks only, whichever way it would come to others', async () => {
+test('without the sandbox, a QEMU that changes its user is for file disks only, whichever way it would come to others', async () => {
   const { world, run, create } = setUp();
   const cluster = async (more: Dict) =>
     String(await runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...more }));
   await cluster({ enabled_hypervisors: ['kvm', 'fake'] });
-  const hvparams = { security_model: 'user', security_domain: 'nobody' };
+  const hvparams = { security_model: 'user', security_domain: 'nobody', sandbox: false };
   const shared = { disk_template: 'sharedfile' };
   assert.equal(await create('own', { hvparams }), 'n1');
-  assert.equal(await create('web', shared), 'n1');
+  assert.equal(await create('web', { ...shared, hvparams: { sandbox: false } }), 'n1');
   for (const said of [
     await create('db', { ...shared, hvparams }),
     await run('INSTANCE_SET_PARAMS', 'own', shared),
@@ -200,4 +200,19 @@ test('its node is asked whether the OS takes the parameters that are set, and al
   assert.deepEqual(await checked({ osparams: { a: null } }), []);
   assert.deepEqual(await checked({ osparams: { c: '1' }, force: true }), []);
   assert.deepEqual(await checked({ os_name: 'other' }), ['other:old,c,b']);
+});
+
+test('new instances get the sandbox from feature level 3, and older ones stay as they are', async () => {
+  const { world, run, create, instance } = setUp();
+  await runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', enabled_hypervisors: ['kvm', 'fake'] });
+  world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 2 } });
+  await create('old', {});
+  world.apply({ type: 'cluster-set', time: 2, changes: { feature_level: 3 } });
+  await create('new', {});
+  await runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', hvparams: { kvm: { sandbox: false } } });
+  await create('declined', {});
+  const own = ['old', 'new', 'declined'].map((name) => instance(name).hvparams);
+  assert.deepEqual(own, [{}, { sandbox: true }, {}]);
+  const said = await run('INSTANCE_SET_PARAMS', 'new', { hvparams: { kvm_extra: '-cdrom /a.iso' } });
+  assert.match(said, /sandbox=true is not possible, because "-cdrom \/a.iso" in kvm_extra/);
 });

@@ -74,7 +74,7 @@ export async function preparePostcopy(
     return null;
   } catch (error) {
     if (!(error instanceof DriverError) || error.code === 'timeout') throw error;
-    return `${error.message}; post-copy needs userfaultfd in the kernel`;
+    return `${error.message}; post-copy needs userfaultfd in the kernel, and in the sandbox also QEMU 8.0 or the sysctl vm.unprivileged_userfaultfd=1`;
   }
 }
 
