@@ -40,7 +40,7 @@ import type { CpuBinding } from './resources/cpu-binding.ts';
 import { allocationMs } from './resources/exclusive-memory.ts';
 import { helper_scratch, screenGrants } from './sandbox/grants.ts';
 import { sandboxUser } from './sandbox/identity.ts';
-import { lockDirectory, prepareSandbox, seccompArguments } from './sandbox/sandbox.ts';
+import { checkVisible, lockDirectory, prepareSandbox, seccompArguments } from './sandbox/sandbox.ts';
 import { checkFiles, checkSize } from './start-checks.ts';
 import type { GuestStatus } from './status.ts';
 import { validateKvmParameters } from './validate.ts';
@@ -147,6 +147,7 @@ export class GuestStarter {
     const uid = guest.hvparams['security_model'] === 'pool' ? await users.claim(guest) : null;
     if (uid !== null) await writeGuestRecord(files, { ...record, uid });
     const user = await sandboxUser(guest, uid);
+    if (user) checkVisible(qemu);
     const { prefix, cpuset } = await cpus.claim(guest);
     const taps = await nicsUp(networks, guest, incoming);
     const confined = await confine(qemu, guest.hvparams, files, uid);

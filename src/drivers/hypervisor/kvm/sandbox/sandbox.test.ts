@@ -1,7 +1,7 @@
 /** A real QEMU in its sandbox, with all of its files in a directory that only root can enter. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -63,13 +63,20 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'losetup'], () => {
     const memory = join(dir, 'memory');
     await mkdir(memory);
     const screen = { vnc_bind_address: dir, vnc_password_file: join(dir, 'secret') };
-    await start({ ...screen, cdrom_image_path: iso.path, mem_path: memory }, { disks: [own] }, false);
+    const open_iso = await disk('open');
+    await chmod(open_iso.path, 0o666);
+    await start(
+      { ...screen, cdrom_image_path: iso.path, cdrom2_image_path: open_iso.path, mem_path: memory },
+      { disks: [own] },
+      false,
+    );
     await writes(own.path);
     const shown = await status();
     for (const line of [`Uid:(\t${id}){4}`, `Gid:(\t${id}){4}`, 'NoNewPrivs:\t1', 'Seccomp:\t2'])
       assert.match(shown, new RegExp(`^${line}$`, 'm'));
     assert.equal(shown.match(/^Cap(Inh|Prm|Eff|Bnd|Amb):\t0+$/gm)?.length, 5);
     assert.equal(existsSync(await inside(other.path)), false);
+    await assert.rejects(writeFile(await inside(open_iso.path), ''), { code: 'EROFS' });
     const ownership = async (path: string) => {
       const { uid, gid, mode } = await stat(path);
       return [uid, gid, mode & 0o7777];

@@ -17,7 +17,7 @@ import type { GuestSpec } from '../../types.ts';
 import { type Grant, type GrantedGuest, grantsOf, type SandboxFiles } from './grants.ts';
 import { dropsPrivileges, instanceId, type SandboxUser } from './identity.ts';
 import { change_script, launch_script, type Step, sandbox_sign } from './scripts.ts';
-import { destination, type Placement, place, statOrNull } from './steps.ts';
+import { destination, isSystemPath, type Placement, place, statOrNull } from './steps.ts';
 
 interface Entry extends Grant, Omit<Placement, 'steps'> {
   /** A change of it was begun, and may not have been finished. */
@@ -81,6 +81,13 @@ async function openDirectory(files: SandboxFiles, gid: number): Promise<void> {
  */
 export async function lockDirectory(files: SandboxFiles): Promise<void> {
   if (existsSync(listFile(files))) await chmod(files.directory, 0o750);
+}
+
+/** @throws DriverError for a QEMU that was found elsewhere on the agent's PATH */
+export function checkVisible(qemu: string): void {
+  if (isSystemPath(qemu)) return;
+  const hint = 'install QEMU in /usr or /opt, or set the hypervisor parameter sandbox=false';
+  throw new DriverError('unsupported', `${qemu} cannot be run in the sandbox`, hint);
 }
 
 /**

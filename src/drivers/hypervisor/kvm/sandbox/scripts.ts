@@ -12,6 +12,7 @@ export type Step = readonly [
     | 'same'
     | 'cover'
     | 'bind'
+    | 'view'
     | 'copy'
     | 'device'
     | 'link'
@@ -26,21 +27,22 @@ export type Step = readonly [
 export const system_directories = ['/usr', '/etc', '/opt', '/sys', '/bin', '/sbin', '/lib', '/lib64'];
 
 /**
- * Runs the steps up to `--`. A mount point is never deleted, because below a system directory it is the host's own file.
+ * Runs the steps up to `--`. `view` is a `bind` that is read-only. A mount point is never deleted, because below a system directory it is the host's own file.
  * Copies and device files are open to all users, since no other process has this root.
  */
 const run_steps = `
 while [ "$1" != -- ]; do
   at=$root$3
-  case $1 in bind|copy|device|link) [ -d "\${at%/*}" ] || mkdir -p "\${at%/*}" ;; esac
+  case $1 in bind|view|copy|device|link) [ -d "\${at%/*}" ] || mkdir -p "\${at%/*}" ;; esac
   case $1 in
     share) chgrp "$2" "$3" ;;
     chmod) chmod "$2" "$3" ;;
     same) [ "$2$3" -ef "$3" ] || { echo "$3 was mounted after the guest started" >&2; exit 1; } ;;
     cover) [ -e "$at/.covered" ] || { mount -n -t tmpfs -o mode=755,nosuid sandbox "$at"; : > "$at/.covered"; } ;;
-    bind)
+    bind|view)
       if [ -d "$2" ]; then [ -d "$at" ] || mkdir "$at"; else [ -e "$at" ] || : > "$at"; fi
-      mount -n --bind "$2" "$at" ;;
+      if [ $1 = view ]; then mode=ro; else mode=rw; fi
+      mount -n --bind -o $mode "$2" "$at" ;;
     copy)
       install -m 555 "$2" "$root/.copy"
       [ -e "$at" ] || : > "$at"

@@ -29,7 +29,8 @@ const gluster_tls_files = [
   '/etc/ssl/glusterfs.pem',
 ];
 
-const isSystemPath = (path: string): boolean => system_directories.some((dir) => path.startsWith(`${dir}/`));
+export const isSystemPath = (path: string): boolean =>
+  system_directories.some((dir) => path.startsWith(`${dir}/`));
 
 /** Follows symbolic links. Resolves with null if there is no such file. */
 export function statOrNull(path: string): Promise<FileStats | null> {
@@ -75,7 +76,7 @@ async function device(path: string, { rdev, is_block_device }: FileStats): Promi
 
 /** @param prepare changes to the host that come first */
 async function mounted(
-  verb: 'bind' | 'copy',
+  verb: 'bind' | 'view' | 'copy',
   from: string,
   path: string,
   prepare: readonly Step[] = [],
@@ -86,7 +87,7 @@ async function mounted(
 
 /** Such a file may be a secret or belong to several guests, so it does not get the group of one of them. */
 function readable(path: string, stats: FileStats): Promise<Placement> {
-  if (stats.is_directory || (stats.mode & 0o004) !== 0) return mounted('bind', path, path);
+  if (stats.is_directory || (stats.mode & 0o004) !== 0) return mounted('view', path, path);
   if (stats.size <= max_copy_bytes) return mounted('copy', path, path);
   if (stats.gid !== 0 && stats.gid !== image_readers)
     throw new DriverError(
@@ -94,7 +95,7 @@ function readable(path: string, stats: FileStats): Promise<Placement> {
       `QEMU cannot read ${path} in its sandbox`,
       'make the file readable for all users; its directory can stay private',
     );
-  return mounted('bind', path, path, share(path, stats, image_readers, 0o040));
+  return mounted('view', path, path, share(path, stats, image_readers, 0o040));
 }
 
 async function scratch(path: string, gid: number): Promise<Placement> {
