@@ -11,6 +11,6 @@ export const fake: HypervisorTraits = {
     migration_caps: parameter(text, null, 'Migration capabilities, as for kvm; for tests'),
     user_shutdown,
   },
-  features: ['migration', 'disk-migration', 'exclusive'],
+  features: ['migration', 'disk-migration', 'exclusive', 'auto-balloon'],
   conflicts: () => [],
 };

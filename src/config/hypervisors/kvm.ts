@@ -72,7 +72,17 @@ function diskConflicts(params: Params, disk_template: string): readonly Conflict
 export const kvm: HypervisorTraits = {
   help: 'QEMU with KVM, or with CPU emulation where KVM is not available',
   params: kvm_parameters,
-  features: ['migration', 'disk-migration', 'qemu', 'exclusive', 'helper', 'media', 'console', 'network'],
+  features: [
+    'migration',
+    'disk-migration',
+    'qemu',
+    'exclusive',
+    'auto-balloon',
+    'helper',
+    'media',
+    'console',
+    'network',
+  ],
   conflicts(params, disk_template) {
     const among = kvmParameterConflict(params);
     return [

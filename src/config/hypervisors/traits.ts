@@ -11,6 +11,8 @@ export type HypervisorFeature =
   | 'qemu'
   /** It can boot a helper image, to install an OS or to zero free space. */
   | 'helper'
+  /** Its driver has `balloon.automatic`, and can start a guest with less than its maximum. */
+  | 'auto-balloon'
   /** Guests can have exclusive CPUs and memory. */
   | 'exclusive'
   /** It has the two CD-ROM drives that ISOs from the catalog and cloud-init volumes go into. */

@@ -22,6 +22,7 @@ test('minmem is enough only where the policy is on, and never with exclusive mem
     leastMemory(stateWith(), anInstance('web', 'n1', changes), node);
   assert.equal(least({}), 512);
   assert.equal(least({}, 'u-n2'), 1024);
+  assert.equal(least({ hypervisor: 'xen-hvm' }), 1024);
   assert.equal(least({ hvparams: { mem_path: '/dev/hugepages' } }), 1024);
   for (const tag of ['skein:balloon:never', 'skein:memory:exclusive', 'skein:numa:exclusive'])
     assert.equal(least({ tags: [tag] }), 1024, tag);

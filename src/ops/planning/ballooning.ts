@@ -1,6 +1,8 @@
 /** What automatic ballooning may do on a node and to an instance. Placement, jobs and the nodes all decide it here. */
+
 import type { StateView } from '../../config/api.ts';
 import { default_balloon_params } from '../../config/balloon-parameters.ts';
+import { hypervisorHas } from '../../config/hypervisors/index.ts';
 import { cluster_key } from '../../config/keys.ts';
 import type { Instance } from '../../config/model.ts';
 import { fillBeParams, fillHvParams, fillNdParams } from '../../config/params.ts';
@@ -31,7 +33,7 @@ export function balloonPolicy(state: State, node_uuid: string): BalloonPolicy | 
 }
 
 /** Its memory comes from a file system, usually of huge pages, which a balloon cannot return to the host. */
-export function hasMemoryPath(state: State, instance: SizedInstance): boolean {
+function hasMemoryPath(state: State, instance: SizedInstance): boolean {
   const cluster = state.get('cluster', cluster_key) ?? { hvparams: {}, os_hvp: {} };
   return Boolean(fillHvParams(cluster, { os: '', hvparams: {}, ...instance })['mem_path']);
 }
@@ -41,6 +43,7 @@ export function leastMemory(state: State, instance: SizedInstance, node_uuid: st
   const { minmem, maxmem } = fillBeParams(state.get('cluster', cluster_key) ?? { beparams: {} }, instance);
   const is_fixed =
     minmem >= maxmem ||
+    !hypervisorHas(instance.hypervisor, 'auto-balloon') ||
     balloonPolicy(state, node_uuid) === null ||
     instance.tags.includes('skein:balloon:never') ||
     exclusiveOn(state, instance, node_uuid).exclusive_memory === true ||
