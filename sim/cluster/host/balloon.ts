@@ -96,7 +96,8 @@ export function checkStart(world: World, kernel: Kernel, one: SimGuest): void {
 }
 
 function checkTurns(world: World, kernel: Kernel, one: SimGuest, change_mib: number): void {
-  if (Math.abs(change_mib) <= test_mib) return;
+  const smaller_mib = Math.min(targetOf(world, one), targetOf(world, one) - change_mib);
+  if (change_mib === 0 || smaller_mib >= one.guest.memory_mib - test_mib) return;
   const memory = memoryOf(world, one);
   const neighbors = [...kernel.guests.values()].map(({ pid }) => pid).join();
   if (neighbors !== memory.neighbors) memory.turns = 0;
