@@ -58,11 +58,20 @@ function topologyProblem(params: Params): string | null {
   return `must be ${exact ? 'equal to' : 'a multiple of'} ${given.join(' * ')} (${product})`;
 }
 
+/** QEMU gives a named CPU model 40 address bits, and refuses to start if the slots and the PCI devices do not fit. */
+function addressProblem(params: Params): string | null {
+  const most_gib = 896;
+  const has_more_bits = /^(host\b|$)|phys-bits/.test(String(params['cpu_type'] ?? ''));
+  if (has_more_bits || Number(params['max_memory']) <= most_gib * 1024) return null;
+  return `is above ${most_gib} GiB, which requires cpu_type=host or a cpu_type with phys-bits`;
+}
+
 export function hotplugConflicts(params: Params): readonly Conflict[] {
   return Object.entries(overriding).flatMap(([name, options]) => {
     if (!params[name]) return [];
     const problem =
-      maximumProblem(params, options) ?? (name === 'max_vcpus' ? topologyProblem(params) : null);
+      maximumProblem(params, options) ??
+      (name === 'max_vcpus' ? topologyProblem(params) : addressProblem(params));
     return problem === null
       ? []
       : [{ name, text: `hypervisor parameter ${name}=${params[name]} ${problem}` }];

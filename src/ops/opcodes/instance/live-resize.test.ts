@@ -86,6 +86,7 @@ test('a maximum that QEMU could not honor is refused when it is set', async () =
   for (const [hvparams, why] of [
     [{ max_memory: '1g', acpi: false }, /max_memory=1024 requires acpi/],
     [{ max_vcpus: 2, machine_version: 'microvm' }, /requires the machine type pc or q35/],
+    [{ max_memory: '1t', cpu_type: 'qemu64' }, /above 896 GiB/],
     [{ max_vcpus: 2, kvm_extra: '-smp 1' }, /cannot be combined with -smp/],
     [{ max_vcpus: 6, cpu_cores: 2, cpu_threads: 2 }, /a multiple of cpu_cores \* cpu_threads \(4\)/],
     [{ max_vcpus: 8, cpu_sockets: 2, cpu_cores: 2 }, /equal to cpu_sockets \* cpu_cores \(4\)/],
