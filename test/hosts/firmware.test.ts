@@ -57,10 +57,11 @@ describe('firmware state', () => {
     await allMembers(lab(), 'n3');
     const common = ['--disk', '0:size=8m', '-B', 'memory=256m', '--no-nics', '--no-install'];
     await run('instance', 'add', ...common, ...options, name);
+    await run('instance', 'startup', name);
   }
 
   async function inGuest(name: string, use: (shell: Shell) => Promise<void>): Promise<void> {
-    const { node } = await runsOnce(lab(), 'n3', name);
+    const { node } = await runsOnce(lab(), 'n3', name, 60_000);
     await withShell(join(lab().node(node).run_dir, 'kvm', name, 'serial.sock'), use);
   }
 

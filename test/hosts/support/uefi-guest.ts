@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { waitUntil } from '../../cluster/support.ts';
 
-const timeout_ms = 120_000;
+const timeout_ms = 90_000;
 
 /** Resolves with what a command has printed. */
 export type Shell = (command: string) => Promise<string>;
