@@ -8,7 +8,7 @@ test('a new instance gets the sandbox from feature level 3, unless it is told ot
   assert.deepEqual(sandboxByDefault({}, 2), { params: {} });
   assert.deepEqual(sandboxByDefault({ sandbox: false }, 3), { params: {} });
   assert.deepEqual(sandboxByDefault({ usb_devices: 'host:1.2' }, 3), {
-    params: {},
+    params: { sandbox: false },
     warning: 'QEMU will run without its sandbox, because usb_devices names a device of the host',
   });
   assert.match(String(sandboxByDefault({ migration_caps: 'postcopy-ram' }, 3).warning), /userfaultfd/);

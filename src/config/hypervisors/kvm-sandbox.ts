@@ -50,5 +50,5 @@ export function sandboxByDefault(params: Params, level: number): NewInstancePara
     return { params: {} };
   const obstacle = sandboxObstacle(params);
   if (obstacle === null) return { params: { sandbox: true } };
-  return { params: {}, warning: `QEMU will run without its sandbox, because ${obstacle}` };
+  return { params: { sandbox: false }, warning: `QEMU will run without its sandbox, because ${obstacle}` };
 }

@@ -36,7 +36,12 @@ export function kvmParameterConflict(params: Params): Conflict | null {
   if (['multifd', 'postcopy-ram'].every((each) => String(params['migration_caps']).includes(each)))
     return conflict(params, 'migration_caps', 'may contain only one of multifd and postcopy-ram');
   const privileged = isSandboxed(params) ? needsRoot(params) : null;
-  if (privileged) return conflict(params, 'sandbox', `is not possible, because ${privileged}`);
+  if (privileged)
+    return conflict(
+      params,
+      'sandbox',
+      `is not possible, because ${privileged} (sandbox=false runs QEMU as root)`,
+    );
   // Each new connection needs the host's resolver and CA certificates.
   const remote = cdrom_images.find((name) => isUrl(params[name]));
   if (remote && changesRoot(params))

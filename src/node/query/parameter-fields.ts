@@ -1,6 +1,6 @@
 /**
  * Fields for single parameters: `be/vcpus`, `hv/acpi`, `ndp/ssh_port`. Which ones there are, and their titles, is
- * Ganeti's; a hypervisor that lacks a parameter has none to show.
+ * Ganeti's, except for `hv/sandbox`; a hypervisor that lacks a parameter has none to show.
  */
 import type { Params } from '../../config/model.ts';
 import { type Field, field } from './field.ts';
@@ -38,7 +38,7 @@ const hypervisor = parameters(
   initrd_path::Initrd_path kernel_args kernel_path::Kernel_path keymap kvm_extra kvm_flag kvm_path
   kvm_pci_reservations:number machine_version mem_path migration_caps migration_downtime:number nic_type::NIC_type
   num_ttys:number pae:bool:PAE pci_pass::pci_pass reboot_behavior root_path scsi_controller_type security_domain
-  security_model serial_console:bool serial_speed:number soundhw spice_bind spice_image_compression
+  sandbox:bool security_model serial_console:bool serial_speed:number soundhw spice_bind spice_image_compression
   spice_ip_version:number spice_jpeg_wan_compression spice_password_file spice_playback_compression:bool
   spice_streaming_video spice_tls_ciphers spice_use_tls:bool spice_use_vdagent:bool spice_zlib_glz_wan_compression
   startup_timeout:number usb_devices usb_mouse use_bootloader:bool use_chroot:bool use_guest_agent:bool

@@ -123,7 +123,9 @@ export async function prepareSandbox(
 /** The process in the guest's sandbox; null if there is none. */
 async function sandboxPid(files: SandboxFiles): Promise<number | null> {
   const pid = (await readJson(pidFile(files)).catch(() => null)) as number | null;
-  return pid !== null && existsSync(`/proc/${pid}/root/${sandbox_sign}`) ? pid : null;
+  // The ID may belong to another process by now, also to another guest.
+  const signs = [`/${sandbox_sign}`, pidFile(files)];
+  return pid !== null && signs.every((path) => existsSync(`/proc/${pid}/root${path}`)) ? pid : null;
 }
 
 async function isCurrent({ path, inode, unsure }: Entry): Promise<boolean> {
