@@ -1,7 +1,18 @@
 /** A real QEMU in its sandbox, with all of its files in a directory that only root can enter. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import {
+  chmod,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  symlink,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -93,15 +104,37 @@ await inNamespaces(import.meta.url, ['qemu-system-x86_64', 'losetup'], () => {
   });
 
   test('a guest writes to a block device, which keeps its owner and counts as open', async (t) => {
-    const { start, disk, writes } = await host(t);
+    const { start, disk, writes, files, inside } = await host(t);
     const image = await disk('image');
     const device = (await run('losetup', '--find', '--show', image.path)).trim();
     t.after(() => run('losetup', '--detach', device));
     const { gid } = await stat(device);
-    await start({}, { disks: [{ ...image, path: device }] }, false);
+    // A logical volume is such a link. The directory is private to this test's namespace.
+    await run('mount', '-t', 'tmpfs', 'test', '/dev/pts');
+    const path = '/dev/pts/volume';
+    await symlink(device, path);
+    await start({}, { disks: [{ ...image, path }] }, false);
     await writes(image.path);
     assert.equal((await stat(device)).gid, gid);
     assert.equal(await isOpenInProcess(device), true);
+    const record = await needGuestRecord(files);
+    await writeGuestRecord(files, { ...record, guest: { ...record.guest, disks: [] } });
+    assert.equal(existsSync(await inside(device)), false);
+  });
+
+  test('private files below a system directory are found, and stay when they are taken away', async (t) => {
+    const { start, driver, files } = await host(t);
+    await run('mount', '-t', 'tmpfs', '-o', 'mode=700', 'test', '/usr/src');
+    const [cdrom_image_path, path] = ['/usr/src/large.iso', '/usr/src/disk'];
+    for (const file of [cdrom_image_path, path]) {
+      await writeFile(file, '', { mode: 0o600 });
+      await truncate(file, 100 << 20);
+    }
+    await start({ cdrom_image_path });
+    const before = await needGuestRecord(files);
+    await driver.hotplug.plug(name, { disks: [{ path, mode: 'rw', uuid: 'added' }], nics: [] });
+    await writeGuestRecord(files, before);
+    assert.deepEqual((await readdir('/usr/src')).sort(), ['disk', 'large.iso']);
   });
 
   test('a running guest gains and loses paths with its record, and follows a new socket', async (t) => {
