@@ -129,7 +129,8 @@ function hvParamsThere(hypervisor: string, params: Params, about: string, notes:
   const left_out = Object.keys(params).filter((name) => table[name]?.level !== undefined);
   for (const name of left_out)
     notes.add(about, `hypervisor parameter ${name} is not exported: Ganeti has no such parameter`);
-  return Object.fromEntries(Object.entries(params).filter(([name]) => !left_out.includes(name)));
+  const kept = Object.fromEntries(Object.entries(params).filter(([name]) => !left_out.includes(name)));
+  return hypervisorTraits(hypervisor)?.toGaneti?.(kept) ?? kept;
 }
 
 function clusterThere({ cluster }: Present, master: Node, notes: Notes): object {

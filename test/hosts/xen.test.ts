@@ -18,7 +18,7 @@ const web: GuestSpec = {
   uuid: '11111111-2222-4333-8444-555555555555',
   name: 'web',
   epoch: 1,
-  memory_mib: 256,
+  memory_mib: 192,
   vcpus: 1,
   hvparams: {
     ...default_hvparams['xen-pvm'],
@@ -118,7 +118,7 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
     });
     assert.equal(pvh.c_info.type, 'pvh');
     assert.equal(pvh.b_info.cmdline, `root=/dev/xvda1 ${awkward_text}`);
-    assert.equal(pvh.b_info.target_memkb, 256 * 1024);
+    assert.equal(pvh.b_info.target_memkb, 192 * 1024);
     assert.deepEqual(pvh.b_info.vcpu_hard_affinity[0], [0]);
     assert.equal(pvh.b_info.sched_params.cap, 50);
     assert.equal(pvh.disks[1].pdev_path, '/dev/a,b');
@@ -143,18 +143,19 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
   });
 
   await step('a PV guest has its disks, NIC, console and CPU, and its memory comes from Xen', async () => {
+    // dom0 has only half of it.
+    await until('Xen has answered', async () => (await a.call('resources')).total_memory_mib > 3000);
     const before = await a.call('resources');
-    assert.ok(before.total_memory_mib > 3000, 'dom0 has only half of it');
     await a.call('start', web, run);
     await a.call('start', web, run);
-    assert.ok((await a.call('resources')).free_memory_mib <= before.free_memory_mib - 256);
+    assert.ok((await a.call('resources')).free_memory_mib <= before.free_memory_mib - 192);
     await answersPing(a);
     await writes(0);
     await a.call('type', 'web', 'echo hello > /dev/xvdb; sync; echo $((6 * 7))nd\n');
     await printed(a, /42nd/);
     assert.match(await a.sh(`head -c 5 '${web.disks[1]!.path}'`), /hello/);
     assert.match(await a.sh('xl vcpu-list web'), / 1 \/ all/);
-    await until('the guest returns memory', async () => (await a.call('resize', 'web', 224)) === 224);
+    await until('the guest returns memory', async () => (await a.call('resize', 'web', 176)) === 176);
   });
 
   await step('it reboots as a new domain, and a power-off is reported as one', async () => {

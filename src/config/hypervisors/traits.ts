@@ -61,4 +61,6 @@ export interface HypervisorTraits {
   readonly unfenced?: string;
   /** Rewrites values that mean something else in Ganeti, when a cluster is imported. */
   fromGaneti?(params: Params): Params;
+  /** Leaves out what Ganeti would refuse, when a cluster is exported. */
+  toGaneti?(params: Params): Params;
 }

@@ -1,4 +1,5 @@
 /** The hypervisors `xen-pvm` and `xen-hvm`: their features, and what cannot be combined. */
+import { limitsIn } from '../disk-limits.ts';
 import { usesDiskGate } from '../disk-templates.ts';
 import type { Params } from '../model.ts';
 import type { Conflict, GuestDevices, HypervisorTraits } from './traits.ts';
@@ -18,6 +19,8 @@ function deviceProblem(params: Params, { disk_template, disks, nic_modes }: Gues
     return `does not support the disk template ${disk_template}; use drbd for replicated disks`;
   if (disks.some(({ access }) => access === 'userspace'))
     return 'cannot use disks with access=userspace; set the disk parameter access=kernelspace';
+  if (disks.some((disk) => limitsIn(disk) !== undefined))
+    return 'does not support I/O limits; set those of its disks to 0';
   const prefix = String(params['blockdev_prefix']);
   const most = (most_xen_disks[prefix] ?? 0) - (params['cdrom_image_path'] ? 1 : 0);
   if (disks.length > most)
@@ -45,6 +48,7 @@ export const xen_pvm: HypervisorTraits = {
   features: ['migration', 'console', 'network'],
   conflicts: bootConflicts,
   deviceProblem,
+  toGaneti: ({ user_shutdown: _, ...params }) => params,
 };
 
 export const xen_hvm: HypervisorTraits = {
@@ -57,4 +61,5 @@ export const xen_hvm: HypervisorTraits = {
   deviceProblem,
   // xl ignores both in the form in which Ganeti writes them, and their defaults name files that no longer exist.
   fromGaneti: ({ kernel_path: _, device_model: __, ...params }) => params,
+  toGaneti: ({ user_shutdown: _, kernel_path: __, device_model: ___, ...params }) => params,
 };

@@ -1,11 +1,13 @@
 /** What Xen says about this host. `xl` is too slow for every lease renewal, so its answers are kept and renewed in the background. */
 import { existsSync, readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Capabilities } from '../../types.ts';
 import { linuxResources } from '../linux-resources.ts';
 import type { HostResources } from '../types.ts';
 import { type Domain, parseDomains, parseInfo, xl } from './xl.ts';
 
 const max_age_ms = 5_000;
+const first_wait_ms = 500;
 const capabilities_file = '/proc/xen/capabilities';
 
 export const isDom0 = (): boolean =>
@@ -30,6 +32,7 @@ export class XenHost {
   #domains: readonly Domain[] = [];
   #asked_ms = Number.NEGATIVE_INFINITY;
   #asking = 0;
+  #first_answer: Promise<unknown> | undefined;
 
   constructor(onWarning: (text: string) => void) {
     this.#onWarning = onWarning;
@@ -60,6 +63,11 @@ export class XenHost {
 
   /** Until Xen has answered, or without Xen, no memory is free for guests. */
   async resources(): Promise<HostResources> {
+    // An agent that has just started should not report a full host, but its lease must not wait for an xl that hangs.
+    this.#first_answer ??= isDom0()
+      ? Promise.race([this.refresh(), sleep(first_wait_ms)])
+      : Promise.resolve();
+    await this.#first_answer;
     this.#keepFresh();
     return this.#resources ?? { ...(await linuxResources()), free_memory_mib: 0 };
   }

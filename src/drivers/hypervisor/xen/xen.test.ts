@@ -87,7 +87,7 @@ test('text cannot leave its value', () => {
 test('a list of domains is read completely or not at all', () => {
   const header = 'Name   ID   Mem VCPUs\tState\tTime(s)   UUID   Reason-Code\tSecurity Label\n';
   assert.deepEqual(
-    parseDomains(`${header}a 1 b   7   128     1     --ps-d       1.5 ${uuid}        1                -\n`),
+    parseDomains(`${header}a 1 b   7   128     1     --psrd       1.5 ${uuid}        1                -\n`),
     [{ id: 7, uuid, memory_mib: 128, paused: true, dying: true, shutdown: 'reboot' }],
   );
   assert.throws(() => parseDomains(header), /dom0/);

@@ -31,8 +31,8 @@ export async function runTool(argv: readonly string[], timeout_ms = command_time
 
 export const xl: Xl = (args, timeout_ms) => runTool(['xl', ...args], timeout_ms);
 
-/** Matched from the right, because a name may contain spaces. */
-const domain_line = /(\d+) +(\d+) +\d+ +([r-][b-][p-][s-][c-][d-]) +[\d.]+ ([0-9a-f-]{36}) +(\S+) +\S+ *$/;
+/** Matched from the right, because a name may contain spaces. The fifth letter of the state depends on the reason of a shutdown. */
+const domain_line = /(\d+) +(\d+) +\d+ +([r-][b-][p-][s-]\S[d-]) +[\d.]+ ([0-9a-f-]{36}) +(\S+) +\S+ *$/;
 
 /** Reads `xl list -v`. A domain that is missing counts as gone, so a line that cannot be read is an error. */
 export function parseDomains(text: string): readonly Domain[] {
@@ -45,8 +45,8 @@ export function parseDomains(text: string): readonly Domain[] {
       id: Number(id),
       uuid,
       memory_mib: Number(memory_mib),
-      paused: state.includes('p'),
-      dying: state.includes('d'),
+      paused: state[2] === 'p',
+      dying: state[5] === 'd',
       shutdown: reason === '-' ? null : (shutdown_reasons[Number.parseInt(reason, 16)] ?? 'crash'),
     };
   });

@@ -4,7 +4,7 @@ import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
 import type { Cluster, Disk, Instance, NodeGroup } from '../../../config/model.ts';
 import { fillDiskParams, fillHvParams, fillNicParams } from '../../../config/params.ts';
 import { wrongInput } from '../../params.ts';
-import { groupOfNode } from './lookup.ts';
+import { clusterOf, groupOfNode } from './lookup.ts';
 
 type Subject = Pick<Instance, 'name' | 'hypervisor' | 'os' | 'hvparams' | 'disk_template' | 'nics'>;
 
@@ -34,4 +34,13 @@ export function checkKeptDevices(
 ): void {
   const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
   checkDevices(cluster, groupOfNode(state, instance.owner.node), instance, disks);
+}
+
+/** The same for all instances of a group whose defaults change. */
+export function checkGroupDevices(state: StateView, group: NodeGroup): void {
+  for (const instance of state.list('instances')) {
+    if (state.get('nodes', instance.owner.node)?.group !== group.uuid) continue;
+    const disks = instance.disks.flatMap((uuid) => state.get('disks', uuid) ?? []);
+    checkDevices(clusterOf(state), group, instance, disks);
+  }
 }

@@ -8,6 +8,7 @@ import { name, nullable, oneOf, params, paramsByName, parser, wrongInput } from 
 import { newViolators, violators } from '../../planning/policy-check.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
+import { checkGroupDevices } from '../common/device-check.ts';
 import { changedGroupIPolicy, type IPolicyChange, ipolicyChange } from '../common/ipolicy-change.ts';
 import { cluster_shared, clusterOf, findGroup, groupLock, needGroup } from '../common/lookup.ts';
 import {
@@ -76,6 +77,7 @@ export const groupSetParams: Opcode<GroupParams> = {
       const changes = changesOf(group, given);
       const cluster = clusterOf(ctx.state);
       needLevelForLimits(cluster, given.diskparams);
+      if (given.diskparams) checkGroupDevices(ctx.state, { ...group, ...changes });
       const after = violators(ctx.state, cluster, (uuid) =>
         uuid === group.uuid ? { ...group, ...changes } : ctx.state.get('groups', uuid),
       );

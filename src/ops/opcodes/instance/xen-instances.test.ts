@@ -39,9 +39,15 @@ test('what Xen cannot use is refused when it is configured', async () => {
     await run('CLUSTER_SET_PARAMS', { nicparams: { mode: 'user' } }),
   ])
     assert.match(said, /does not support the NIC mode user/);
+  assert.match(
+    await create('db', { disks: [{ size: 128, 'total-iops': 100 }] }),
+    /does not support I\/O limits/,
+  );
   const routed = { hypervisor: 'xen-hvm', nics: [{ mode: 'routed', ip: '192.0.2.9' }] };
   assert.match(await create('db', routed), /set nic_type=paravirtual/);
   assert.match(await modify({ hvparams: { use_bootloader: true } }), /requires bootloader_path/);
+  const limited = { group_name: 'default', diskparams: { sharedfile: { 'total-iops': 100 } } };
+  assert.match(await run('GROUP_SET_PARAMS', limited), /does not support I\/O limits/);
   await run('CLUSTER_SET_PARAMS', { enabled_disk_templates: ['sharedfile', 'rbd'] });
   assert.match(await create('db', { disk_template: 'rbd' }), /access=kernelspace/);
 });

@@ -40,6 +40,7 @@ export class GuestDomain {
   /** NICs that would draw the guest's traffic to this host before it runs here. */
   #unconnected: readonly NicSpec[] = [];
   #reset_key: string | undefined;
+  #look_waits = false;
 
   constructor(files: XenFiles, record: XenRecord, networks: Networks) {
     this.#files = files;
@@ -121,8 +122,11 @@ export class GuestDomain {
   }
 
   /** Reboots the guest or exits, if its domain has shut down. */
-  followShutdown(): Promise<void> {
-    return this.#inTurn(async () => {
+  async followShutdown(): Promise<void> {
+    if (this.#look_waits) return;
+    this.#look_waits = true;
+    await this.#inTurn(async () => {
+      this.#look_waits = false;
       if (this.#status.id === undefined) return;
       // An xl that fails is no reason to end a running guest.
       const domain = await this.#find().catch((error: Error) => {
