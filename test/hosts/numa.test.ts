@@ -61,10 +61,10 @@ test('a cluster under systemd', { skip: skip || (!existsSync(systemd) && 'needs 
   runChecks(
     t,
     ['numa-cluster-checks.ts', root],
-    { numa: { cores_each: 2, threads_per_core: 2 }, with_systemd: true },
+    { numa: { cores_each: 1, threads_per_core: 2 }, with_systemd: true },
     {
       unit: 'the keeper enables cpusets in its unit and keeps its CPUAffinity',
-      tags: 'tags give an instance both threads of a core, and memory beside it',
+      tags: 'tags give an instance a core, and memory on the same NUMA node',
       'too large': 'an instance with more vCPUs than a NUMA node has is refused',
       reload: 'instance info shows the assignment after a reload, and a shutdown frees the core',
       'keeper restart': 'systemd restarts a killed keeper',

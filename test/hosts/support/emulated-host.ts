@@ -130,7 +130,7 @@ for module in /modules/*; do /busybox insmod "$module"; done
 /busybox mkdir /host/run/units
 /busybox cp /command /host/run
 /busybox cp /command.service /host/run/units
-export SYSTEMD_UNIT_PATH=/run/units SYSTEMD_GENERATOR_PATH=/run/none
+export SYSTEMD_LOG_LEVEL=warning SYSTEMD_UNIT_PATH=/run/units SYSTEMD_GENERATOR_PATH=/run/none
 exec /busybox switch_root /host ${first}
 `;
 }
