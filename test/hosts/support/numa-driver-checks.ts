@@ -73,7 +73,7 @@ function bootDisk(name: string): GuestSpec['disks'] {
 }
 
 const exclusive = { exclusive: 'cpu', exclusive_memory: true } as const;
-const huge = { exclusive: 'cpu', hvparams: { mem_path: '/run/huge' } } as const;
+const huge = { exclusive: 'cpu', hvparams: { mem_path: '/run/huge', sandbox: true } } as const;
 const huge_pages = '/sys/devices/system/node/node0/hugepages/hugepages-2048kB';
 
 // As systemd does for a unit with Delegate=yes.
