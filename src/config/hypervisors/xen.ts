@@ -45,7 +45,7 @@ export const xen_pvm: HypervisorTraits = {
   help: 'Paravirtualized Xen guests (PV or PVH)',
   level: 3,
   params: xen_pvm_parameters,
-  features: ['migration', 'console', 'network'],
+  features: ['migration', 'auto-balloon', 'console', 'network'],
   conflicts: bootConflicts,
   deviceProblem,
   toGaneti: ({ user_shutdown: _, ...params }) => params,

@@ -15,15 +15,10 @@ export interface XenFiles extends Pick<GuestFiles, 'directory' | 'serial' | 'con
   readonly stream: string;
 }
 
-export interface XenGuest extends GuestSpec {
-  /** What the guest was last asked to use. A reboot or a migration would otherwise give it all of its memory. */
-  readonly balloon_mib?: number;
-}
-
 /** Written by the agent. The monitor reads it again for each boot. */
 export interface XenRecord {
   readonly hypervisor: XenName;
-  readonly guest: XenGuest;
+  readonly guest: GuestSpec;
   /** It was started paused on purpose. */
   readonly paused: boolean;
   /** Where it waits for a migration, instead of booting. */

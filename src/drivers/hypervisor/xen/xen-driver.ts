@@ -63,12 +63,34 @@ function createMigration(guests: XenGuests): Migration {
 }
 
 function createBalloon(guests: XenGuests): Balloon {
+  /** Resolves with the domain's ID. The setting is stored, or a reboot or migration would give it all of its memory. */
+  async function setTarget(name: string, memory_mib: number, manual: boolean): Promise<number> {
+    const { id } = await readStatus((await guests.running(name)).files);
+    if (id === undefined) throw notRunning(name);
+    await xl(['mem-set', String(id), `${memory_mib}m`]);
+    await guests.change(name, (guest) => {
+      const withheld_mib = guest.memory_mib - memory_mib;
+      return { ...guest, balloon_setting: { withheld_mib, ...(manual && withheld_mib > 0 && { manual }) } };
+    });
+    return id;
+  }
   return {
+    automatic: {
+      ask: async (name, memory_mib) => void (await setTarget(name, memory_mib, false)),
+      // Xen knows a domain's size, but not how much of it the guest uses.
+      async inspect(name) {
+        const { guest, files } = await guests.running(name);
+        const { id, state } = await readStatus(files);
+        return {
+          most_mib: guest.memory_mib,
+          setting: guest.balloon_setting ?? { withheld_mib: 0 },
+          resident_mib: guests.host.memoryOf(id) ?? 0,
+          ...(state === 'running' && { report: { age_ms: 0 } }),
+        };
+      },
+    },
     async resize(name, memory_mib) {
-      const { id } = await readStatus((await guests.running(name)).files);
-      if (id === undefined) throw notRunning(name);
-      await xl(['mem-set', String(id), `${memory_mib}m`]);
-      await guests.change(name, (guest) => ({ ...guest, balloon_mib: memory_mib }));
+      const id = await setTarget(name, memory_mib, true);
       for (const until_ms = performance.now() + balloon_wait_ms; ; await sleep(200)) {
         await guests.host.refresh();
         const now_mib = guests.host.memoryOf(id) ?? memory_mib;

@@ -18,7 +18,6 @@ import {
   readStatus,
   replaceFile,
   type XenFiles,
-  type XenGuest,
   type XenRecord,
   xenFiles,
 } from './guest-files.ts';
@@ -80,7 +79,7 @@ export class XenGuests {
   }
 
   /** Changes what the guest gets at its next reboot or migration. */
-  change(name: string, changed: (guest: XenGuest) => XenGuest): Promise<void> {
+  change(name: string, changed: (guest: GuestSpec) => GuestSpec): Promise<void> {
     return this.#turns.take(name, async () => {
       const { files, ...record } = await this.running(name);
       await replaceFile(files.record, { ...record, guest: changed(record.guest) });

@@ -19,12 +19,18 @@ const nic = {
   vlan: '',
 };
 
-function config(hypervisor: XenName, given: GuestSpec['hvparams'], link = 'br0'): string {
+function config(
+  hypervisor: XenName,
+  given: GuestSpec['hvparams'],
+  link = 'br0',
+  more: Partial<GuestSpec> = {},
+): string {
   const guest: GuestSpec = {
     ...{ uuid, name: 'web', epoch: 1, memory_mib: 512, vcpus: 2, tags: [], protected: false },
     hvparams: { ...default_hvparams[hypervisor], ...given },
     disks: [{ uuid, path: '/srv/disk', mode: 'ro' }],
     nics: [{ ...nic, link }],
+    ...more,
   };
   return xlConfig(hypervisor, guest, { devices: ['/dev/loop0'], vnc_password: '' });
 }
@@ -47,6 +53,11 @@ disk = [ "format=raw,vdev=sda,access=ro,backendtype=phy,target=/dev/loop0" ]
 vif = [ "mac=aa:00:00:00:00:01,type=vif,script=/bin/true" ]
 `,
   );
+});
+
+test('a domain that automatic ballooning has shrunk is created with only that much memory', () => {
+  const text = config('xen-pvm', {}, 'br0', { balloon_setting: { withheld_mib: 128 } });
+  assert.match(text, /^memory = 384\nmaxmem = 512$/m);
 });
 
 test('CPU masks, boot loaders and CPUID lists', () => {

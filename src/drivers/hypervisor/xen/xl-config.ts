@@ -122,10 +122,12 @@ function hvmSettings(guest: GuestSpec, { vnc_password }: HostValues): Settings {
 
 /** It has no `on_reboot` or the like, because no `xl` stays behind to act on them: the guest's monitor does. */
 export function xlConfig(hypervisor: XenName, guest: GuestSpec, host: HostValues): string {
+  const setting = guest.balloon_setting;
   const settings: Settings = {
     name: guest.name,
     uuid: guest.uuid,
-    memory: guest.memory_mib,
+    // Xen allocates this at once, and automatic ballooning has freed no more than the target.
+    memory: guest.memory_mib - (setting && !setting.manual ? setting.withheld_mib : 0),
     maxmem: guest.memory_mib,
     ...cpuSettings(guest),
     ...(hypervisor === 'xen-hvm' ? hvmSettings(guest, host) : paravirtualSettings(guest)),

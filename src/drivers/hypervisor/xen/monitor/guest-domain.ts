@@ -1,4 +1,5 @@
 /** The domain of one guest, through all of its reboots. Changes take turns. A new domain is always created paused. */
+
 import { execFileSync } from 'node:child_process';
 import { constants, openSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
@@ -7,14 +8,8 @@ import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NicSpec } from '../../../network/types.ts';
 import { createTurns } from '../../../process/turns.ts';
-import {
-  readRecord,
-  replaceFile,
-  type XenFiles,
-  type XenGuest,
-  type XenRecord,
-  type XenStatus,
-} from '../guest-files.ts';
+import type { GuestSpec } from '../../types.ts';
+import { readRecord, replaceFile, type XenFiles, type XenRecord, type XenStatus } from '../guest-files.ts';
 import { connectNic, type Networks } from '../nics.ts';
 import { command_timeout_ms, type Domain, domainsOf, runTool, xl } from '../xl.ts';
 import { xlConfig } from '../xl-config.ts';
@@ -33,7 +28,7 @@ export class GuestDomain {
   readonly #console: ConsoleRelay;
   readonly #turns = createTurns();
   readonly #devices: string[] = [];
-  #guest: XenGuest;
+  #guest: GuestSpec;
   #status: XenStatus = { state: 'starting' };
   /** Xen counts pauses, and one of them may be the keeper's. So the monitor undoes only its own. */
   #paused = true;
@@ -182,7 +177,8 @@ export class GuestDomain {
     this.#paused = true;
     for (const nic of guest.nics)
       if (!this.#unconnected.includes(nic)) await connectNic(this.#networks, guest, nic, id);
-    if (guest.balloon_mib !== undefined) await xl(['mem-set', String(id), `${guest.balloon_mib}m`]);
+    const withheld_mib = guest.balloon_setting?.withheld_mib ?? 0;
+    if (withheld_mib > 0) await xl(['mem-set', String(id), `${guest.memory_mib - withheld_mib}m`]);
     const tty = this.#record.hypervisor === 'xen-hvm' ? 'serial/0/tty' : 'console/tty';
     this.#console.attach(await storedValue(id, tty));
     const port = guest.hvparams['vnc_bind_address'] ? await storedValue(id, 'console/vnc-port') : '';
