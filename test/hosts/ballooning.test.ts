@@ -48,7 +48,7 @@ test('a host that is short of memory takes one more guest by ballooning', { skip
     number,
   ];
   // With init_on_free, Linux writes to all of its memory while it boots.
-  const boot = `kernel_path=${dir}/vmlinuz,initrd_path=${dir}/initrd.gz,root_path=,kernel_args=init_on_free=1`;
+  const boot = `kernel_path=${dir}/vmlinuz,initrd_path=${dir}/initrd.gz,root_path=,kernel_args=init_on_free=1,sandbox=false`;
   const add = (name: string, minmem: number, maxmem: number) =>
     `instance add -t diskless -o skein-busybox+default --no-nics --ignore-ipolicy -H kvm:${boot} -B minmem=${minmem},maxmem=${maxmem} ${name}`;
 
@@ -90,5 +90,11 @@ test('a host that is short of memory takes one more guest by ballooning', { skip
     );
     assert.match(events, /ballooned from \d+ to \d+ MiB on h1: b needs the memory/);
     assert.match(events, new RegExp(`to ${a_max} MiB on h1: the node has memory to spare`));
+  });
+
+  await t.test('a guest in the sandbox is ballooned too', async () => {
+    await skein('instance modify -H sandbox=true,kernel_args=quiet b');
+    await skein('instance start b');
+    await until('b', 'to prove its balloon', (state) => state === 'working');
   });
 });
