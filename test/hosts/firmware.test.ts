@@ -110,7 +110,7 @@ describe('firmware state', () => {
     await run('backup', 'export', '-f', '-n', 'n3', 'renamed');
     await remove('renamed');
     const disks = ['0', '1', '2'].flatMap((index) => ['--disk', `${index}:size=16m`]);
-    await run('backup', 'import', '-t', 'mirror', '-n', 'n1:n2', ...disks, 'renamed');
+    await run('backup', 'import', '--src-node', 'n3', '-t', 'mirror', '-n', 'n1:n2', ...disks, 'renamed');
     await run('instance', 'startup', 'renamed');
     await inGuest('renamed', (shell) => expectStored(shell, [1, 2]));
     assert.deepEqual((await row('renamed'))['disk.sizes'], [16, 16, 16]);
