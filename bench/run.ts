@@ -20,6 +20,7 @@ import { list } from './list.ts';
 import { lvmCreate } from './lvm-create.ts';
 import { migrated } from './migrate.ts';
 import { mirror } from './mirror.ts';
+import { nicRate } from './nic-rate.ts';
 import { noElection } from './no-election.ts';
 import { placement } from './placement.ts';
 import { repairs } from './repair.ts';
@@ -45,6 +46,7 @@ const figures: readonly Figure[] = [
   scale,
   ganeti,
   lvmCreate,
+  nicRate,
 ];
 
 const help = `Usage: npm run bench -- [options]
