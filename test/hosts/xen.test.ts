@@ -194,18 +194,18 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
   });
 
   const b = await boot(2, '/dev/watchdog');
-  const copy = { ...guarded, epoch: 2 };
-  async function prepareCopy() {
+  async function prepareCopy(guest: GuestSpec) {
     for (const host of hosts) await host.call('lease', long_ms);
-    await b.call('receive', copy, false, b.address, 8002);
+    await b.call('receive', { ...guest, epoch: 2 }, false, b.address, 8002);
     return await b.call('endpoint', 'web');
   }
 
-  await step('a migration needs the key, leaves both sides paused, and can be taken back', async () => {
-    const endpoint = await prepareCopy();
-    await assert.rejects(a.call('send', 'web', { ...endpoint, key: '00'.repeat(32) }));
+  async function migrateAndTakeBack(guest: GuestSpec, live: boolean): Promise<void> {
+    const endpoint = await prepareCopy(guest);
+    const wrong = { ...endpoint, key: '00'.repeat(32) };
+    await assert.rejects(a.call('send', 'web', wrong, live), /connection to the target/);
     assert.equal(await a.call('abort', 'web'), 'running');
-    await a.call('send', 'web', endpoint);
+    await a.call('send', 'web', endpoint, live);
     const sent_at = count();
     for (const host of hosts)
       assert.partialDeepStrictEqual(await domains(host), [{ paused: true, shutdown: null }]);
@@ -215,11 +215,11 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
     await a.call('resume', 'web');
     await writes(sent_at);
     await answersPing(a);
-  });
+  }
 
-  await step('a migrated guest continues on the target', async () => {
+  async function migrate(guest: GuestSpec, live: boolean): Promise<void> {
     await a.call('type', 'web', 'kept=$((6 * 7))\n');
-    t.diagnostic(JSON.stringify(await a.call('send', 'web', await prepareCopy())));
+    t.diagnostic(JSON.stringify(await a.call('send', 'web', await prepareCopy(guest), live)));
     const sent_at = count();
     await b.call('arrive', 'web');
     await b.call('resume', 'web');
@@ -229,11 +229,29 @@ test('Xen', { skip: await whyNoEmulatedHost() }, async (t) => {
     await answersPing(a);
     await b.call('type', 'web', 'echo "kept $kept"\n');
     await printed(b, /kept 42/);
-  });
+  }
+
+  // Debian's Xen cannot migrate PV guests live.
+  await step('a PV guest migrates while it is paused', () => migrate(guarded, false));
 
   await step('the keeper destroys a running guest when the lease expires', async () => {
     await b.call('expireLease');
     await until('the domain is gone', () => isEmpty(b));
+    await b.call('cleanup', 'web');
+  });
+
+  const pvh = { ...guarded, hvparams: { ...web.hvparams, pvh_mode: true } };
+  await step(
+    'a live migration of a PVH guest needs the key, leaves both sides paused, and can be taken back',
+    async () => {
+      await a.call('start', pvh, run);
+      await writes();
+      await migrateAndTakeBack(pvh, true);
+    },
+  );
+
+  await step('a PVH guest migrates live', async () => {
+    await migrate(pvh, true);
     await b.powerOff();
   });
 

@@ -3,7 +3,7 @@
  * their rules exclude its separators.
  */
 import { isIP } from 'node:net';
-import { user_shutdown } from './common-parameters.ts';
+import { migration_mode, user_shutdown } from './common-parameters.ts';
 import { cpu_mask_grammar, parseCpuMask } from './cpu-mask.ts';
 import {
   bool,
@@ -50,18 +50,14 @@ const address = textRule(
   (value) => value === '' || isIP(value) === 4,
 );
 
-function commonParameters(prefix: string, migration_mode: string): ParameterTable {
+function commonParameters(prefix: string): ParameterTable {
   return {
     blockdev_prefix: parameter(oneOf('sd', 'hd', 'xvd'), prefix, 'Prefix of the device names of disks'),
     cpu_cap: parameter(integer(0, 65_535), 0, 'Most CPU time, in percent of one CPU; 0 means no limit'),
     cpu_mask: parameter(cpu_mask, 'all', 'Host CPUs for the guest, or for each vCPU, separated by ":"'),
     cpu_weight: parameter(integer(1, 65_535), 256, 'Share of CPU time, relative to other domains'),
     cpuid: parameter(cpuid, '', "CPU features that the guest sees, in the syntax of xl.cfg's cpuid"),
-    migration_mode: parameter(
-      oneOf('live', 'non-live'),
-      migration_mode,
-      'Has no effect, as in Ganeti: xl always migrates live',
-    ),
+    migration_mode,
     migration_port: parameter(integer(1, 65_535), 8002, 'First of 64 TCP ports for incoming migrations'),
     reboot_behavior: parameter(
       oneOf('reboot', 'exit'),
@@ -80,7 +76,7 @@ function commonParameters(prefix: string, migration_mode: string): ParameterTabl
 }
 
 export const xen_pvm_parameters: ParameterTable = {
-  ...commonParameters('sd', 'live'),
+  ...commonParameters('sd'),
   bootloader_args: parameter(text, '', 'Arguments of the boot loader, separated by spaces'),
   bootloader_path: parameter(path, '', 'Boot loader that runs in dom0, such as pygrub'),
   initrd_path: parameter(path, '', 'Initial RAM disk on the host'),
@@ -92,7 +88,7 @@ export const xen_pvm_parameters: ParameterTable = {
 };
 
 export const xen_hvm_parameters: ParameterTable = {
-  ...commonParameters('hd', 'non-live'),
+  ...commonParameters('hd'),
   acpi: parameter(bool, true, 'Give the guest ACPI tables'),
   boot_order: parameter(boot_order, 'cd', 'Boot devices: a floppy, c disk, d CD-ROM, n network'),
   cdrom_image_path: parameter(path, '', 'CD-ROM image on the host'),

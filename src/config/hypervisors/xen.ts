@@ -59,7 +59,7 @@ export const xen_hvm: HypervisorTraits = {
   unfenced: "its emulated disks write through the host's page cache, which could overwrite newer data",
   conflicts: () => [],
   deviceProblem,
-  // xl ignores both in the form in which Ganeti writes them, and their defaults name files that no longer exist.
-  fromGaneti: ({ kernel_path: _, device_model: __, ...params }) => params,
+  // Under Ganeti these have no effect. Here their defaults would name missing files, and pause guests that migrate.
+  fromGaneti: ({ kernel_path: _, device_model: __, migration_mode: ___, ...params }) => params,
   toGaneti: ({ user_shutdown: _, kernel_path: __, device_model: ___, ...params }) => params,
 };

@@ -46,8 +46,8 @@ const calls = {
   listHvm: hvm.list,
   dryStartHvm: hvm.dryStart!,
   arrive: (name: string) => pvm.migration!.arrive(name, 60_000, new Map()),
-  send(name: string, endpoint: MigrationEndpoint) {
-    const limits = { bandwidth_mib_s: 0, downtime_ms: 30, live: true, capabilities: [] };
+  send(name: string, endpoint: MigrationEndpoint, live: boolean) {
+    const limits = { bandwidth_mib_s: 0, downtime_ms: 30, live, capabilities: [] };
     return pvm.migration!.send(name, endpoint, limits, () => undefined, new AbortController().signal);
   },
   type: (name: string, text: string) => once(connect(pvm.console(name).path).end(text).resume(), 'close'),

@@ -56,6 +56,17 @@ export async function checkGuest(hypervisor: XenName, guest: GuestSpec): Promise
   await checkPaths(guest.hvparams);
 }
 
+/** Xen finds the changed pages of a PV guest by shadow paging, which some builds leave out. */
+export async function checkLiveMigration(hypervisor: XenName, { name, hvparams }: GuestSpec): Promise<void> {
+  if (hypervisor === 'xen-hvm' || hvparams['pvh_mode'] === true) return;
+  if (/^virt_caps *:.* shadow\b/m.test(await xl(['info']))) return;
+  throw new DriverError(
+    'unsupported',
+    "this host's Xen was built without shadow paging, so it cannot migrate PV guests live",
+    `skein instance migrate --non-live ${name}; or set migration_mode=non-live, or pvh_mode=true`,
+  );
+}
+
 /** Has `xl` read the guest's configuration. */
 export async function dryStart(hypervisor: XenName, guest: GuestSpec, run_dir: string): Promise<void> {
   const disks = guest.disks.map((disk) => ({ ...disk, path: '/dev/null' }));

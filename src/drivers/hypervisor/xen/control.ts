@@ -15,14 +15,14 @@ export interface Requests {
   reset(key: string): Promise<void>;
   endpoint(): Promise<MigrationEndpoint>;
   arrive(): Promise<void>;
-  send(endpoint: MigrationEndpoint): Promise<MigrationResult>;
+  send(endpoint: MigrationEndpoint, live: boolean): Promise<MigrationResult>;
   sentBytes(): Promise<number>;
   abort(): Promise<'running' | 'paused' | 'lost'>;
 }
 
 export function serveRequests(path: string, requests: Requests): Server {
   async function answer(line: string): Promise<unknown> {
-    const { type, args } = JSON.parse(line) as { type: keyof Requests; args: [never] };
+    const { type, args } = JSON.parse(line) as { type: keyof Requests; args: [never, never] };
     if (!Object.hasOwn(requests, type)) throw new Error(`the guest's monitor has no request "${type}"`);
     return await requests[type](...args);
   }

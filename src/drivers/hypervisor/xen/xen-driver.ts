@@ -9,7 +9,7 @@ import { DriverError } from '../../types.ts';
 import { notRunning } from '../errors.ts';
 import { readConsoleLog } from '../kvm/guest-console.ts';
 import type { Balloon, ConsoleInfo, HypervisorDriver, Migration } from '../types.ts';
-import { checkPaths, dryStart, validate } from './checks.ts';
+import { checkLiveMigration, checkPaths, dryStart, validate } from './checks.ts';
 import { ask } from './control.ts';
 import { readStatus } from './guest-files.ts';
 import { interfacesOf, type Networks } from './nics.ts';
@@ -34,8 +34,9 @@ function createMigration(guests: XenGuests): Migration {
       return postcopy ? 'Xen does not support it' : null;
     },
     endpoint: async (name) => ask(await control(name), command_timeout_ms, 'endpoint'),
-    async send(name, endpoint, _limits, onProgress, signal) {
-      const { files, guest } = await guests.running(name);
+    async send(name, endpoint, { live }, onProgress, signal) {
+      const { files, guest, hypervisor } = await guests.running(name);
+      if (live) await checkLiveMigration(hypervisor, guest);
       const report = (sent_bytes: number): void =>
         onProgress({
           what: 'memory',
@@ -51,7 +52,7 @@ function createMigration(guests: XenGuests): Migration {
       try {
         signal.throwIfAborted();
         signal.addEventListener('abort', cancel);
-        return await ask(files.control, send_timeout_ms, 'send', endpoint);
+        return await ask(files.control, send_timeout_ms, 'send', endpoint, live);
       } finally {
         clearInterval(timer);
         signal.removeEventListener('abort', cancel);

@@ -101,6 +101,16 @@ export class GuestDomain {
     });
   }
 
+  /** `xl save -p` has paused the domain, and that pause is now the monitor's to undo. */
+  notePaused(): Promise<void> {
+    return this.#inTurn(async () => {
+      const domain = await this.#find();
+      if (domain?.paused !== true) throw new Error('xl did not leave the guest paused');
+      this.#paused = true;
+      await this.#report({ state: 'paused' });
+    });
+  }
+
   state(): Promise<'running' | 'paused' | 'lost'> {
     return this.#inTurn(async () => {
       if ((await this.#find())?.shutdown === 'suspend') return 'lost';

@@ -55,10 +55,10 @@ serveRequests(files.control, {
   reset: (key) => domain.reset(key).catch(fail),
   endpoint: async () => (await incoming()).endpoint,
   arrive: async () => await (await incoming()).arrived,
-  send(endpoint) {
+  send(endpoint, live) {
     if (outgoing?.key !== endpoint.key) {
       if (outgoing?.active) throw new Error(`${name} is already being migrated`);
-      outgoing = new Outgoing(domain, endpoint);
+      outgoing = new Outgoing(domain, endpoint, live);
     }
     return outgoing.result;
   },

@@ -13,7 +13,7 @@ import type { MigrationEndpoint, MigrationResult } from '../../types.ts';
 import { isDrained } from '../disk-backends.ts';
 import { command_timeout_ms } from '../xl.ts';
 import type { GuestDomain } from './guest-domain.ts';
-import { complete, migration_timeout_ms, silence_timeout_ms, tls_options } from './incoming.ts';
+import { complete, silence_timeout_ms, tls_options } from './incoming.ts';
 
 /** Takes the place of ssh: it greets xl as a receiver does, and copies the stream to descriptor 3 until that is closed. */
 const transport = `echo 'xl migration receiver ready, send binary domain data.'
@@ -21,6 +21,8 @@ exec 4<&0
 cat <&4 >&3 &
 read -r _ <&3
 kill $!`;
+/** For a migration that is not live: `xl save -p` leaves the domain paused by itself, unless a broken pipe kills it. */
+const save = `trap '' PIPE; xl save -p "$0" /dev/stdout | cat >&3; exit "$PIPESTATUS"`;
 
 /** Resolves when the target has the whole guest. */
 function targetAnswer(socket: TLSSocket): Promise<void> {
@@ -49,7 +51,7 @@ export class Outgoing {
   readonly #socket: TLSSocket;
   #last_data_ms = 0;
 
-  constructor(domain: GuestDomain, { host, port, key }: MigrationEndpoint) {
+  constructor(domain: GuestDomain, { host, port, key }: MigrationEndpoint, live: boolean) {
     this.key = key;
     const pskCallback = () => ({ psk: Buffer.from(key, 'hex'), identity: 'skein' });
     const socket = connect({ host, port, ...tls_options, pskCallback, checkServerIdentity: () => undefined });
@@ -57,7 +59,7 @@ export class Outgoing {
       socket.destroy(new Error(`nothing was transferred for ${silence_timeout_ms / 1000} s`)),
     );
     this.#socket = socket.on('error', () => socket.destroy());
-    this.result = this.#send(domain).finally(() => {
+    this.result = this.#send(domain, live).finally(() => {
       socket.destroy();
       this.active = false;
     });
@@ -69,17 +71,19 @@ export class Outgoing {
     await this.result.catch(() => undefined);
   }
 
-  async #send(domain: GuestDomain): Promise<MigrationResult> {
+  async #send(domain: GuestDomain, live: boolean): Promise<MigrationResult> {
     const begun_ms = performance.now();
-    await once(this.#socket, 'secureConnect');
-    const { id } = domain;
-    const xl = spawn('xl', ['migrate', '-s', '', String(id), transport], {
-      stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
-      timeout: migration_timeout_ms,
+    await once(this.#socket, 'secureConnect').catch((error: Error) => {
+      throw new Error(`cannot open an authenticated connection to the target: ${error.message.trim()}`);
     });
+    const { id } = domain;
+    const [program, ...args] = live
+      ? (['xl', 'migrate', '-s', '', String(id), transport] as const)
+      : (['bash', '-c', save, String(id)] as const);
+    const xl = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe', 'pipe'] });
     let said = '';
     xl.stderr?.on('data', (data: Buffer) => {
-      said = outputTail(`${said}${data}`, 6);
+      said = `${said}${data}`.slice(-4_000);
     });
     const exited = once(xl, 'exit');
     const stream = (xl.stdio[3] as Socket).on('error', () => stream.destroy());
@@ -88,19 +92,23 @@ export class Outgoing {
       this.sent_bytes += data.length;
       this.#last_data_ms = performance.now();
     });
+    const answer = targetAnswer(this.#socket);
+    const succeeded = exited.then(([code]) => {
+      if (live || code !== 0) throw new Error(`xl could not send the guest: ${outputTail(said, 6)}`);
+    });
     try {
-      const failed = exited.then(() => Promise.reject(new Error(`xl migrate failed: ${said}`)));
-      await Promise.race([targetAnswer(this.#socket), failed]);
-      await domain.pauseSuspended(id);
+      await (live ? Promise.race([answer, succeeded]) : Promise.all([answer, succeeded]));
+      if (live) await domain.pauseSuspended(id);
     } finally {
       stream.destroy();
-      await exited;
+      const [code] = await exited;
+      if (!live && code === 0) await domain.notePaused();
     }
     // The copy repeats the requests that were open, so none of them may still complete here afterwards.
     await drain(id);
     const now_ms = performance.now();
     // Xen does not say when it suspended the guest, so the last round of copying is not counted.
-    const stood_ms = Math.round(now_ms - this.#last_data_ms);
+    const stood_ms = Math.round(now_ms - (live ? this.#last_data_ms : begun_ms));
     return { total_ms: Math.round(now_ms - begun_ms), stood_ms, sent_bytes: this.sent_bytes };
   }
 }
