@@ -4,7 +4,7 @@ import { guest, NetworkLab, switches } from '../test/hosts/support/network-lab.t
 import type { BenchContext, Figure } from './figure.ts';
 import { emitRatio, measureSeries } from './measure.ts';
 
-/** Well below what an emulated guest reaches on such a host. */
+/** Well below what an emulated guest reaches on such a host, even on a busy machine. */
 const limit_mbit_s = 10;
 const stream_s = 3;
 const tolerance = 0.15;

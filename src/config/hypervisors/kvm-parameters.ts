@@ -172,6 +172,11 @@ export const kvm_parameters: ParameterTable = {
   nic_type: parameter(nic_type, 'paravirtual', 'Model of the NICs; paravirtual is virtio'),
   vhost_net: parameter(bool, true, "Speed up paravirtual NICs with the host kernel's vhost-net"),
   virtio_net_queues: parameter(integer(1, 32), 1, 'Queues per paravirtual NIC'),
+  virtio_net_vlan_filter: parameterSince(
+    3,
+    bool,
+    'Let the guest filter VLANs in its paravirtual NICs; set it to false if it uses tagged VLANs',
+  ),
   vnet_hdr: parameter(bool, true, 'Enable checksum and segmentation offloading for paravirtual NICs'),
   kernel_path: parameter(path, '', 'Kernel on the host to boot directly; empty boots by boot_order'),
   initrd_path: parameter(path, '', 'Initial RAM disk on the host, used with kernel_path'),

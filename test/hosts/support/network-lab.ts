@@ -127,7 +127,14 @@ export class NetworkLab {
     const nics =
       '--net 0:mac=aa:00:00:00:00:00,mode=openvswitch,link=switch1,vlan=10 --net 1:mac=aa:00:00:00:00:01,link=br1,vlan=10 --net 2:mac=aa:00:00:00:00:02,network=wan,ip=10.3.0.2+2001:db8:3::2';
     const line = `instance add -t diskless -n h1 -B memory=128m -o skein-busybox+default --no-install --no-start --ignore-ipolicy ${nics}`;
-    await ok(this.hosts[0]!.skein(...line.split(' '), '-H', `kvm:${boot},migration_bandwidth=0`, guest));
+    await ok(
+      this.hosts[0]!.skein(
+        ...line.split(' '),
+        '-H',
+        `kvm:${boot},migration_bandwidth=0,virtio_net_vlan_filter=false`,
+        guest,
+      ),
+    );
     await this.skein(`instance start ${guest}`);
     for (const command of guest_script) assert.equal(await this.inGuest(command), '', command);
   }

@@ -33,6 +33,7 @@ import { setAdminState } from './instance-steps.ts';
 import { openScreenWarning } from './open-console.ts';
 import { osParamTexts, sealedOsParams } from './os-check.ts';
 import { warnOfUnreadParams, writeOsImage } from './os-image.ts';
+import { trunkWarning } from './trunk-warning.ts';
 
 export const instanceCreate: Opcode<CreateParams> = {
   id: 'OP_INSTANCE_CREATE',
@@ -95,6 +96,8 @@ export const instanceCreate: Opcode<CreateParams> = {
     const node = instance.primary_node;
     const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
     if (open_screen) await ctx.log(open_screen, 'warning');
+    const trunk = trunkWarning(ctx.state, instance, instance.nics);
+    if (trunk) await ctx.log(trunk, 'warning');
     const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
     await checkSecond(ctx, plan);
     const { sender } = given;

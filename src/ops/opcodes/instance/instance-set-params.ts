@@ -65,6 +65,7 @@ import { neededOs } from './os-check.ts';
 import { osImageIn } from './os-image.ts';
 import { planMemory, setMemory } from './runtime-memory.ts';
 import { whenToAddState } from './state-disk-changes.ts';
+import { trunkWarning } from './trunk-warning.ts';
 
 const parse = parser({
   ...instance_ref,
@@ -254,6 +255,9 @@ export const instanceSetParams: Opcode<SetParams> = {
         uuid: instance.uuid,
         changes,
         devices,
+        trunk: devices?.links.length
+          ? trunkWarning(ctx.state, { ...instance, ...changes }, devices.nics ?? [])
+          : null,
         ...(given.runtime_mem === null
           ? {}
           : {
@@ -293,6 +297,7 @@ export const instanceSetParams: Opcode<SetParams> = {
     const balloon_last = plan.resize?.args.memory !== undefined;
     if (plan.memory && !balloon_last) await setMemory(ctx, start.node, plan.memory);
     if (plan.warning) await ctx.log(plan.warning, 'warning');
+    if (plan.trunk) await ctx.log(plan.trunk, 'warning');
     const open_screen = openScreenWarning(start.hvparams, given.hvparams);
     if (open_screen) await ctx.log(open_screen, 'warning');
     const { uuid, changes } = plan;

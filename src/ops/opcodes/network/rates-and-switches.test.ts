@@ -1,10 +1,12 @@
 /** The NIC parameters `rate_in` and `rate_out`, and the node parameters `ovs*`, as jobs change them. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fillNicParams } from '../../../config/params.ts';
 import { createFakeWorld, type FakeWorld, node_uuid } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
 import { clusterOf, groupOfNode } from '../common/lookup.ts';
+import { trunkWarning } from '../instance/trunk-warning.ts';
 
 function led(): FakeWorld {
   const world = createFakeWorld();
@@ -97,4 +99,13 @@ test('a node is asked before its switch is stored, and creates it afterwards', a
     world.calls.map(({ verb }) => verb),
     ['switch.check', 'switch.check', 'switch.create'],
   );
+});
+
+test('tagged VLANs on a paravirtual NIC get a warning until its VLAN filter is off', async () => {
+  const world = led();
+  await changeNic(world, 'add', { vlan: '.10:20' });
+  const web = { ...world.state.get('instances', 'inst-web')!, hypervisor: 'kvm' };
+  assert.match(trunkWarning(world.state, web, web.nics) ?? '', /virtio_net_vlan_filter=false/);
+  for (const hvparams of [{ virtio_net_vlan_filter: false }, { nic_type: 'e1000' }])
+    assert.equal(trunkWarning(world.state, { ...web, hvparams }, web.nics), null);
 });

@@ -168,6 +168,7 @@ export function nicParts(
     mac: nic.mac,
     // An interrupt for each way of each queue, one for control and one for configuration.
     ...(queues && { mq: true, vectors: 2 * queues + 2 }),
+    ...(type === 'paravirtual' && !flag(hvparams, 'virtio_net_vlan_filter', true) && { ctrl_vlan: false }),
     ...pciAddress(hvparams, nic.slot),
     ...(boot === null ? {} : { bootindex: boot }),
     // The boot ROM is only wanted by guests that boot from the network. (The ISA card has none.)

@@ -174,6 +174,12 @@ test('NICs: a boot ROM only for who boots from the network; a tap for every mode
   const device = (hvparams: GuestSpec['hvparams']) => values(argv(hvparams, { nics }), '-device').at(-1);
   const base = { id: 'dev-net0', netdev: 'net0', mac: 'aa:00:00:12:34:56' };
   assert.deepEqual(device({}), { driver: 'virtio-net-pci', ...base, romfile: '' });
+  assert.deepEqual(device({ virtio_net_vlan_filter: false }), {
+    driver: 'virtio-net-pci',
+    ...base,
+    romfile: '',
+    ctrl_vlan: false,
+  });
   assert.deepEqual(device({ nic_type: 'e1000', boot_order: 'network' }), {
     driver: 'e1000',
     ...base,
