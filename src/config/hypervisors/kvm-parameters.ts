@@ -146,7 +146,7 @@ export const kvm_parameters: ParameterTable = {
   cpu_type: parameter(
     text,
     '',
-    "CPU model, as for QEMU's -cpu; empty means the host's CPU, and common the best model that the whole node group can run",
+    "CPU model, as for QEMU's -cpu; empty means the host's CPU, and common the best one for the whole node group",
   ),
   disk_aio: parameter(
     oneOf('threads', 'native', 'io_uring'),
