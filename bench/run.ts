@@ -15,6 +15,7 @@ import { failoverKill } from './failover-kill.ts';
 import type { Figure, Measurement } from './figure.ts';
 import { ganeti } from './ganeti.ts';
 import { idle } from './idle.ts';
+import { imageImport } from './image-import.ts';
 import { job } from './job.ts';
 import { list } from './list.ts';
 import { lvmCreate } from './lvm-create.ts';
@@ -46,6 +47,7 @@ const figures: readonly Figure[] = [
   scale,
   ganeti,
   lvmCreate,
+  imageImport,
   nicRate,
 ];
 
