@@ -1,10 +1,11 @@
 /** Automatic ballooning with real Linux guests, on a host that has a kernel of its own and only 1 GiB of memory. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
 import { waitUntil } from '../cluster/support.ts';
 import { commandsOn } from './support/lvm-host.ts';
 import { whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
@@ -12,11 +13,31 @@ import { whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
 const skip = await whyNoUmlHosts();
 const make_initrd = join(import.meta.dirname, '../../src/drivers/os/definitions/skein-busybox/make-initrd');
 
+/**
+ * With `rdinit=/fill`, a guest writes to most of its memory once, while it boots. It must not do so again after it has
+ * grown: User-Mode Linux kills a process whose scattered pages need more mappings than `vm.max_map_count` allows.
+ */
+const fill_script = `#!/bin/busybox sh
+/bin/busybox mkdir /scratch
+/bin/busybox mknod /zero c 1 5
+/bin/busybox mount -t tmpfs -o size=85% tmpfs /scratch
+/bin/busybox dd if=/zero of=/scratch/file bs=1M
+/bin/busybox umount /scratch
+exec /init
+`;
+
+function makeBootFiles(dir: string): void {
+  chmodSync(dir, 0o755);
+  execFileSync(make_initrd, [dir], { timeout: 60_000 });
+  writeFileSync(join(dir, 'fill'), fill_script, { mode: 0o755 });
+  const archive = execFileSync('cpio', ['--quiet', '-o', '-H', 'newc'], { cwd: dir, input: 'fill\n' });
+  appendFileSync(join(dir, 'initrd.gz'), gzipSync(archive));
+}
+
 test('a host that is short of memory takes one more guest by ballooning', { skip }, async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'skein-balloon-'));
   t.after(() => rmSync(dir, { recursive: true }));
-  chmodSync(dir, 0o755);
-  execFileSync(make_initrd, [dir], { timeout: 60_000 });
+  makeBootFiles(dir);
   const host = (await withUmlHosts(t, 1))[0]!;
   const { sh, skein, fails } = commandsOn(host);
   const available = async () =>
@@ -42,20 +63,20 @@ test('a host that is short of memory takes one more guest by ballooning', { skip
 
   await skein(`cluster init c1 --primary-ip ${host.address} --enabled-disk-templates diskless`);
   const total = await available();
-  const [a_max, b_min, b_max] = [0.6, 0.4, 0.5].map((part) => 2 * Math.round((total * part) / 2)) as [
-    number,
-    number,
-    number,
-  ];
-  // With init_on_free, Linux writes to all of its memory while it boots.
-  const boot = `kernel_path=${dir}/vmlinuz,initrd_path=${dir}/initrd.gz,root_path=,kernel_args=init_on_free=1,sandbox=false`;
-  const add = (name: string, minmem: number, maxmem: number) =>
-    `instance add -t diskless -o skein-busybox+default --no-nics --ignore-ipolicy -H kvm:${boot} -B minmem=${minmem},maxmem=${maxmem} ${name}`;
+  const part = (share: number): number => 2 * Math.round((total * share) / 2);
+  const [a_max, b_min, b_max] = [part(0.6), part(0.5), part(0.6)];
+  const boot = `kernel_path=${dir}/vmlinuz,initrd_path=${dir}/initrd.gz,root_path=,sandbox=false`;
+  const add = (name: string, minmem: number, maxmem: number, args = 'quiet') =>
+    `instance add -t diskless -o skein-busybox+default --no-nics --ignore-ipolicy -H kvm:${boot},kernel_args=${args} -B minmem=${minmem},maxmem=${maxmem} ${name}`;
 
-  await skein(add('a', 96, a_max));
+  await skein(add('a', 96, a_max, 'rdinit=/fill'));
   assert.equal(await skein('instance list --no-headers -o status'), 'running');
-  await waitUntil(async () => (await available()) < total - a_max, 'a to occupy its memory', 180_000, 2_000);
+  await waitUntil(async () => (await available()) < b_min - 16, 'a to occupy its memory', 180_000, 2_000);
   console.log(`${total} MiB were available without guests, and ${await available()} MiB are with a`);
+
+  const pidOfA = () => sh("pgrep -f '[g]uest=a(,| )' || true");
+  const first_pid = await pidOfA();
+  assert.match(first_pid, /^\d+$/);
 
   await t.test('the guest is refused while the policy is off', async () => {
     await fails(add('b', b_min, b_max), /memory/);
@@ -70,13 +91,21 @@ test('a host that is short of memory takes one more guest by ballooning', { skip
     await skein(add('b', b_min, b_max));
     await until('b', 'to boot and prove its balloon', (state, mib) => state === 'working' && mib >= b_min);
     await until('a', 'to be shrunk', (_, mib) => mib >= 96 && mib <= total - b_min - 64);
+    const occupied_mib = Number(await sh(`ps -o rss= -p ${first_pid}`)) / 1024;
+    assert.ok(occupied_mib < a_max - 64, `a still occupies ${occupied_mib} MiB`);
     assert.match(await skein('node info h1'), /Ballooning: +\d+ ?\w+ taken from guests/);
     assert.match(await skein('instance info a'), /Ballooning: +automatic/);
   });
 
   await t.test('the memory returns after the guest has stopped', async () => {
     await skein('instance shutdown --timeout 0 b');
-    await until('a', 'to have all of its memory', (_, mib) => mib === a_max);
+    await until('a', 'to have all of its memory', (state, mib) => state === 'working' && mib === a_max);
+    if ((await pidOfA()) !== first_pid) {
+      const logs = await sh(
+        'dmesg | tail -n 30; tail -n 30 /run/skein/kvm/a/qemu.log; grep -aiE -A12 "panic|BUG:|power" /run/skein/kvm/a/console.log | tail -n 80',
+      );
+      assert.fail(`a was restarted:\n${logs}\n${host.consoleLog().slice(-6000)}`);
+    }
     assert.equal(await sh("dmesg | grep -c 'Out of memory' || true"), '0');
   });
 
@@ -93,7 +122,7 @@ test('a host that is short of memory takes one more guest by ballooning', { skip
   });
 
   await t.test('a guest in the sandbox is ballooned too', async () => {
-    await skein('instance modify -H sandbox=true,kernel_args=quiet b');
+    await skein('instance modify -H sandbox=true b');
     await skein('instance start b');
     await until('b', 'to prove its balloon', (state) => state === 'working');
   });

@@ -34,6 +34,8 @@ export interface UmlHost {
   follow(command: string, onLine: (line: string) => void): void;
   /** Runs `skein` on this machine against the host's agent, which is much faster than running it inside. */
   skein(...args: readonly string[]): Promise<CliResult>;
+  /** What its kernel, keeper and agent have logged. */
+  consoleLog(): string;
   /** Resolves when the agent answers. */
   powerOn(): Promise<void>;
   powerOff(): Promise<void>;
@@ -240,6 +242,7 @@ export async function withUmlHosts(
         };
         await waitUntil(answers, `the agent of h${n}`, command_timeout_ms, 500);
       },
+      consoleLog: () => fs.readFileSync(at('console.log'), 'utf8'),
       powerOff: () => killGroup(kernel),
       setFrozen: (frozen) => signalKernel(kernel, frozen ? 'SIGSTOP' : 'SIGCONT'),
       setLink: (up) => void ip(`link set h${n}-99 ${up ? 'master sw99' : 'nomaster'}`),
