@@ -1,12 +1,12 @@
 /**
- * Runs in dom0 in place of the agent, which is too slow there: xen-server KEEPER. It has a real keeper and the real Xen
- * drivers, and answers each line `[call, ...arguments]` on /run/xen-server.sock.
+ * Runs in dom0 in place of the agent, which is too slow there: xen-server KEEPER. It has a real keeper and the real driver
+ * of `xen-pvm`, and answers each line `[call, ...arguments]` on /run/xen-server.sock.
  */
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { createInterface } from 'node:readline';
-import type { GuestSpec, MigrationEndpoint } from '../../../src/drivers/hypervisor/types.ts';
+import type { MigrationEndpoint } from '../../../src/drivers/hypervisor/types.ts';
 import { createXenDriver } from '../../../src/drivers/hypervisor/xen/xen-driver.ts';
 import { createBridgedNetworkDriver } from '../../../src/drivers/network/bridged.ts';
 import type { ProcessKeeper } from '../../../src/drivers/process/types.ts';
@@ -35,16 +35,11 @@ const keeper: ProcessKeeper = {
 const network = new Map([['bridged', createBridgedNetworkDriver()]]);
 const options = { keeper, network, onWarning: console.error };
 const pvm = createXenDriver('xen-pvm', { ...options, run_dir: `${dir}/xen-pvm` });
-const hvm = createXenDriver('xen-hvm', { ...options, run_dir: `${dir}/xen-hvm` });
 
 const calls = {
   ...pvm,
   ...pvm.migration!,
   ...pvm.balloon!,
-  startHvm: (guest: GuestSpec) => hvm.start(guest, { paused: false }),
-  stopHvm: hvm.stop,
-  listHvm: hvm.list,
-  dryStartHvm: hvm.dryStart!,
   arrive: (name: string) => pvm.migration!.arrive(name, 60_000, new Map()),
   send(name: string, endpoint: MigrationEndpoint, live: boolean) {
     const limits = { bandwidth_mib_s: 0, downtime_ms: 30, live, capabilities: [] };
