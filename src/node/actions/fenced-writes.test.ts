@@ -1,8 +1,13 @@
 /** Steps that fill a shared disk, with a real keeper and real files. */
+
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
+import { createImageDriver } from '../../drivers/image/image-driver.ts';
+import { skip } from '../../drivers/image/testing/fixtures.ts';
+import type { OpenImage } from '../../drivers/image/types.ts';
+import { runCommand } from '../../drivers/process/run-command.ts';
 import { createImageFileDriver } from '../../drivers/storage/file/image-file.ts';
 import type { TransferDisk } from '../../drivers/transfer/types.ts';
 import { bootTimeMs } from '../keeper/boot-clock.ts';
@@ -46,7 +51,10 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
     drivers: {
       storage: new Map([['sharedfile', storage]]),
       transfer: { receive },
-      os: { readImage },
+      images: {
+        open: (_source: string, _most: number, _task: object, use: (image: OpenImage) => unknown) =>
+          use({ kind: 'stream', pieces: readImage() }),
+      },
       hypervisors,
     },
     mayStart: () => null,
@@ -74,4 +82,20 @@ test('a step fills a shared disk only under the lease that its keeper knows, wha
     await assert.rejects(step(world, args, ctx), /the writer process was killed by SIGKILL/);
     assert.ok(bytes.equals(await readFile(String(spec.logical_id[1]))), step.name);
   }
+
+  await t.test('the same holds for an image that qemu-img writes', { skip }, async () => {
+    const [raw, image] = [`${harness.dir}/raw`, `${harness.dir}/image.qcow2`];
+    const bytes = randomBytes(spec.size << 20);
+    await writeFile(raw, bytes);
+    await runCommand(['qemu-img', 'convert', '-O', 'qcow2', raw, image], { timeout_ms: 60_000 });
+    await chmod(image, 0o644);
+    const drivers = { ...world.drivers, images: createImageDriver(`${harness.dir}/images`, '') };
+    const convert = () => writeOsImage({ ...world, drivers }, { instance: 'web', image }, ctx);
+    const isWritten = async () => bytes.equals(await readFile(String(spec.logical_id[1])));
+    await assert.rejects(convert(), /lease/);
+    assert.equal(await isWritten(), false);
+    client.setLease(bootTimeMs() + 120_000, 100, true);
+    await convert();
+    assert.equal(await isWritten(), true);
+  });
 });

@@ -19,7 +19,8 @@ async function run(...argv: string[]): Promise<string> {
 
 const skein = (words: string) => run(`${root}/bin/skein`, ...words.split(' '));
 const property = (name: string) => run('systemctl', 'show', '--value', '--property', name, 'skeind');
-const add = (words: string) => skein(`instance add -t diskless --no-install --no-nics --ignore-ipolicy ${words}`);
+const add = (words: string) =>
+  skein(`instance add -t diskless --no-install --no-nics --ignore-ipolicy ${words}`);
 const pidOf = (name: string) =>
   Number(read(globSync(`${unit}/skein-*/guest%2F${name}/cgroup.procs`)[0] ?? ''));
 const eventually = (what: string, act: () => Promise<unknown>) =>
