@@ -37,7 +37,7 @@ test('a Debian guest gets its name, address and user data, and accepts its SSH k
   );
   await allMembers(lab, 'n1');
   await run('network add --network 10.77.0.0/24 --gateway 10.77.0.1 lan');
-  await run('network connect -N mode=bridged,link=br0 lan');
+  await run('network connect --nic-parameters mode=bridged,link=br0 lan');
 
   await run(`image add debian ${image}`);
   await run(`instance add -t file --image debian -s 2g --ssh-key ${key}.pub --user-data ${user_data} -B memory=768
