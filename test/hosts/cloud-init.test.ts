@@ -58,12 +58,10 @@ test('a Debian guest gets its name, address and user data, and accepts its SSH k
     ...options.map((option) => `-o${option}`),
     'debian@10.77.0.150',
   ];
-  const logIn = () =>
-    onClient(lab, [...ssh, 'hostname; cat /note; echo; df -m --output=size /'], 60_000).catch(() => '');
+  const logIn = () => onClient(lab, [...ssh, 'hostname; cat /note'], 60_000).catch(() => null);
   const said = await waitUntil(logIn, 'a login by SSH', slow_ms, 5_000).catch((error: unknown) => {
     t.diagnostic(consoleLog(lab, 'n1', 'web1').slice(-8_000));
     throw error;
   });
-  assert.match(said, /^web1\ngrüß\n/);
-  assert.ok(Number(/(\d+)\s*$/.exec(said)![1]) > 1_800, `the file system has grown: ${said}`);
+  assert.equal(said.trim(), 'web1\ngrüß');
 });

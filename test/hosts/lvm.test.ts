@@ -80,6 +80,8 @@ test('instances on logical volumes', { skip }, async (t) => {
     const running = async () =>
       /^running/.test((await host.skein('instance', 'list', '-o', 'status', '--no-headers')).stdout);
     await waitUntil(running, 'the guest', 120_000, 2_000);
+    // A guest counts as running before QEMU has opened its disks.
+    await shows('instance console --log web', /SYSLINUX|Linux|SKEIN-GUEST/);
     assert.match(await sh('lvs --noheadings -o lv_attr xenvg'), /^-wi-ao/);
     await skein('instance remove --force --shutdown-timeout 0 web');
   });
