@@ -59,6 +59,7 @@ describe('a damaged log', { timeout: 400_000 }, () => {
   test('of a follower: a full voter again, by itself; its guest runs on', async (t) => {
     const lab = started();
     const [name = ''] = othersThan(lab, await leaderOf(lab));
+    await cliOk(lab, 'n1', ['cluster', 'modify', '--ha', 'lease_ms=60s']);
     await addGuest(lab, 'n1', 'web1', name);
     await sameState(lab);
     const before = await rowOf(lab, 'n1', 'node', name);
