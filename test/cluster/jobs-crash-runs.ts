@@ -49,6 +49,13 @@ export function createCrashRuns(lab: Lab): CrashRuns {
       .map((line) => line.replaceAll(/@n\d/g, '@other'))
       .sort();
 
+  /** The step journal is cleared after a job has ended, and the leader may have submitted a job of its own. */
+  const atRest = (via: string): Promise<readonly string[]> =>
+    waitUntil(async () => {
+      const lines = await observe(lab, via);
+      return !lines.some((line) => /^(lock|journal) /.test(line)) && lines;
+    }, 'all locks and journal entries to be gone');
+
   async function restore(): Promise<void> {
     const { via } = await stage(false);
     const ops: OpInput[] = [];
@@ -124,10 +131,12 @@ export function createCrashRuns(lab: Lab): CrashRuns {
 
   return {
     async everyEntry(t, scenario, plan) {
+      // A scenario that failed must not fail the next ones.
+      await restore();
       const whole = await retried(() => run(scenario, null, 'before', false));
       assert.equal(whole.job.status, 'success', JSON.stringify(whole.job.ops.map((op) => op.result)));
       await sameState(lab);
-      const expected = named(await observe(lab, whole.cast.via), whole.cast);
+      const expected = named(await atRest(whole.cast.via), whole.cast);
       t.diagnostic(`${whole.seen.length} entries: ${whole.seen.join(', ')}`);
       await restore();
       const resultsOf = ({ job, cast }: Run): string =>
