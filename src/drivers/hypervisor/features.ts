@@ -13,6 +13,7 @@ const titles: Readonly<Record<Feature, string>> = {
   balloon: 'changing the memory of a running instance',
   mirror: 'mirrored disks',
   freeze: 'freezing the file systems of an instance',
+  capture: 'reading the disks of a running instance',
   diskMoves: 'converting the disks of a running instance',
 };
 

@@ -6,6 +6,7 @@ import type { CpuSupport } from '../../config/model.ts';
 import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
+import type { DiskCapture } from './capture-types.ts';
 
 export type { DiskLimits };
 
@@ -434,6 +435,7 @@ export interface HypervisorFeatures {
   readonly mirror: GuestMirroring;
   readonly diskMoves: DiskMoves;
   readonly freeze: FileSystemFreeze;
+  readonly capture: DiskCapture;
 }
 
 /** Every call is idempotent. Guests are identified by the name of their instance. */

@@ -77,7 +77,7 @@ export interface KvmDriverOptions {
 }
 
 /** KVM has every optional part. */
-export type KvmDriver = Required<HypervisorDriver>;
+export type KvmDriver = Omit<Required<HypervisorDriver>, 'capture'>;
 
 const default_start_timeout_ms = 30_000;
 const default_query_timeout_ms = 1_000;

@@ -1,0 +1,46 @@
+/** The hypervisor feature `capture`: the disks of a running guest as they were at one instant, readable while it goes on writing. */
+
+/**
+ * Asks the hypervisor to record writes from the instant of a capture. The records live in the guest's process, so they
+ * exist only as long as they have seen every write.
+ */
+export interface Tracking {
+  /** Names an independent sequence of captures, such as the backups to one target. Letters, digits, `-` and `_`. */
+  readonly series: string;
+  /** Names this capture within the series, with the same characters. It must never have been used before. */
+  readonly id: string;
+  /** An earlier capture of the series, whose changes are wanted. The records of all others are dropped. */
+  readonly since: string | null;
+}
+
+/** One disk of a capture, as a read-only NBD export. */
+export interface CaptureExport {
+  readonly disk: string;
+  readonly socket: string;
+  readonly name: string;
+  /** The export has the NBD context `qemu:dirty-bitmap:NAME`, which marks all that was written after {@link Tracking.since}. */
+  readonly bitmap?: string;
+}
+
+export interface OpenCapture {
+  readonly exports: readonly CaptureExport[];
+  /** Why the changes after {@link Tracking.since} are unknown. Null if every export has its bitmap. */
+  readonly untracked: string | null;
+  /** How long the guest's writes were held back to fix the instant. */
+  readonly paused_ms: number;
+}
+
+/** A guest has at most one capture. A slow or absent reader never slows the guest down. */
+export interface DiskCapture {
+  /**
+   * Ends an earlier capture, and prepares a new one. It does not fix the instant, so a guest need not be frozen for it.
+   * @param disks their uuids
+   */
+  prepare(name: string, disks: readonly string[]): Promise<void>;
+  /** Fixes the instant for all prepared disks. */
+  begin(name: string, tracking: Tracking | null): Promise<OpenCapture>;
+  /** Rejects unless the exports have shown the data of the instant all the time until now. */
+  check(name: string): Promise<void>;
+  /** Does nothing if the guest has no capture or is not running. */
+  end(name: string): Promise<void>;
+}
