@@ -1,5 +1,6 @@
 /** The whole table, and how a request finds its row. */
 import { cluster_resources } from './cluster.ts';
+import { explanation_resources } from './explanations.ts';
 import { filter_resources } from './filters.ts';
 import { group_resources, network_resources } from './groups-networks.ts';
 import { HttpError } from './http-error.ts';
@@ -10,6 +11,7 @@ import { describeApi } from './openapi.ts';
 import { query_resources } from './queries.ts';
 import { get, type Resource } from './resource.ts';
 import { own_resources } from './skein-v1.ts';
+import { submit_job } from './submit-job.ts';
 
 export const resources: readonly Resource[] = [
   ...cluster_resources,
@@ -21,6 +23,8 @@ export const resources: readonly Resource[] = [
   ...query_resources,
   ...filter_resources,
   ...own_resources,
+  submit_job,
+  ...explanation_resources,
   get(
     '/skein/v1/openapi.json',
     'Returns this OpenAPI description',

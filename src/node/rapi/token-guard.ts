@@ -10,7 +10,7 @@ import type { ApiMethods } from '../api/api-types.ts';
 import type { QueryAnswer } from '../query/types.ts';
 import type { Guard } from './cluster-api.ts';
 import { HttpError } from './http-error.ts';
-import { type Bearer, lacks, mayAll, needAll, permitOp } from './token-ops.ts';
+import { type Bearer, lacks, mayAll, needAll, permitOp, pinned } from './token-ops.ts';
 
 type Params<M extends keyof ApiMethods> = ApiMethods[M]['params'];
 type Pass = Parameters<Guard>[2];
@@ -90,6 +90,14 @@ export function tokenGuard(bearer: () => Bearer): Guard {
       case 'job.cancel':
         needJob(who, method === 'job.watch' ? 'read' : 'cancel', (params as Params<typeof method>).job);
         break;
+      case 'job.why':
+        // The answer may name other jobs and the objects that they have locked.
+        needAll(who, 'job', 'read', 'the reason why a job waits');
+        break;
+      case 'instance.why':
+        return pass({
+          instance: pinned(who, 'instance', 'read', (params as Params<typeof method>).instance),
+        });
       case 'filter.set':
       case 'filter.delete':
         needAll(who, 'cluster', 'modify', 'job filters');

@@ -51,7 +51,7 @@ const find = ({ state }: Bearer, kind: Kind, word: string) =>
  * Answers the UUID of the object that was judged: a word may mean another one by the time the job runs. One that is not
  * there is refused as another's is.
  */
-function pinned(who: Bearer, kind: Kind, verb: RightVerb, word: unknown): unknown {
+export function pinned(who: Bearer, kind: Kind, verb: RightVerb, word: unknown): unknown {
   if (mayAll(who, kind, verb)) return word;
   const found = typeof word === 'string' ? find(who, kind, word) : undefined;
   if (found && isAmong(found.name, namesAllowed(who.token.rights, kind, verb))) return found.uuid;
@@ -177,6 +177,7 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   // Root on a host would read any file or URL for it, into a disk that it can read.
   if (isDict(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
     needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
+  if (op.OP_ID === 'OP_INSTANCE_REINSTALL') pinned(who, kind, 'power', op[key]);
   // Or it would come under other rights of this token.
   if ('new_name' in op) {
     pinned(who, kind, 'remove', op[key]);

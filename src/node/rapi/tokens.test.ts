@@ -139,6 +139,7 @@ test('no resource serves a token whose rights are about something else', async (
     '/2/instances': { __version__: 1, name: 'a' },
     '/2/instances-multi-alloc': { instances: [] },
     '/2/nodes/{name}/role': 'drained',
+    '/skein/v1/jobs': { ops: [{ OP_ID: 'OP_BALANCE_RUN' }] },
   };
   const others: string[] = [];
   for (const { method, path } of resources) {
@@ -206,6 +207,35 @@ test("nothing leads from one's own instance to another's, or to the host", async
   assert.equal(await shop.status(...modify({ beparams: { vcpus: 2 }, hvparams: {}, force: false })), 200);
   assert.equal(state.list('jobs')[0]?.ops[0]?.input['instance_name'], 'instance-web.shop');
   assert.equal(await shop.status(...create({ nics: [{ network: 'lan' }], forthcoming: false })), 200);
+});
+
+test('opcodes that are submitted directly need the same rights, and internal ones are refused', async (t) => {
+  const { state, grant } = await start(t);
+  const [shop, root] = [grant('shop', 'instance:read,modify:*.shop'), grant('root', '*:*')];
+  const post = (who: typeof shop, ...ops: unknown[]) => who.status('POST /skein/v1/jobs', { ops });
+  const eject = { OP_ID: 'OP_INSTANCE_EJECT', instance_name: 'web' };
+  for (const op of [
+    { ...eject, instance_name: 'db' },
+    { ...eject, instance_uuid: 'instance-db.bank' },
+    { ...eject, priority: -20 },
+    { ...eject, OP_ID: 'OP_INSTANCE_STARTUP' },
+    { ...eject, OP_ID: 'OP_INSTANCE_REINSTALL' },
+    { OP_ID: 'OP_INSTANCE_QUERY_DATA', instances: [] },
+    { OP_ID: 'OP_IMAGE_ADD', image_name: 'a', source: '/srv/a.img' },
+  ])
+    assert.equal(await post(shop, eject, op), 403, JSON.stringify(op));
+  for (const id of ['TEST_DELAY', 'HOOKS_RUN', 'RESTRICTED_COMMAND', 'CLUSTER_DESTROY', 'INSTANCE_REMAKE'])
+    assert.equal(await post(root, { OP_ID: `OP_${id}` }), 403, id);
+  assert.equal(await post(root, { ...eject, OP_ID: 'OP_INSTANCE_STARTUP', skein_repair: {} }), 403);
+  const forged = { ...eject, reason: [['skein:token', 'other', 0]] };
+  for (const op of [forged, null, {}, { OP_ID: 'OP_NONE' }, { OP_ID: 'OP_TAGS_SET', kind: 'job' }])
+    assert.equal(await post(root, op), 400, JSON.stringify(op));
+  assert.equal(await post(root), 400);
+  assert.equal(state.count('jobs'), 0);
+  assert.equal(await post(shop, eject), 200);
+  assert.deepEqual(state.list('jobs')[0]?.ops[0]?.input, { ...eject, instance_name: 'instance-web.shop' });
+  assert.equal(await shop.status('GET /skein/v1/instances/web/why'), 200);
+  assert.equal(await shop.status('GET /skein/v1/instances/db/why'), 403);
 });
 
 test('lists, queries and jobs have only what is its own', async (t) => {
