@@ -296,6 +296,8 @@ const fields = {
     /** The instance may be up, because its guest writes to the old and the new disks (feature level 3). */
     live: maybe(z.literal(true)),
   },
+  /** Sets the instance's `overwritten_by` and marks its secondary replicas out of sync. With null, it clears the field. */
+  'instance-overwrite': { uuid: is.id, if_epoch: is.ordinal, by: z.nullable(is.text) },
   /** Refused if the name is in use. The disks stay where they are. */
   'instance-rename': {
     uuid: is.id,

@@ -63,6 +63,7 @@ const since: { readonly [type in Feature]?: number } = {
   'node-ballooned': 3,
   'devices-retire': 3,
   'devices-release': 3,
+  'instance-overwrite': 3,
   'image-add': 3,
   'image-remove': 3,
   'an underscore in an instance name': 3,
@@ -81,6 +82,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
   ['cluster', 2, 'custom API certificates (renew-crypto --rapi-certificate)', 'rapi_pem'],
   ['instances', 3, 'disk or NIC changes that wait for the next start of their instance', 'retired'],
+  ['instances', 3, 'instances with an unfinished rollback or restore', 'overwritten_by'],
   ['disks', 3, 'disks with their own parameters', 'params'],
   ['disks', 3, 'state disks for UEFI variables or a TPM', 'role'],
 ];

@@ -83,6 +83,8 @@ export interface Instance extends Infer<typeof is.newInstance>, Stamps {
    * stays paused until this job has seen all memory arrive, or has ended.
    */
   readonly memory_from?: Owner & { readonly job: number };
+  /** The rollback or restore that has begun to write its disks and has not finished. The guest cannot start meanwhile. */
+  readonly overwritten_by?: string;
   /** The uuid of the drained node that it left, and returns to with `node undrain`. */
   readonly home?: string;
   /** Its node has stopped it and will never start it again under this epoch. */

@@ -11,6 +11,7 @@ import { jobKey } from '../keys.ts';
 import { checkHypervisorLevels, checkLevel, checkRateLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../model.ts';
+import { halfWritten } from '../overwrite.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from './apply-mirror.ts';
@@ -82,6 +83,8 @@ export function applyInstanceSet(draft: Draft, command: Of<'instance-set'>): nul
   checkHypervisorLevels([after], draft.cluster().feature_level);
   if (after.forthcoming && after.admin_state !== 'down')
     refuse('invalid', `instance ${before.name} is only a reservation (forthcoming) and cannot be started`);
+  const incomplete = halfWritten(after);
+  if (incomplete !== null && after.admin_state === 'up') refuse('invalid', incomplete);
   if (after.admin_state === 'offline' && before.admin_state === 'up') {
     refuse('invalid', `instance ${before.name} must be stopped before it is marked offline`);
   }

@@ -265,6 +265,11 @@ function checkHolder(node: Node): void {
   if (!node.vm_capable) refuse('denied', `node ${node.name} is not vm_capable`);
 }
 
+/** Marks all secondary replicas of the instance out of sync. */
+export function leaveOwnerAlone(draft: Draft, instance: Instance, time: number): void {
+  for (const disk of mirroredDisks(draft, instance)) putAlone(draft, disk, instance.owner.node, time);
+}
+
 function putAlone(draft: Draft, disk: MirroredDisk, node: string, time: number): void {
   const { even: _over, doubted: _decided, ...known } = disk.mirror;
   const mirror: DiskMirror = { ...known, epoch: known.epoch + 1, in_sync: [node] };

@@ -80,6 +80,7 @@ import {
   applyNodeWordDrop,
 } from './apply-node.ts';
 import { applyOpEnd, applyOpLog, applyOpStart } from './apply-op.ts';
+import { applyInstanceOverwrite } from './apply-overwrite.ts';
 import { applyFilterRemove, applyFilterSet, applyQueueDrain } from './apply-queue.ts';
 import { applyClusterRecover, applyNodeSeen, applyNodeWord } from './apply-recover.ts';
 import { applyDevicesRelease, applyDevicesRetire } from './apply-retired.ts';
@@ -193,6 +194,8 @@ function dispatch(
       return applyInstanceSet(draft, command);
     case 'instance-disks':
       return applyInstanceDisks(draft, command);
+    case 'instance-overwrite':
+      return applyInstanceOverwrite(draft, command);
     case 'instance-rename':
       return applyInstanceRename(draft, command);
     case 'disks-set':

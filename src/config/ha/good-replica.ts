@@ -1,6 +1,8 @@
 /** Mirrored disks whose owner's copy has failed: where the better one is (docs/internals/mirror.md, "Disk errors"). Pure. */
+
 import type { StateView } from '../api.ts';
 import type { Disk, Instance, Node } from '../model.ts';
+import { halfWritten } from '../overwrite.ts';
 
 /**
  * The node that has all of a disk whose owner's copy may not; null: there is none, or it was marked offline, which gives up
@@ -50,9 +52,9 @@ export function openChoice(state: Pick<StateView, 'get'>, instance: Instance): s
   return `a disk of instance ${name} has failed on its primary node, and the replica on node ${node.name} was in sync until the cluster was recovered; either use that replica with skein instance failover --ignore-consistency ${name}, or discard it with skein instance replace-disks -s ${name}`;
 }
 
-/** Why the owner's copies are not to be read for a backup or the like; null: there are no better ones. */
+/** Why the owner's copies are not to be read for a backup or the like; null if they can be. */
 export function unfitSource(state: Pick<StateView, 'get'>, instance: Instance): string | null {
   const sound = soundNodeIn(state, instance);
-  if (sound === null) return openChoice(state, instance);
+  if (sound === null) return openChoice(state, instance) ?? halfWritten(instance);
   return `a disk of instance ${instance.name} has failed on its primary node, and the only good replica is on node ${sound.name}; run skein instance failover ${instance.name} first`;
 }

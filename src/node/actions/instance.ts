@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { isLocal, usesDiskGate } from '../../config/disk-templates.ts';
 import type { Instance, Params } from '../../config/model.ts';
+import { halfWritten } from '../../config/overwrite.ts';
 import { fillBeParams, fillOsParams, fillPrivateOsParams } from '../../config/params.ts';
 import type { GuestDisk, Helper, HypervisorDriver } from '../../drivers/hypervisor/types.ts';
 import type { OsRun } from '../../drivers/os/types.ts';
@@ -59,6 +60,8 @@ export function checkOwner(world: ActionWorld, instance: Instance, epoch: number
 }
 
 function mayStart(world: ActionWorld, instance: Instance): void {
+  const incomplete = halfWritten(instance);
+  if (incomplete !== null) throw new Error(incomplete);
   const refusal = world.mayStart();
   if (refusal) throw new Error(`cannot start ${instance.name} on this node now: ${refusal}`);
 }

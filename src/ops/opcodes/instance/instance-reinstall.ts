@@ -18,6 +18,7 @@ import {
   refuseBlacklisted,
 } from '../common/lookup.ts';
 import { checkHvConflicts } from '../common/param-check.ts';
+import { endOverwrite } from '../disk/overwrite.ts';
 import { checkDiskImage } from '../image/image-use.ts';
 import { awaitDown, refuseUnlessDown } from './need-down.ts';
 import { checkOs, neededOs, osParamTexts, sealedOsParams } from './os-check.ts';
@@ -60,7 +61,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
   summary: (given) => summary('OP_INSTANCE_REINSTALL', given.instance),
   locks: (given, state) => instanceLocks(state, given.instance),
   async run(ctx: RunContext, given) {
-    const { os, changes_os, image, ...facts } = await ctx.learn('facts', () => {
+    const { os, changes_os, image, incomplete, ...facts } = await ctx.learn('facts', () => {
       const found = instanceFacts(ctx.state, given.instance);
       refuseUnlessDown(found);
       if (found.admin_state === 'offline')
@@ -82,13 +83,17 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
         refuseBlacklisted(clusterOf(ctx.state), wanted);
         checkHvConflicts(clusterOf(ctx.state), { ...instance, os: wanted });
       }
-      return { ...found, os: wanted, changes_os: wanted !== had, image };
+      const incomplete = instance.overwritten_by !== undefined;
+      return { ...found, os: wanted, changes_os: wanted !== had, image, incomplete };
     });
     await awaitDown(ctx, facts);
     await checkOs(ctx, facts, neededOs(os, given.force_variant));
     const { uuid, owner } = facts;
     await writeOsImage(ctx, owner.node, { instance: uuid, image });
-    if (os === '') return null;
+    if (os === '') {
+      if (incomplete) await endOverwrite(ctx, facts);
+      return null;
+    }
     // It stays: from here on its disks hold this one, or a part of it.
     if (changes_os)
       await ctx.commit('os', [
@@ -99,6 +104,7 @@ export const instanceReinstall: Opcode<ReinstallParams> = {
     const forced = given.force_variant ? ({ force_variant: true } as const) : {};
     const args = { instance: uuid, reinstall: true, osparams, ...sealed, ...forced };
     await ctx.step('install', owner.node, 'os.create', args);
+    if (incomplete) await endOverwrite(ctx, facts);
     return null;
   },
 };

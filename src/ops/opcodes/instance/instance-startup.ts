@@ -1,6 +1,7 @@
 /** Starts an instance on the node that owns it. Running already: fine. */
 
 import type { Params } from '../../../config/model.ts';
+import { halfWritten } from '../../../config/overwrite.ts';
 import { fillBeParams } from '../../../config/params.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
@@ -85,6 +86,8 @@ export const instanceStartup: Opcode<StartupParams> = {
           'wrong_state',
         );
       }
+      const incomplete = halfWritten(needInstance(ctx.state, found.uuid));
+      if (incomplete !== null) throw new OpError('OpPrereqError', incomplete, 'wrong_state');
       checkForOnce(ctx, found.uuid, given);
       // What is up has its room.
       if (found.admin_state === 'down' && !found.node_offline)

@@ -1,0 +1,36 @@
+/** The steps around overwriting the disks of a stopped instance, for a rollback or a restore in place. */
+
+import type { RunContext } from '../../engine/op-context.ts';
+import type { InstanceFacts } from '../common/lookup.ts';
+
+function mark(
+  ctx: RunContext,
+  name: string,
+  { uuid, owner }: InstanceFacts,
+  by: string | null,
+): Promise<unknown> {
+  return ctx.commit(name, [
+    { type: 'instance-overwrite', time: ctx.wall(), uuid, if_epoch: owner.epoch, by },
+  ]);
+}
+
+/**
+ * Marks the secondary replicas out of sync and blocks every start, runs `write`, and allows starts again if that succeeded.
+ * The old data is lost from here on, so the caller first runs `refuseUnlessDown` and `awaitDown`, and checks its source.
+ * @param by completes "… has not finished", such as `the rollback to snapshot monday`
+ */
+export async function overwriteDisks(
+  ctx: RunContext,
+  facts: InstanceFacts,
+  by: string,
+  write: () => Promise<unknown>,
+): Promise<void> {
+  await mark(ctx, 'overwrite-begin', facts, by);
+  await write();
+  await endOverwrite(ctx, facts);
+}
+
+/** Declares the disks complete. */
+export async function endOverwrite(ctx: RunContext, facts: InstanceFacts): Promise<void> {
+  await mark(ctx, 'overwrite-end', facts, null);
+}
