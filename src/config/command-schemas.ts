@@ -6,6 +6,7 @@
 
 import * as z from 'zod';
 import { refuse, shown } from './apply/refused.ts';
+import { backupSuccess, backupTarget } from './backups.ts';
 import { limits } from './limits.ts';
 import * as is from './object-schemas.ts';
 import type { Immutable } from './table-schema.ts';
@@ -145,6 +146,10 @@ const fields = {
     token: is.apiToken,
   },
   'api-token-remove': { name: is.id },
+  'backup-target-add': { target: backupTarget },
+  'backup-target-remove': { name: is.name },
+  'backup-succeeded': { instance: is.id, target: is.name, success: backupSuccess },
+  'backup-failed': { instance: is.id, target: is.name, job: is.jobId, error: is.text },
   'image-add': { image: is.image },
   'image-remove': { name: is.name },
   'token-revoke': { id: is.id },

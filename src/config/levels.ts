@@ -64,6 +64,10 @@ const since: { readonly [type in Feature]?: number } = {
   'devices-retire': 3,
   'devices-release': 3,
   'instance-overwrite': 3,
+  'backup-target-add': 3,
+  'backup-target-remove': 3,
+  'backup-succeeded': 3,
+  'backup-failed': 3,
   'image-add': 3,
   'image-remove': 3,
   'an underscore in an instance name': 3,
@@ -77,6 +81,7 @@ const since: { readonly [type in Feature]?: number } = {
 const tables_since: readonly (readonly [table: TableName, level: number, what: string, field?: string])[] = [
   ['networks', 2, 'networks'],
   ['api_tokens', 2, 'API tokens'],
+  ['backup_targets', 3, 'backup targets'],
   ['images', 3, 'images'],
   ['disks', 2, 'detached disks', 'detached'],
   ['instances', 2, 'forthcoming instances', 'forthcoming'],

@@ -42,6 +42,7 @@ export const limits = {
   /** 1 PiB in MiB: a disk that is larger is a slip of the pen. */
   disk_mib: 1024 * 1024 * 1024,
 
+  backup_targets: 64,
   images: 1_000,
   /** OS definitions that are hidden, or blacklisted. */
   os_names: 1_000,

@@ -4,6 +4,7 @@
  *
  * Fields that a command can carry are described in object-schemas.ts. Fields that only `apply` writes are added here.
  */
+import type { BackupStatus, BackupTarget } from './backups.ts';
 import type * as is from './object-schemas.ts';
 import type { ReasonTrail } from './reason-trail.ts';
 import type { Infer } from './table-schema.ts';
@@ -235,6 +236,8 @@ export interface Tables {
   steps: Step;
   tokens: JoinToken;
   api_tokens: ApiToken;
+  backup_targets: BackupTarget;
+  backup_status: BackupStatus;
   images: Image;
   filters: JobFilter;
   requests: AcceptedRequest;

@@ -16,6 +16,7 @@ const private_names = [
   'osparams_private_cluster',
   'cluster_domain_secret',
   'rapi_pem_secret',
+  's3_key_secret',
 ] as const;
 
 function changed(value: unknown, name: string, change: Change): unknown {

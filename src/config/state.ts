@@ -40,6 +40,8 @@ function emptyTables(): TableSet {
     meta: new Table('meta'),
     networks: new Table('networks'),
     api_tokens: new Table('api_tokens'),
+    backup_targets: new Table('backup_targets'),
+    backup_status: new Table('backup_status'),
     images: new Table('images'),
   };
 }

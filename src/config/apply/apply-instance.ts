@@ -13,6 +13,7 @@ import { limits } from '../limits.ts';
 import type { Instance, Migration, Nic, Node, Owner, OwnerChange } from '../model.ts';
 import { halfWritten } from '../overwrite.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
+import { forgetBackupStatus } from './apply-backup.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
 import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from './apply-mirror.ts';
 import { refuseUnreached, withGivenAddresses } from './apply-network.ts';
@@ -226,6 +227,7 @@ export function applyInstanceRemove(draft: Draft, command: Of<'instance-remove'>
   for (const disk of instance.disks) draft.delete('disks', disk);
   // Only where its node is lost are there any left: the log keeps track of their files.
   for (const { uuid } of instance.retired?.disks ?? []) detachRetired(draft, instance, uuid, command.time);
+  forgetBackupStatus(draft, instance.uuid);
   draft.delete('instances', instance.uuid);
   return null;
 }

@@ -13,6 +13,12 @@ import { checkCommand } from '../command-schemas.ts';
 import type { Command } from '../commands.ts';
 import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
+import {
+  applyBackupFailed,
+  applyBackupSucceeded,
+  applyBackupTargetAdd,
+  applyBackupTargetRemove,
+} from './apply-backup.ts';
 import { applyNodeBallooned } from './apply-ballooning.ts';
 import { applyClusterDestroy, applyClusterInit, applyClusterSet } from './apply-cluster.ts';
 import { applyDiskRemove } from './apply-detached.ts';
@@ -152,6 +158,14 @@ function dispatch(
       return applyApiTokenAdd(draft, command);
     case 'api-token-remove':
       return applyApiTokenRemove(draft, command);
+    case 'backup-target-add':
+      return applyBackupTargetAdd(draft, command);
+    case 'backup-target-remove':
+      return applyBackupTargetRemove(draft, command);
+    case 'backup-succeeded':
+      return applyBackupSucceeded(draft, command);
+    case 'backup-failed':
+      return applyBackupFailed(draft, command);
     case 'image-add':
       return applyImageAdd(draft, command);
     case 'image-remove':

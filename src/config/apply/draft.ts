@@ -40,10 +40,19 @@ export const table_names: readonly TableName[] = [
   'networks',
   'api_tokens',
   'images',
+  'backup_targets',
+  'backup_status',
 ];
 
 /** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
-export const later_tables: ReadonlySet<TableName> = new Set(['filters', 'networks', 'api_tokens', 'images']);
+export const later_tables: ReadonlySet<TableName> = new Set([
+  'filters',
+  'networks',
+  'api_tokens',
+  'images',
+  'backup_targets',
+  'backup_status',
+]);
 
 export interface DraftWrite {
   readonly table: TableName;

@@ -1,0 +1,136 @@
+/** The driver interface for backup targets: directories and S3 buckets that hold chains of qcow2 files. */
+
+import type { DiskAccess } from '../storage/types.ts';
+
+/** A backup as it is listed. Times are in seconds since 1970. */
+export interface BackupEntry {
+  readonly id: string;
+  /** The name that the instance had. */
+  readonly instance: string;
+  /** '' if the manifest is unreadable. */
+  readonly instance_uuid: string;
+  readonly time: number;
+  readonly kind: 'full' | 'incremental';
+  /** Of its own files, without those that it builds on. */
+  readonly size_bytes: number;
+  /** Why it is not incremental. */
+  readonly full_reason: string | null;
+  readonly consistency: 'stopped' | 'frozen' | 'crash';
+  /** Why it cannot be restored, as far as a listing shows that. */
+  readonly problem: string | null;
+  readonly verified: Verification | null;
+}
+
+export interface Verification {
+  readonly time: number;
+  /** A restored copy was booted. */
+  readonly booted: boolean;
+  readonly error: string | null;
+}
+
+export interface StoredFile {
+  readonly name: string;
+  readonly size_bytes: number;
+}
+
+/** How the transfer process reaches the data of one file. */
+export type Endpoint =
+  | { readonly kind: 'file'; readonly path: string }
+  | {
+      readonly kind: 'command';
+      readonly argv: readonly string[];
+      readonly env: Readonly<Record<string, string>>;
+    }
+  | { readonly kind: 'socket'; readonly path: string };
+
+/** A target. It has one folder for each instance. Every call ends in bounded time. */
+export interface BackupStore {
+  folders(): Promise<readonly string[]>;
+  /** Empty if the folder does not exist. */
+  files(folder: string): Promise<readonly StoredFile[]>;
+  /** Of small files, in the same order. */
+  readTexts(folder: string, names: readonly string[]): Promise<readonly (string | null)[]>;
+  /** The file appears whole or not at all, and is durable. */
+  writeText(folder: string, name: string, text: string): Promise<void>;
+  /** A file that does not exist is no error. */
+  remove(folder: string, names: readonly string[]): Promise<void>;
+  withReader<T>(folder: string, name: string, use: (from: Endpoint) => Promise<T>): Promise<T>;
+  /** The file is durable when this resolves. @param most_bytes an upper bound of its size */
+  withWriter<T>(
+    folder: string,
+    name: string,
+    most_bytes: number,
+    use: (to: Endpoint) => Promise<T>,
+  ): Promise<T>;
+}
+
+/** A store that another node can use, because its large files can be read and written in pieces. */
+export interface DirectoryStore extends BackupStore {
+  /** Creates the target's directory. No other call does that, so that a share which is not mounted is noticed. */
+  create(): Promise<void>;
+  readPiece(folder: string, name: string, offset: number, length: number): Promise<Uint8Array>;
+  /** The first piece creates the file, and must be complete before others are written. */
+  writePiece(folder: string, name: string, offset: number, bytes: Uint8Array): Promise<void>;
+  sync(folder: string, name: string): Promise<void>;
+}
+
+export type RemoteDirectory = Omit<DirectoryStore, 'create' | 'withReader' | 'withWriter'>;
+
+export interface S3Settings {
+  readonly url: string;
+  readonly region: string;
+  readonly access_key: string;
+  readonly secret_key: string;
+}
+
+/** One qcow2 file of a chain. */
+export interface Layer extends StoredFile {
+  readonly sha256: string;
+}
+
+export interface TransferTask {
+  readonly signal: AbortSignal;
+  /** The transfer fails when it has made no progress for this long. */
+  readonly timeout_s: number;
+  progress(done_bytes: number, total_bytes: number): void;
+}
+
+/** A disk to back up. */
+export interface DiskSource {
+  readonly access: DiskAccess;
+  /** If the disk is an NBD export already. */
+  readonly nbd?: { readonly socket: string; readonly name: string };
+  readonly size_bytes: number;
+  /** Only what the bitmap marks is written, as a file on top of `backing`. */
+  readonly changes?: { readonly bitmap: string; readonly backing: string };
+}
+
+/** A disk to restore to. */
+export interface DiskDestination {
+  readonly access: DiskAccess;
+  readonly size_bytes: number;
+  /** It was just created, and reads as zeros. */
+  readonly is_new: boolean;
+  /** Fences the process that writes it. */
+  readonly admit?: (pid: number) => Promise<void>;
+  /** Runs when the disk is open, before the first write. */
+  readonly opened?: () => Promise<void>;
+}
+
+/** A folder of a store. */
+export interface Series {
+  readonly store: BackupStore;
+  readonly folder: string;
+}
+
+export interface BackupStoreDriver {
+  directory(path: string, timeout_s: number): DirectoryStore;
+  s3(settings: S3Settings, timeout_s: number): BackupStore;
+  /** Makes a store of another node's directory. */
+  relay(remote: RemoteDirectory): BackupStore;
+  save(disk: DiskSource, to: Series, name: string, task: TransferTask): Promise<Layer>;
+  /** Rejects unless each file has its size and checksum, and is a qcow2 file of a disk with this size. */
+  check(from: Series, chain: readonly Layer[], size_bytes: number, task: TransferTask): Promise<void>;
+  /** Checks the files as it reads them, so a failure leaves the disk partly written. The data is durable afterwards. */
+  load(from: Series, chain: readonly Layer[], disk: DiskDestination, task: TransferTask): Promise<void>;
+}
