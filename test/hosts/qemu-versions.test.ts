@@ -31,6 +31,7 @@ const runs: readonly { readonly file: string; readonly on: readonly Hosts[]; rea
   { file: `${drivers}/host/platform.test.ts`, on: both },
   { file: `${drivers}/hardware/hotplug.test.ts`, on: ['QEMU 10'] },
   { file: `${drivers}/disks/own-errors.test.ts`, on: ['QEMU 10'] },
+  { file: `${drivers}/capture/disk-capture.test.ts`, on: ['QEMU 10'] },
 ];
 
 const own_qemu = await findProgram('qemu-system-x86_64');

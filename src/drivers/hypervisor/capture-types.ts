@@ -23,6 +23,7 @@ export interface CaptureExport {
 }
 
 export interface OpenCapture {
+  /** In the order of the disks. Empty if the guest never writes, so that its volumes can be read directly. */
   readonly exports: readonly CaptureExport[];
   /** Why the changes after {@link Tracking.since} are unknown. Null if every export has its bitmap. */
   readonly untracked: string | null;

@@ -23,7 +23,8 @@ export interface HypervisorHost {
 }
 
 const hypervisor_drivers: Readonly<Record<HypervisorName, (host: HypervisorHost) => HypervisorDriver>> = {
-  kvm: (host) => createKvmDriver({ ...host, spice_dir: host.data_dir }),
+  kvm: (host) =>
+    createKvmDriver({ ...host, spice_dir: host.data_dir, scratch_dir: join(host.data_dir, 'scratch') }),
   fake: ({ run_dir, boot_id }) => createFakeDriver({ dir: run_dir, boot_id }),
   'xen-pvm': (host) => createXenDriver('xen-pvm', host),
   'xen-hvm': (host) => createXenDriver('xen-hvm', host),

@@ -1,5 +1,6 @@
 /** Gives a step all disks of an instance as they were at one instant, whether or not its guest is running. */
 
+import { unfitSource } from '../../config/ha/good-replica.ts';
 import type { Instance } from '../../config/model.ts';
 import type { CaptureExport, Tracking } from '../../drivers/hypervisor/capture-types.ts';
 import { featureOf } from '../../drivers/hypervisor/features.ts';
@@ -7,13 +8,13 @@ import type { DiskAccess, DiskSpec } from '../../drivers/storage/types.ts';
 import { withActiveDisks } from '../guests/disk-activation.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
-import type { ActionWorld } from './types.ts';
+import { type ActionWorld, instanceOf } from './types.ts';
 
 export interface CapturedDisk {
   readonly spec: DiskSpec;
   /** Raw data, for reading only. For a running guest it is the URI of {@link nbd}. */
   readonly source: DiskAccess;
-  /** Undefined if the guest is not running. */
+  /** Undefined if the volume itself is read, because no guest writes to it. */
   readonly nbd?: CaptureExport;
 }
 
@@ -35,6 +36,76 @@ export interface CaptureOptions {
 
 const freeze_limit_ms = 60_000;
 
+type Use<T> = (capture: Capture) => Promise<T>;
+
+async function volumeOf(world: ActionWorld, instance: Instance, spec: DiskSpec): Promise<CapturedDisk> {
+  return { spec, source: await storageOf(world.drivers, instance.disk_template).activate(spec, 'exclusive') };
+}
+
+async function hasGuest(world: ActionWorld, instance: Instance): Promise<boolean> {
+  const guests = await hypervisorOf(world.drivers, instance.hypervisor).list();
+  return guests.some(({ uuid }) => uuid === instance.uuid);
+}
+
+async function readStopped<T>(world: ActionWorld, instance: Instance, use: Use<T>): Promise<T> {
+  const specs = diskSpecs(world.state, instance);
+  const placed = specs.map((spec) => ({ template: instance.disk_template, spec }));
+  const value = await withActiveDisks(world, placed, async () => {
+    const disks: CapturedDisk[] = [];
+    for (const spec of specs) disks.push(await volumeOf(world, instance, spec));
+    return await use({ disks, consistency: 'stopped', untracked: 'the guest is stopped', paused_ms: 0 });
+  });
+  if (await hasGuest(world, instance))
+    throw new Error(`instance ${instance.name} was started while its disks were being read`);
+  return value;
+}
+
+async function readRunning<T>(
+  world: ActionWorld,
+  instance: Instance,
+  { tracking, freeze = true }: CaptureOptions,
+  use: Use<T>,
+): Promise<T> {
+  const { name } = instance;
+  const driver = hypervisorOf(world.drivers, instance.hypervisor);
+  const capture = featureOf(driver, 'capture');
+  const specs = diskSpecs(world.state, instance);
+  const uuids = specs.map(({ uuid }) => uuid);
+  try {
+    await capture.prepare(name, uuids);
+    const begin = () => capture.begin(name, tracking ?? null);
+    const { value: open, frozen } =
+      driver.freeze && freeze
+        ? await driver.freeze.whileFrozen(name, freeze_limit_ms, begin)
+        : { value: await begin(), frozen: false };
+    const disks: CapturedDisk[] = [];
+    for (const [index, spec] of specs.entries()) {
+      const nbd = open.exports[index];
+      const uri = nbd && `nbd+unix:///${nbd.name}?socket=${nbd.socket}`;
+      disks.push(uri ? { spec, nbd, source: { kind: 'uri', uri } } : await volumeOf(world, instance, spec));
+    }
+    const { untracked, paused_ms } = open;
+    // If the capture has failed, its reason says more than the reader's error.
+    return await use({ disks, consistency: frozen ? 'frozen' : 'crash', untracked, paused_ms }).finally(() =>
+      capture.check(name),
+    );
+  } finally {
+    await capture
+      .end(name)
+      .catch((error: Error) =>
+        world.env.log('warn', 'cannot end the capture of disks', { instance: name, error: error.message }),
+      );
+  }
+}
+
+/** @throws Error unless this host has the current and undamaged data of the instance */
+function needSource(world: ActionWorld, { uuid, name }: Instance): void {
+  const now = instanceOf(world, uuid);
+  if (now.owner.node !== world.node_uuid) throw new Error(`instance ${name} is no longer on this node`);
+  const unfit = unfitSource(world.state, now);
+  if (unfit !== null) throw new Error(unfit);
+}
+
 /**
  * Runs on the instance's primary node, in a job that holds the instance's lock. What `use` has read is valid only if this
  * function resolves, so a caller publishes its copy afterwards.
@@ -43,44 +114,12 @@ export async function withCapture<T>(
   world: ActionWorld,
   instance: Instance,
   options: CaptureOptions,
-  use: (capture: Capture) => Promise<T>,
+  use: Use<T>,
 ): Promise<T> {
-  const { name, disk_template: template } = instance;
-  const driver = hypervisorOf(world.drivers, instance.hypervisor);
-  const specs = diskSpecs(world.state, instance);
-  if (!(await driver.list()).some(({ uuid }) => uuid === instance.uuid)) {
-    const storage = storageOf(world.drivers, template);
-    const placed = specs.map((spec) => ({ template, spec }));
-    return await withActiveDisks(world, placed, async () => {
-      const disks: CapturedDisk[] = [];
-      for (const spec of specs) disks.push({ spec, source: await storage.activate(spec, 'exclusive') });
-      return await use({ disks, consistency: 'stopped', untracked: 'the guest is stopped', paused_ms: 0 });
-    });
-  }
-  const capture = featureOf(driver, 'capture');
-  try {
-    await capture.prepare(
-      name,
-      specs.map(({ uuid }) => uuid),
-    );
-    const begin = () => capture.begin(name, options.tracking ?? null);
-    const { value: open, frozen } =
-      driver.freeze && options.freeze !== false
-        ? await driver.freeze.whileFrozen(name, freeze_limit_ms, begin)
-        : { value: await begin(), frozen: false };
-    const disks = specs.map((spec, index): CapturedDisk => {
-      const nbd = open.exports[index]!;
-      return { spec, nbd, source: { kind: 'uri', uri: `nbd+unix:///${nbd.name}?socket=${nbd.socket}` } };
-    });
-    const { untracked, paused_ms } = open;
-    const value = await use({ disks, consistency: frozen ? 'frozen' : 'crash', untracked, paused_ms });
-    await capture.check(name);
-    return value;
-  } finally {
-    await capture
-      .end(name)
-      .catch((error: Error) =>
-        world.env.log('warn', 'cannot end the capture of disks', { instance: name, error: error.message }),
-      );
-  }
+  needSource(world, instance);
+  const value = (await hasGuest(world, instance))
+    ? await readRunning(world, instance, options, use)
+    : await readStopped(world, instance, use);
+  needSource(world, instance);
+  return value;
 }

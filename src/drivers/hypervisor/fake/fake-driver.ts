@@ -182,6 +182,12 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
       },
       disconnect: async () => undefined,
     },
+    capture: {
+      prepare: async (name) => void (await need(name)),
+      begin: async () => ({ exports: [], untracked: 'the fake hypervisor tracks no changes', paused_ms: 0 }),
+      check: async (name) => void (await need(name)),
+      end: async () => undefined,
+    },
     balloon: {
       async resize(name, memory_mib) {
         await setTarget(name, memory_mib, true);

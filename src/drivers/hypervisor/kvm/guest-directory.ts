@@ -46,6 +46,8 @@ export interface GuestRecord {
   readonly resizing?: { readonly releasing?: number };
   /** The volumes that its disks are moving to, by the uuid of each old disk. */
   readonly moves?: Readonly<Record<string, GuestDisk>>;
+  /** QEMU may have parts of a capture of its disks, with these scratch files. */
+  readonly capture?: { readonly scratch: readonly string[] };
 }
 
 const max_socket_path_bytes = 107;

@@ -10,6 +10,7 @@ import type { ProcessKeeper } from '../../process/types.ts';
 import { type Capabilities, DriverError } from '../../types.ts';
 import { linuxResources } from '../linux-resources.ts';
 import type { ConsoleInfo, HypervisorDriver } from '../types.ts';
+import { KvmCapture } from './capture/disk-capture.ts';
 import { createDiskMoves } from './disks/disk-moves.ts';
 import { growDisk } from './disks/grow-disk.ts';
 import { createMirroring } from './disks/mirroring.ts';
@@ -58,6 +59,8 @@ export interface KvmDriverOptions {
   readonly run_dir: string;
   /** Holds `spice.pem` and `spice-ca.pem`. The default is `run_dir`. */
   readonly spice_dir?: string;
+  /** Holds the data that guests overwrite while their disks are captured. The default is `run_dir`. */
+  readonly scratch_dir?: string;
   readonly keeper: ProcessKeeper;
   readonly network: Networks;
   /** `auto` (the default) finds out by trying. */
@@ -77,7 +80,7 @@ export interface KvmDriverOptions {
 }
 
 /** KVM has every optional part. */
-export type KvmDriver = Omit<Required<HypervisorDriver>, 'capture'>;
+export type KvmDriver = Required<HypervisorDriver>;
 
 const default_start_timeout_ms = 30_000;
 const default_query_timeout_ms = 1_000;
@@ -184,6 +187,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const agents = new GuestAgents(guests, onWarning);
   const stopping: StopDeps = { agents, guests, status, networks };
   const resize = new KvmResize(guests, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
+  const capture = new KvmCapture(guests, options.scratch_dir ?? run_dir);
   const live_emulated = options.live_emulated === true;
   const sent = createSentGuests(guests);
   const migrating: MigrationDeps = {
@@ -231,6 +235,8 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
               onWarning(String(error)),
             );
           const info = await status.info(process, record);
+          if (!process.frozen)
+            void capture.sweep(info.name, record).catch((error: unknown) => onWarning(String(error)));
           if (info.state === 'running') agents.follow(process, record);
           if (info.state === 'running')
             await hotplug
@@ -244,6 +250,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     describe: (name) => agents.thawForMigration(name).then(() => describeGuest(guests, name)),
     details: () => agents.details(),
     freeze: agents,
+    capture,
     platformOf: (name) =>
       guests.monitor(name, async (client, files) => ({
         accel: (await needGuestRecord(files)).accel,

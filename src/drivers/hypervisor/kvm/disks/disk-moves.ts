@@ -27,12 +27,13 @@ function movingDisks({ guest, moves = {} }: GuestRecord): readonly MovingDisk[] 
   });
 }
 
-function problemOf({ guest, moves }: GuestRecord, disks: readonly string[]): string | null {
+function problemOf({ guest, moves, capture }: GuestRecord, disks: readonly string[]): string | null {
   if (guest.helper) return 'it is running a helper image';
   if (isConfined(guest.hvparams)) return 'with use_chroot or security_model, QEMU cannot open new disks';
   if (guest.disks.some(({ role }) => role))
     return 'its UEFI variables or TPM state cannot be moved while it runs';
   if (moves !== undefined) return 'an earlier conversion has not been cleaned up yet';
+  if (capture !== undefined) return 'its disks are still being read for a backup or snapshot';
   const same = guest.disks.length === disks.length && guest.disks.every(({ uuid }) => disks.includes(uuid));
   return same ? null : 'a change of its disks is waiting for the next start';
 }

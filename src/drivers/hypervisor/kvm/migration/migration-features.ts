@@ -34,13 +34,15 @@ export interface MigrationDeps {
 /** What an identical guest on another host must be started with. */
 export function describeGuest(guests: GuestProcesses, name: string): Promise<GuestSpec> {
   return guests.monitor(name, async (client, files) => {
-    const { guest, moves } = await settleSize(client, files);
+    const { guest, moves, capture } = await settleSize(client, files);
     if (moves)
       throw new DriverError(
         'unsupported',
         `the disks of ${name} are still being converted`,
         'try again later',
       );
+    if (capture)
+      throw new DriverError('unsupported', `the disks of ${name} are still being read`, 'try again later');
     if (guest.helper)
       throw new DriverError('unsupported', `${name} is running a helper image and cannot be migrated`);
     // The alias "pc" means a different machine in each version of QEMU.

@@ -8,6 +8,7 @@ import type { GuestDisk, GuestSpec } from '../../types.ts';
 export interface GrantedGuest {
   readonly guest: GuestSpec;
   readonly moves?: Readonly<Record<string, GuestDisk>>;
+  readonly capture?: { readonly scratch: readonly string[] };
   readonly accel: 'kvm' | 'tcg';
   readonly incoming?: true;
 }
@@ -45,7 +46,7 @@ const diskGrants = ({ path, mirror }: GuestDisk): readonly Grant[] => [
 ];
 
 /** What the record of a guest entitles it to. A running guest gains and loses these whenever its record is written. */
-export function grantsOf({ guest, moves = {}, accel, incoming }: GrantedGuest): readonly Grant[] {
+export function grantsOf({ guest, moves = {}, capture, accel, incoming }: GrantedGuest): readonly Grant[] {
   const { hvparams, helper } = guest;
   const devices = [
     ...common_devices,
@@ -57,6 +58,7 @@ export function grantsOf({ guest, moves = {}, accel, incoming }: GrantedGuest): 
     ...devices.map((name): Grant => ({ path: `/dev/${name}`, access: 'write' })),
     ...all('read', [...boot_files.map((name) => hvparams[name]), helper?.image]),
     ...[...guest.disks, ...Object.values(moves)].flatMap(diskGrants),
+    ...all('write', capture?.scratch ?? []),
   ];
 }
 

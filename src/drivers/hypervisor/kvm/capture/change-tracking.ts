@@ -1,0 +1,67 @@
+/**
+ * Plans the dirty bitmaps of a capture. Pure.
+ *
+ * Each capture of a series starts a bitmap just before its instant, and its successor copies that bitmap just after its
+ * own instant. The copy therefore covers at least every write between the two, without a pause of the guest. Bitmaps
+ * are never stored or migrated, and their names include the disk and its size, so one that is found has seen every write.
+ */
+
+import type { Tracking } from '../../capture-types.ts';
+import type { BlockNode } from './capture-graph.ts';
+
+/** The copy that is exported. Other names have slashes. */
+export const changes_bitmap = 'changes';
+
+export interface TrackedVolume {
+  readonly uuid: string;
+  readonly node: BlockNode;
+}
+
+export interface TrackingPlan {
+  /** Actions of QEMU's `transaction`, for before and after the instant. */
+  readonly before: readonly object[];
+  readonly after: readonly object[];
+  readonly untracked: string | null;
+}
+
+const action = (verb: string, data: object): object => ({ type: `block-dirty-bitmap-${verb}`, data });
+
+const bitmapName = (series: string, id: string, { uuid, node }: TrackedVolume): string =>
+  `${series}/${id}/${uuid}/${node.image['virtual-size']}`;
+
+const recordingBitmaps = ({ node }: TrackedVolume): readonly string[] =>
+  (node['dirty-bitmaps'] ?? []).flatMap(({ name, recording }) => (name && recording ? [name] : []));
+
+function whyUntracked({ series, since }: Tracking, volumes: readonly TrackedVolume[]): string | null {
+  if (since === null) return 'there is no earlier backup';
+  if (volumes.every((volume) => recordingBitmaps(volume).includes(bitmapName(series, since, volume))))
+    return null;
+  return volumes.flatMap(recordingBitmaps).some((name) => name.startsWith(`${series}/${since}/`))
+    ? 'a disk was added, resized or replaced after the previous backup'
+    : 'the guest was restarted or moved after the previous backup';
+}
+
+export function planTracking(tracking: Tracking | null, volumes: readonly TrackedVolume[]): TrackingPlan {
+  if (tracking === null) return { before: [], after: [], untracked: 'changes are not tracked' };
+  const { series, id, since } = tracking;
+  const untracked = whyUntracked(tracking, volumes);
+  const before: object[] = [];
+  const after: object[] = [];
+  for (const volume of volumes) {
+    const node = volume.node['node-name'];
+    const own = bitmapName(series, id, volume);
+    const earlier = since === null ? null : bitmapName(series, since, volume);
+    const existing = recordingBitmaps(volume);
+    // The earlier one stays, because this capture may fail. A repeated capture keeps its own, which covers more than enough.
+    for (const name of existing)
+      if (name.startsWith(`${series}/`) && name !== earlier && name !== own)
+        before.push(action('remove', { node, name }));
+    if (!existing.includes(own)) before.push(action('add', { node, name: own }));
+    if (untracked === null)
+      after.push(
+        action('add', { node, name: changes_bitmap, disabled: true }),
+        action('merge', { node, target: changes_bitmap, bitmaps: [earlier] }),
+      );
+  }
+  return { before, after, untracked };
+}

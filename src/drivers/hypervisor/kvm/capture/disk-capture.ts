@@ -1,0 +1,249 @@
+/**
+ * The driver's feature `capture`. A guest's record says that it may have one before QEMU gets any part of it, so an agent
+ * that finds a capture which it did not begin removes it.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { mkdir, rm, statfs, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isConfined } from '../../../../config/hypervisors/kvm-values.ts';
+import { runCommand } from '../../../process/run-command.ts';
+import { DriverError } from '../../../types.ts';
+import type { CaptureExport, DiskCapture, OpenCapture, Tracking } from '../../capture-types.ts';
+import type { GuestSpec } from '../../types.ts';
+import { io_timeout_ms } from '../disks/moving-disk.ts';
+import { type GuestFiles, type GuestRecord, needGuestRecord, writeGuestRecord } from '../guest-directory.ts';
+import { command_timeout_ms } from '../guest-monitor.ts';
+import type { GuestProcesses } from '../guest-processes.ts';
+import type { QmpClient } from '../qmp.ts';
+import {
+  addFilter,
+  addView,
+  type BlockNode,
+  blockNodes,
+  export_prefix,
+  insertFilters,
+  nodeNames,
+  removeExports,
+  removeFilters,
+} from './capture-graph.ts';
+import { changes_bitmap, planTracking } from './change-tracking.ts';
+import { captureSocket, removeServerFiles, startServer, stopServer } from './nbd-server.ts';
+
+const space_poll_ms = 250;
+/** The scratch files may share a file system with the Raft log, so they leave this much, or a tenth of a small one. */
+const reserve_bytes = 2 * 2 ** 30;
+const flush_timeout_ms = 120_000;
+
+interface OwnCapture {
+  readonly disks: readonly string[];
+  readonly watch: NodeJS.Timeout;
+  /** Why the driver has ended it early. */
+  failure?: DriverError;
+}
+
+function problemOf({ guest, moves }: GuestRecord, disks: readonly string[]): string | null {
+  if (guest.helper) return 'it is running a helper image';
+  if (isConfined(guest.hvparams))
+    return 'with use_chroot or security_model, QEMU needs sandbox=true for that';
+  if (moves !== undefined) return 'its disks are being converted';
+  const has_all = disks.every((uuid) => guest.disks.some((disk) => disk.uuid === uuid));
+  return has_all ? null : 'a change of its disks is waiting for the next start';
+}
+
+const indexesOf = (guest: GuestSpec, disks: readonly string[]): readonly number[] =>
+  disks.map((uuid) => guest.disks.findIndex((disk) => disk.uuid === uuid));
+
+/** A read-only disk does not change, so it needs no filter. */
+const writable = (guest: GuestSpec, indexes: readonly number[]): readonly number[] =>
+  indexes.filter((index) => guest.disks[index]!.mode === 'rw');
+
+async function volumeNodes(client: QmpClient, guest: GuestSpec): Promise<(index: number) => BlockNode> {
+  const nodes = await blockNodes(client);
+  return (index) => {
+    const node = nodes.get(nodeNames(guest, index).volume);
+    if (node === undefined) throw new DriverError('failed', `QEMU does not have disk ${index} open`);
+    return node;
+  };
+}
+
+/** QEMU flushes each disk at the instant, and the guest waits for that. Most of the work can be done earlier. */
+async function flushAhead({ disks }: GuestSpec): Promise<void> {
+  const paths = disks.flatMap(({ path, shared }) => (path.startsWith('/') && !shared ? [path] : []));
+  if (paths.length > 0)
+    await runCommand(['sync', '--data', '--', ...paths], {
+      timeout_ms: flush_timeout_ms,
+      allow_failure: true,
+    });
+}
+
+async function removeCapture(client: QmpClient, files: GuestFiles): Promise<void> {
+  const { capture, ...record } = await needGuestRecord(files);
+  if (capture === undefined) return;
+  await removeExports(client);
+  await removeFilters(client, record.guest);
+  for (const [node, { 'dirty-bitmaps': bitmaps = [] }] of await blockNodes(client))
+    if (bitmaps.some(({ name }) => name === changes_bitmap))
+      await client.execute('block-dirty-bitmap-remove', { node, name: changes_bitmap }, command_timeout_ms);
+  await stopServer(client, files);
+  for (const path of capture.scratch) await rm(path, { force: true });
+  await writeGuestRecord(files, record);
+}
+
+async function beginCapture(
+  client: QmpClient,
+  files: GuestFiles,
+  disks: readonly string[],
+  tracking: Tracking | null,
+): Promise<OpenCapture> {
+  const { guest, capture } = await needGuestRecord(files);
+  if (capture === undefined) throw new DriverError('failed', `instance ${guest.name} was restarted`);
+  const indexes = indexesOf(guest, disks);
+  const nodeOf = await volumeNodes(client, guest);
+  const volumes = indexes.map((index, at) => ({ uuid: disks[at]!, node: nodeOf(index) }));
+  const { before, after, untracked } = planTracking(tracking, volumes);
+  await client.execute('transaction', { actions: before }, io_timeout_ms);
+  const begun_ms = performance.now();
+  await insertFilters(client, guest, writable(guest, indexes));
+  const paused_ms = Math.round(performance.now() - begun_ms);
+  await client.execute('transaction', { actions: after }, io_timeout_ms);
+  // A reader of an earlier capture must not reconnect to this one.
+  const nonce = randomBytes(6).toString('hex');
+  const exports: CaptureExport[] = [];
+  for (const index of indexes) {
+    const { uuid, mode } = guest.disks[index]!;
+    const { volume, view } = nodeNames(guest, index);
+    if (mode === 'rw') await addView(client, guest, index);
+    const name = `${export_prefix}${nonce}-${index}`;
+    const bitmaps = untracked === null && { bitmaps: [{ node: volume, name: changes_bitmap }] };
+    const options = { type: 'nbd', id: name, name, 'node-name': mode === 'rw' ? view : volume, ...bitmaps };
+    await client.execute('block-export-add', options, io_timeout_ms);
+    exports.push({
+      disk: uuid,
+      socket: captureSocket(files),
+      name,
+      ...(bitmaps && { bitmap: changes_bitmap }),
+    });
+  }
+  return { exports, untracked, paused_ms };
+}
+
+export class KvmCapture implements DiskCapture {
+  readonly #guests: GuestProcesses;
+  readonly #scratch_dir: string;
+  readonly #own = new Map<string, OwnCapture>();
+
+  constructor(guests: GuestProcesses, scratch_dir: string) {
+    this.#guests = guests;
+    this.#scratch_dir = scratch_dir;
+  }
+
+  async prepare(name: string, disks: readonly string[]): Promise<void> {
+    await this.end(name);
+    const record = await this.#guests.runningRecord(name);
+    const problem = problemOf(record, disks);
+    if (problem !== null)
+      throw new DriverError(
+        'unsupported',
+        `cannot read the disks of ${name} while it is running: ${problem}`,
+      );
+    await mkdir(this.#scratch_dir, { recursive: true, mode: 0o700 });
+    await this.#needSpace();
+    const watch = setInterval(() => void this.#watchSpace(name), space_poll_ms).unref();
+    this.#own.set(name, { disks, watch });
+    await this.#guests.monitor(
+      name,
+      (client, files) => this.#addFilters(client, files, disks),
+      io_timeout_ms,
+    );
+    await flushAhead(record.guest);
+  }
+
+  async #addFilters(client: QmpClient, files: GuestFiles, disks: readonly string[]): Promise<void> {
+    const record = await needGuestRecord(files);
+    const { guest } = record;
+    const indexes = writable(guest, indexesOf(guest, disks));
+    const nodeOf = await volumeNodes(client, guest);
+    const scratch = indexes.map((index) => join(this.#scratch_dir, guest.disks[index]!.uuid));
+    try {
+      for (const [at, path] of scratch.entries()) {
+        await rm(path, { force: true });
+        await writeFile(path, '', { mode: 0o600, flag: 'wx' });
+        await truncate(path, nodeOf(indexes[at]!).image['virtual-size']);
+      }
+      await writeGuestRecord(files, { ...record, capture: { scratch } });
+      for (const [at, path] of scratch.entries()) await addFilter(client, guest, indexes[at]!, path);
+    } finally {
+      // QEMU has them open, so their space is freed however the capture ends.
+      for (const path of scratch) await rm(path, { force: true });
+    }
+    await removeServerFiles(files);
+    await startServer(client, files, guest);
+  }
+
+  async #needSpace(): Promise<void> {
+    const { bavail, blocks, bsize } = await statfs(this.#scratch_dir);
+    if (bavail * bsize >= Math.min(reserve_bytes, (blocks * bsize) / 10)) return;
+    throw new DriverError(
+      'failed',
+      `${this.#scratch_dir} has too little free space for the data that the guest overwrites meanwhile`,
+      'free some space there, or mount a larger file system on it',
+    );
+  }
+
+  async #watchSpace(name: string): Promise<void> {
+    const own = this.#own.get(name);
+    try {
+      await this.#needSpace();
+    } catch (error) {
+      if (own === undefined || own.failure || own !== this.#own.get(name) || !(error instanceof DriverError))
+        return;
+      own.failure = error;
+      // If this fails, `sweep` tries again.
+      await this.#remove(name).catch(() => undefined);
+    }
+  }
+
+  #need(name: string): OwnCapture {
+    const own = this.#own.get(name);
+    if (own?.failure) throw own.failure;
+    if (own === undefined)
+      throw new DriverError('failed', `the disks of ${name} are no longer being captured`);
+    return own;
+  }
+
+  begin(name: string, tracking: Tracking | null): Promise<OpenCapture> {
+    return this.#guests.monitor(
+      name,
+      (client, files) => beginCapture(client, files, this.#need(name).disks, tracking),
+      io_timeout_ms,
+    );
+  }
+
+  /** QEMU fails every read that could return wrong data, so this only finds the reason for a failure. */
+  async check(name: string): Promise<void> {
+    this.#need(name);
+    const is_same = (await this.#guests.exists(name)) && (await this.#guests.record(name))?.capture;
+    if (!is_same) throw new DriverError('failed', `instance ${name} stopped while its disks were being read`);
+  }
+
+  async end(name: string): Promise<void> {
+    clearInterval(this.#own.get(name)?.watch);
+    this.#own.delete(name);
+    await this.#remove(name);
+  }
+
+  async #remove(name: string): Promise<void> {
+    if ((await this.#guests.record(name))?.capture !== undefined && (await this.#guests.exists(name)))
+      await this.#guests.monitor(name, removeCapture, io_timeout_ms);
+  }
+
+  /** Removes a capture that an earlier agent has left, or whose removal has failed. */
+  async sweep(name: string, record: GuestRecord | null): Promise<void> {
+    const isLeft = (): boolean => !this.#own.has(name) || this.#own.get(name)?.failure !== undefined;
+    if (record?.capture === undefined || !isLeft() || this.#guests.turns.busy(name)) return;
+    await this.#guests.monitor(name, async (client, files) => {
+      if (isLeft()) await removeCapture(client, files);
+    });
+  }
+}
