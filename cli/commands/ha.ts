@@ -5,6 +5,7 @@ import { parseDuration } from '../options/sizes.ts';
 import { confirm } from '../runtime/confirm.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register } from '../runtime/register.ts';
+import { addFailureCommands } from './ha-failures.ts';
 
 interface DisarmOptions {
   readonly for: string;
@@ -50,6 +51,7 @@ export const register: Register = (program, wrap) => {
         else session.printLines(haLines(status));
       }),
     );
+  addFailureCommands(ha, wrap);
   addExamples(ha.command('disarm'), 'skein ha disarm --for 30m')
     .description('turn off fencing and failover for a while, for example during network maintenance')
     .requiredOption('--for <time>', 'how long, such as 30m (at most 1d); HA then arms itself again')

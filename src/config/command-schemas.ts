@@ -207,6 +207,8 @@ const fields = {
     health: is.nodeHealth,
     reason: is.text,
     if_boot: is.count,
+    /** From feature level 3, for the history of failures. */
+    last_heartbeat: z.exactOptional(is.time),
   },
   /**
    * `begun`: the leader is about to power off an unreachable node, and `text` says why; refused if that was already

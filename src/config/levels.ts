@@ -14,6 +14,7 @@ import { cluster_parameter_list } from './cluster-parameters.ts';
 import type { Command } from './commands.ts';
 import { setsLimits } from './disk-limits.ts';
 import { templateOf } from './disk-templates.ts';
+import { failover_history_level } from './failovers.ts';
 import { wantsCommonCpu } from './hypervisors/common-cpu.ts';
 import { hypervisorTraits } from './hypervisors/index.ts';
 import type { Cluster, Instance, TableName } from './model.ts';
@@ -225,6 +226,8 @@ export function levelHas(level: number, type: Command['type']): boolean {
 
 /** Drops what a lower level does not know, and nobody could be asked to remove. */
 export function forgetAbove(draft: Draft, level: number): void {
+  if (level < failover_history_level)
+    for (const key of draft.keysUnder('failovers', '')) draft.delete('failovers', key);
   for (const { cpu_support, ...node } of [...draft.values('nodes')])
     if (cpu_support && !levelHas(level, 'node-cpus')) draft.put('nodes', node.uuid, node);
   if (!levelHas(level, 'node-ballooned'))

@@ -39,6 +39,11 @@ export const limits = {
   /** Of a mirrored disk: hosts that had a copy and have not removed it yet. */
   stale_copies: 16,
   owner_log: 8,
+  /** The history of node failures: its records, and what each of them holds. */
+  failovers: 50,
+  failover_instances: 200,
+  failover_events: 16,
+  failover_text_chars: 400,
   /** 1 PiB in MiB: a disk that is larger is a slip of the pen. */
   disk_mib: 1024 * 1024 * 1024,
 

@@ -5,6 +5,7 @@
  * Fields that a command can carry are described in object-schemas.ts. Fields that only `apply` writes are added here.
  */
 import type { BackupStatus, BackupTarget } from './backups.ts';
+import type { Failover } from './failovers.ts';
 import type * as is from './object-schemas.ts';
 import type { ReasonTrail } from './reason-trail.ts';
 import type { Infer } from './table-schema.ts';
@@ -240,6 +241,7 @@ export interface Tables {
   backup_status: BackupStatus;
   images: Image;
   filters: JobFilter;
+  failovers: Failover;
   requests: AcceptedRequest;
   meta: Meta;
   networks: Network;

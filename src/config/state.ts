@@ -36,6 +36,7 @@ function emptyTables(): TableSet {
     steps: new Table('steps'),
     tokens: new Table('tokens'),
     filters: new Table('filters'),
+    failovers: new Table('failovers'),
     requests: new Table<Tables['requests']>('requests', undefined, ({ index }) => index),
     meta: new Table('meta'),
     networks: new Table('networks'),

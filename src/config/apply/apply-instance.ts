@@ -15,6 +15,7 @@ import { halfWritten } from '../overwrite.ts';
 import { fillBeParams, withoutMemoryAlias } from '../params.ts';
 import { forgetBackupStatus } from './apply-backup.ts';
 import { checkDrbdDisks } from './apply-drbd.ts';
+import { recordOwner } from './apply-failovers.ts';
 import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from './apply-mirror.ts';
 import { refuseUnreached, withGivenAddresses } from './apply-network.ts';
 import { refuseUnseen } from './apply-recover.ts';
@@ -144,6 +145,7 @@ export function giveTo(
   { time, evidence }: Pick<Of<'instance-owner'>, 'time' | 'evidence'>,
   switched: Migration | null,
 ): Owner {
+  recordOwner(draft, before, node, time, evidence);
   const { migration: _over, released: _former, memory_from: _gone, ...rest } = before;
   const owner: Owner = { node: node.uuid, boot: node.boot, epoch: switched?.epoch ?? nextEpoch(before) };
   const change: OwnerChange = { ...owner, time, evidence, from: before.owner };

@@ -9,6 +9,7 @@ import { meta_key } from '../keys.ts';
 import type { Node, PowerOff } from '../model.ts';
 import { checkNodeBallooning } from './apply-ballooning.ts';
 import { detachedInTheWay } from './apply-detached.ts';
+import { recordHealth } from './apply-failovers.ts';
 import { copiesOn } from './apply-mirror.ts';
 import { refuseUnreached } from './apply-network.ts';
 import { forgetUnseen } from './apply-recover.ts';
@@ -116,6 +117,10 @@ export function applyNodeHealth(draft: Draft, command: Of<'node-health'>): null 
     refuse('stale', `node ${node.name} is in boot ${node.boot}: expected ${command.if_boot}`);
   }
   if (node.health === command.health && node.health_reason === command.reason) return null;
+  if (node.health !== command.health) {
+    const change = { time: command.time, kind: command.health, text: command.reason };
+    recordHealth(draft, node, change, command.last_heartbeat ?? null);
+  }
   const since = node.health === command.health ? node.health_since : command.time;
   const after = {
     ...(isAway(command) && !isAway(node) ? lostOnceMore(draft, node, command.time) : node),

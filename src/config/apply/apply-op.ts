@@ -7,6 +7,7 @@ import type { Command } from '../commands.ts';
 import { isActive, isFinal, isPending } from '../job-status.ts';
 import { limits } from '../limits.ts';
 import type { Job, JobOp, OpLogLine } from '../model.ts';
+import { recordStart } from './apply-failovers.ts';
 import { activeJob, putJob } from './apply-job.ts';
 import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
@@ -68,7 +69,9 @@ export function applyOpEnd(draft: Draft, command: Of<'op-end'>): null {
     );
   }
   const { status, time } = command;
-  putOp(draft, job, command.op, { ...op, status, result: command.result ?? null, end_timestamp: time });
+  const ended = { ...op, status, result: command.result ?? null, end_timestamp: time };
+  putOp(draft, job, command.op, ended);
+  recordStart(draft, job.id, ended, time);
   return null;
 }
 

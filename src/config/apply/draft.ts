@@ -42,10 +42,12 @@ export const table_names: readonly TableName[] = [
   'images',
   'backup_targets',
   'backup_status',
+  'failovers',
 ];
 
 /** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
 export const later_tables: ReadonlySet<TableName> = new Set([
+  'failovers',
   'filters',
   'networks',
   'api_tokens',

@@ -17,10 +17,11 @@ import type { MaintenancePlan } from '../../placement/maintenance/maintenance-pl
 import type { PlacementCluster } from '../../placement/model/cluster.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
 import type { MemberStanding } from '../voters/standing.ts';
+import type { FailoverReport, StoragePoolRow, WhatIf } from './plan-types.ts';
 
 export type { ConsoleData } from '../../ops/opcodes/instance/console-data.ts';
-
 export type { Cell, FieldDefinition, FieldKind, QueryKind } from '../query/types.ts';
+export type { FailoverReport, WhatIf };
 
 /** `next`: the command to try. `exit`: exit status for the CLI. */
 /** Of the Ganeti whose interfaces Skein has: clients compare it. */
@@ -108,6 +109,11 @@ export interface ApiMethods {
     result: { token: string; id: string; expires: number };
   };
   'ha.status': { params: Record<string, never>; result: HaStatus };
+  /** What automatic repair would do if the node failed now. */
+  'ha.what-if': { params: { node: string }; result: WhatIf };
+  /** Recent node failures, newest first. */
+  'ha.history': { params: Record<string, never>; result: { failovers: readonly FailoverReport[] } };
+  'storage.pools': { params: Record<string, never>; result: { pools: readonly StoragePoolRow[] } };
   /** For at most a day. */
   'ha.disarm': { params: { for_s: number }; result: null };
   /** Armed already: fine. */
@@ -186,6 +192,8 @@ export interface ApiMethods {
       min_gain: number;
       gain_per_gib: number;
       gain_per_down_s: number;
+      /** Whether the plan may restart guests that cannot be migrated. The default is true. */
+      allow_restart?: boolean;
     };
     result: { plan: BalancePlan; lines: readonly string[] };
   };

@@ -1,9 +1,11 @@
 /** API methods for high availability: its status, disarming it, and manual fence confirmation. */
+
 import { z } from 'zod';
 import { horizonMs } from '../../config/ha/failover-timeout.ts';
 import { disarmedLeft_s, loggedLease, timeOnlyReason } from '../../config/ha/fencing.ts';
 import { tooFewHosts, tooSmallPool } from '../../config/ha/protected.ts';
 import { meta_key } from '../../config/keys.ts';
+import { failoverTimeline } from '../ha/failover-timeline.ts';
 import { vouchLook } from '../ha/fence-confirmation.ts';
 import type { Member } from '../member-types.ts';
 import type { ApiHandler } from './api-server.ts';
@@ -40,6 +42,11 @@ export function haMethods(member: Member): ReadonlyMap<string, ApiHandler> {
         return reason === '' ? [] : [{ node: node.name, reason }];
       }),
     };
+  });
+  on('ha.history', no_params, async () => {
+    await readState(member, false);
+    const records = state.list('failovers').toReversed();
+    return { failovers: records.map((record) => ({ ...record, timeline: failoverTimeline(record) })) };
   });
   on('ha.disarm', disarm_schema, async ({ for_s }) => {
     await propose(member, { type: 'ha-disarm', time: env.wall_s(), id: env.uuid(), for_s });

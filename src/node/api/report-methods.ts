@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { template_without_disks } from '../../config/disk-templates.ts';
 import { findNamed } from '../../ops/engine/full-names.ts';
-import { needGroup, nodesToReboot } from '../../ops/opcodes/common/lookup.ts';
+import { clusterOf, needGroup, nodesToReboot } from '../../ops/opcodes/common/lookup.ts';
 import { recordedChoices } from '../../ops/planning/choices.ts';
 import { evacuation_modes, evacuationRefusal, planEvacuation } from '../../ops/planning/evacuation.ts';
 import { readLost } from '../../ops/planning/loss-query.ts';
@@ -20,10 +20,12 @@ import type { PlacementView } from '../../placement/placement-ask.ts';
 import { one_node, readLoss } from '../../placement/redundancy/loss.ts';
 import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import type { Report, ReportOf } from '../../placement/reports.ts';
+import { whatIfNodeFails } from '../ha/what-if.ts';
 import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
-import { read_timeout_ms } from './member-calls.ts';
+import { needNode, read_timeout_ms } from './member-calls.ts';
 import { methodTable, no_params } from './method-table.ts';
+import { storagePools } from './storage-pools.ts';
 
 const capacity_schema = z.object({ disk_template: z.string().optional(), lost: z.string().optional() });
 const maintenance_schema = z.object({
@@ -38,6 +40,7 @@ const balance_schema = z.object({
   min_gain: z.number().min(0),
   gain_per_gib: z.number().min(0),
   gain_per_down_s: z.number().min(0),
+  allow_restart: z.boolean().default(true),
 });
 const evacuation_schema = z.object({
   node: z.string().max(255),
@@ -50,15 +53,16 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   const { state } = member;
   const { methods, on } = methodTable(() => member.readBarrier(read_timeout_ms, true));
 
-  function viewNow(): PlacementView {
-    const live = member.liveNodes();
+  /** @param failed the uuid of a node that is shown as down */
+  function viewNow(failed?: string): PlacementView {
+    const live = new Map([...member.liveNodes()].filter(([uuid]) => uuid !== failed));
     const reports = reportsFor((uuid) => live.get(uuid), mainLocalTemplate(state.get('cluster', 'cluster')));
     return createPlacementViewer(state).view(reports, recordedChoices(state));
   }
 
-  async function report<R extends Report>(ask: R): Promise<ReportOf<R>> {
+  async function report<R extends Report>(ask: R, failed?: string): Promise<ReportOf<R>> {
     try {
-      return await member.placement.report(viewNow(), ask);
+      return await member.placement.report(viewNow(failed), ask);
     } catch (error) {
       throw new ApiFailure('unavailable', `cannot compute the report: ${(error as Error).message}`);
     }
@@ -97,7 +101,7 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
 
   on('balance.plan', balance_schema, async ({ group, ...rest }) => {
     const uuid = group === undefined ? null : named(() => needGroup(state, group).uuid);
-    const plan = await report({ type: 'balance', group: uuid, allow_restart: true, ...rest });
+    const plan = await report({ type: 'balance', group: uuid, ...rest });
     return { plan, lines: balanceLines(plan) };
   });
 
@@ -114,6 +118,18 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     const plan = await planEvacuation(state, report, ask).catch(rethrown);
     return { plan, refused: evacuationRefusal(plan, allow_restart)?.message ?? null };
   });
+
+  on('ha.what-if', z.object({ node: z.string().min(1).max(255) }), async (given) => {
+    const node = needNode(member, given.node);
+    const ask = { type: 'evacuation', node: node.uuid, to: null, mode: 'primary-only' } as const;
+    const { voters } = member.replica.status().configuration;
+    const place = (only: readonly string[]) => report({ ...ask, only }, node.uuid);
+    return whatIfNodeFails({ state, voters, wall_s: member.env.wall_s(), place }, node);
+  });
+
+  on('storage.pools', no_params, async () => ({
+    pools: storagePools(clusterOf(state), state.list('nodes'), member.liveNodes()),
+  }));
 
   return methods;
 }

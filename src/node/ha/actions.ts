@@ -1,5 +1,7 @@
 /** Carries out the actions of the decider (decide.ts), as conditional entries and as jobs. */
+
 import type { Command } from '../../config/commands.ts';
+import { failover_history_level } from '../../config/failovers.ts';
 import type { LeaseGranter } from '../lease/lease-granter.ts';
 import { type HaPorts, instanceName } from './ha-ports.ts';
 import type { HaAction } from './ha-types.ts';
@@ -14,16 +16,23 @@ export interface Actions {
 
 export function createActions(
   ports: HaPorts,
-  granter: Pick<LeaseGranter, 'bar'>,
+  granter: Pick<LeaseGranter, 'bar' | 'heard'>,
   jobs: Pick<RepairJobs, 'submit' | 'repair'>,
 ): Actions {
   const { env, state } = ports;
   let held_reason = '';
 
+  function lastHeartbeat(node_uuid: string): { readonly last_heartbeat?: number } {
+    const heard_at_ms = granter.heard().get(node_uuid)?.heard_at_ms ?? null;
+    const level = state.get('cluster', 'cluster')?.feature_level ?? 1;
+    if (heard_at_ms === null || level < failover_history_level) return {};
+    return { last_heartbeat: Math.max(0, env.wall_s() - (env.now_ms() - heard_at_ms) / 1000) };
+  }
+
   async function act(action: HaAction): Promise<void> {
     switch (action.type) {
       case 'node-health': {
-        const command: Command = {
+        const command: Extract<Command, { type: 'node-health' }> = {
           type: 'node-health',
           time: env.wall_s(),
           uuid: action.node,
@@ -40,7 +49,7 @@ export function createActions(
         const release = granter.bar(action.node);
         await settleBar(
           { after: env.after, propose: ports.propose, stopped: ports.stopped },
-          command,
+          { ...command, ...lastHeartbeat(action.node) },
           release,
         );
         return;

@@ -37,6 +37,11 @@ export function instancePriority(instance: Pick<Instance, 'tags'>): number {
   return Number.isFinite(value) ? value : 0;
 }
 
+/** Sorts by priority, then by name. */
+export function inRepairOrder(a: Instance, b: Instance): number {
+  return instancePriority(b) - instancePriority(a) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
+}
+
 export function decide(world: HaWorld): readonly HaAction[] {
   const memory = world.memory ?? observe(no_memory, world);
   const storm = memory.storm.on;
@@ -143,10 +148,7 @@ function repair(world: HaWorld, storm: boolean, held: string[]): readonly HaActi
           : actionFor(world, instance, owner, storm, held);
     if (wanted !== null) queue.push({ instance, wanted });
   }
-  queue.sort(
-    ({ instance: a }, { instance: b }) =>
-      instancePriority(b) - instancePriority(a) || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0),
-  );
+  queue.sort((a, b) => inRepairOrder(a.instance, b.instance));
   for (const { instance, wanted } of queue) {
     if (wanted.type === 'user-down') {
       actions.push(wanted);

@@ -13,7 +13,7 @@ const owner_change = having({
 export const explanation_resources: readonly Resource[] = [
   get(
     '/skein/v1/instances/{name}/why',
-    'Explains where an instance runs, how it got there, and what would happen if its node failed',
+    'Explains how an instance came to its node, and what keeps it from failing over',
     ({ path, signal }, cluster) => cluster.call('instance.why', { instance: path['name']! }, signal),
     { access: 'read', result: () => having({ lines: listOf(text), log: listOf(owner_change) }) },
   ),

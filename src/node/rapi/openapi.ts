@@ -5,6 +5,7 @@ import { realm } from './users.ts';
 const flags = new Set([
   ...['bulk', 'lock', 'force', 'dry-run', 'static', 'live', 'no_remember', 'nostartup', 'auto-promote'],
   ...['ignore_size', 'ignore_secondaries', 'early_release', 'allocatable', 'kill'],
+  ...['allow_restart', 'offline'],
 ]);
 
 function parametersOf({ path, query }: Resource) {

@@ -1,6 +1,8 @@
 /** The whole table, and how a request finds its row. */
+
 import { cluster_resources } from './cluster.ts';
 import { explanation_resources } from './explanations.ts';
+import { failure_resources } from './failures.ts';
 import { filter_resources } from './filters.ts';
 import { group_resources, network_resources } from './groups-networks.ts';
 import { HttpError } from './http-error.ts';
@@ -8,9 +10,11 @@ import { instance_resources } from './instances.ts';
 import { job_resources } from './jobs.ts';
 import { node_resources } from './nodes.ts';
 import { describeApi } from './openapi.ts';
+import { plan_resources } from './plans.ts';
 import { query_resources } from './queries.ts';
 import { get, type Resource } from './resource.ts';
 import { own_resources } from './skein-v1.ts';
+import { storage_resource } from './storage.ts';
 import { submit_job } from './submit-job.ts';
 
 export const resources: readonly Resource[] = [
@@ -25,6 +29,9 @@ export const resources: readonly Resource[] = [
   ...own_resources,
   submit_job,
   ...explanation_resources,
+  ...plan_resources,
+  ...failure_resources,
+  storage_resource,
   get(
     '/skein/v1/openapi.json',
     'Returns this OpenAPI description',

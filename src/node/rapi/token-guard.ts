@@ -90,6 +90,19 @@ export function tokenGuard(bearer: () => Bearer): Guard {
       case 'job.cancel':
         needJob(who, method === 'job.watch' ? 'read' : 'cancel', (params as Params<typeof method>).job);
         break;
+      case 'evacuation.plan':
+      case 'balance.plan':
+      case 'maintenance.plan':
+      case 'ha.what-if':
+      case 'ha.history':
+        for (const kind of ['node', 'instance'] as const) needAll(who, kind, 'read', 'plans and failovers');
+        break;
+      case 'storage.pools':
+        for (const kind of ['node', 'cluster'] as const) needAll(who, kind, 'read', 'storage pools');
+        break;
+      case 'job.hold':
+        needAll(who, 'cluster', 'modify', 'pausing or resuming a maintenance');
+        break;
       case 'job.why':
         // The answer may name other jobs and the objects that they have locked.
         needAll(who, 'job', 'read', 'the reason why a job waits');

@@ -147,7 +147,7 @@ test('no resource serves a token whose rights are about something else', async (
       .replace('query/{name}', 'query/node')
       .replace(/\{#\w+\}/, '1')
       .replace(/\{\w+\}/, 'db.bank');
-    const line = `${method} ${filled}?fields=name&output_fields=name&storage_type=file&name=a`;
+    const line = `${method} ${filled}?fields=name&output_fields=name&storage_type=file&name=a&node=a`;
     const body = method === 'GET' ? undefined : bodies[path];
     assert.notEqual(await all.status(line, body), 403, line);
     const status = await none.status(line, body);

@@ -41,6 +41,8 @@ export interface EvacuationRequest {
   readonly to: string | null;
   /** Instances that are there, second copies, or both. Of a mirrored instance both leave in the end, one after the other. */
   readonly mode: EvacuationMode;
+  /** uuids of the only instances that leave, in the order in which they are placed. Absent: all, the largest first. */
+  readonly only?: readonly string[];
 }
 
 export interface EvacuationMove {
@@ -66,7 +68,10 @@ export interface EvacuationPlan {
   readonly stuck: readonly { readonly instance: Named; readonly reason: string }[];
 }
 
-export function evacuationPlan(given: PlacementView, { node, to, mode }: EvacuationRequest): EvacuationPlan {
+export function evacuationPlan(
+  given: PlacementView,
+  { node, to, mode, only }: EvacuationRequest,
+): EvacuationPlan {
   // They exist: whether a policy allows them was asked before.
   const view = { ...given, cluster: withoutPolicies(given.cluster) };
   const { cluster } = view;
@@ -108,7 +113,8 @@ export function evacuationPlan(given: PlacementView, { node, to, mode }: Evacuat
   };
 
   const primaries = mode === 'secondary-only' ? [] : primariesOf(cluster, source);
-  const { moved, failed } = inTurn(table, primaries, leaveOne);
+  const chosen = only?.flatMap((uuid) => primaries.filter((at) => cluster.instances[at]!.uuid === uuid));
+  const { moved, failed } = inTurn(table, chosen ?? primaries, leaveOne);
   const left = mode === 'primary-only' ? [] : copiesLeaving(view, table, source, to);
   return {
     moves: moved.map(({ instance, nodes }) => ({
