@@ -20,6 +20,7 @@ import { startMember } from './member.ts';
 import type { Member } from './member-types.ts';
 import { endGuests } from './membership/end-guests.ts';
 import { type MemberFile, readMemberFile, removeMemberFile } from './membership/member-file.ts';
+import { type Monitor, startMonitor } from './monitor/monitor.ts';
 import { keepAuthority } from './rapi/member-authority.ts';
 import { type Rapi, runRapi } from './rapi/rapi.ts';
 import {
@@ -53,6 +54,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   await mkdir(options.data_dir, { recursive: true, mode: 0o700 });
   let member: Member | null = null;
   let rapi: Rapi | null = null;
+  let monitor: Monitor | null = null;
   let endSsconf: () => void = () => undefined;
   /** The membership of a host that stands down: its cluster was recovered without it. */
   let stood: MemberFile | null = null;
@@ -80,6 +82,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       restarting = true;
       endSsconf();
       await rapi?.close();
+      await monitor?.close();
       await stopped?.close(false);
     },
     keepCopy: (name) => keepCopy(options.data_dir, name),
@@ -116,7 +119,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
         deps.exit(0);
       },
     });
-    methods = new Map([...host_methods, ...memberMethods(member)]);
+    monitor = startMonitor(member);
+    methods = new Map([...host_methods, ...memberMethods(member), ...monitor.methods]);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
     if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version);
@@ -181,7 +185,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       endSsconf();
       await rapi?.close();
       await server.close();
-      await member?.close(true);
+      await Promise.all([monitor?.close(), member?.close(true)]);
     },
   };
 }

@@ -7,6 +7,7 @@ import type { MirrorJob } from '../mirror/types.ts';
 import type { NicSpec } from '../network/types.ts';
 import type { Capabilities } from '../types.ts';
 import type { DiskCapture } from './capture-types.ts';
+import type { GuestCounters } from './usage-types.ts';
 
 export type { DiskLimits };
 
@@ -509,6 +510,8 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
   /** It does not wait for any guest. */
   details?(): Promise<readonly GuestDetails[]>;
+  /** The counters of all guests. It must never delay another call, such as a pause. */
+  readonly usage?: () => Promise<readonly GuestCounters[]>;
   /** Whether a guest was started `paused` and has not run since. */
   isStartedPaused?(name: string): Promise<boolean>;
   /** Stops the guest if it is this helper, which has `timeout_ms` to power off. */

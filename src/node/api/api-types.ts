@@ -15,6 +15,7 @@ import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
 import type { ClusterReport } from '../../placement/capacity/cluster-report.ts';
 import type { MaintenancePlan } from '../../placement/maintenance/maintenance-plan.ts';
 import type { PlacementCluster } from '../../placement/model/cluster.ts';
+import type { History, Usage } from '../monitor/usage-types.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
 import type { MemberStanding } from '../voters/standing.ts';
 import type { FailoverReport, StoragePoolRow, WhatIf } from './plan-types.ts';
@@ -56,6 +57,9 @@ export interface ApiMethods {
   'host.check': { params: Partial<HostCheckSettings>; result: { findings: readonly Finding[] } };
   /** The last `lines` JSON lines of an agent's log, or those after `cursor`. Needs no leader. */
   'node.log': { params: { node?: string; lines: number; cursor?: LogCursor }; result: LogPage };
+  /** What nodes and instances use now, and what one of them has used. Neither needs a leader. */
+  usage: { params: Record<string, never>; result: Usage };
+  'usage.history': { params: { kind: 'node' | 'instance'; name: string; seconds: number }; result: History };
   /** This agent alone, without quorum. */
   status: { params: Record<string, never>; result: AgentStatus };
   /** Creates a cluster of one on a host that is in none. */

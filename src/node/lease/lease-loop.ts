@@ -32,6 +32,8 @@ export interface LeaseLoop {
   left_ms(): number;
   /** Until guests are next to be paused or killed if no grant comes; null: no such stage is ahead. */
   nextHarm_ms(): number | null;
+  /** What this host has last reported about itself; null before the first report. */
+  lastReport(): LeaseRenewal['live'] | null;
   /** Renews now: the live data changed. */
   renewSoon(): void;
   stop(): void;
@@ -203,6 +205,7 @@ export function createLeaseLoop(deps: LeaseLoopDeps): LeaseLoop {
       const at_ms = nextHarmAtMs(now_ms, lease.state());
       return at_ms === null ? null : at_ms - now_ms;
     },
+    lastReport: () => last_facts,
     renewSoon: () => tick(true),
     stop() {
       stopped = true;

@@ -17,6 +17,8 @@ import type { NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { RaftStatus } from '../api/api-types.ts';
 import type { LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
+import type { Grid } from '../monitor/history.ts';
+import type { InstanceUsage, NodeUsage, Series } from '../monitor/usage-types.ts';
 import type { QueryFilter } from '../query/types.ts';
 import type { PemPair } from '../rapi/make-certificate.ts';
 
@@ -94,6 +96,17 @@ export interface PeerMethods {
     params: { ids: readonly number[]; filter: QueryFilter | null };
     result: { jobs: readonly Job[]; more: readonly number[] };
   };
+
+  // Monitoring.
+  'usage.latest': {
+    params: None;
+    result: {
+      node: Omit<NodeUsage, 'name' | 'uuid'>;
+      instances: readonly Omit<InstanceUsage, 'name' | 'node'>[];
+    };
+  };
+  /** Returns null if the node has no history of the node or instance with this UUID. */
+  'usage.history': { params: { uuid: string; grid: Grid }; result: Series | null };
 
   // The CA of the remote API.
   'rapi.authority': { params: None; result: PemPair | null };

@@ -16,6 +16,7 @@ import { get, type Resource } from './resource.ts';
 import { own_resources } from './skein-v1.ts';
 import { storage_resource } from './storage.ts';
 import { submit_job } from './submit-job.ts';
+import { usage_resources } from './usage.ts';
 
 export const resources: readonly Resource[] = [
   ...cluster_resources,
@@ -26,6 +27,7 @@ export const resources: readonly Resource[] = [
   ...job_resources,
   ...query_resources,
   ...filter_resources,
+  ...usage_resources,
   ...own_resources,
   submit_job,
   ...explanation_resources,

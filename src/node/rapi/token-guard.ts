@@ -11,6 +11,7 @@ import type { QueryAnswer } from '../query/types.ts';
 import type { Guard } from './cluster-api.ts';
 import { HttpError } from './http-error.ts';
 import { type Bearer, lacks, mayAll, needAll, permitOp, pinned } from './token-ops.ts';
+import { guardHistory, guardUsage } from './usage.ts';
 
 type Params<M extends keyof ApiMethods> = ApiMethods[M]['params'];
 type Pass = Parameters<Guard>[2];
@@ -79,6 +80,10 @@ export function tokenGuard(bearer: () => Bearer): Guard {
     switch (method) {
       case 'submit':
         return pass(permitJobs(who, params as Params<'submit'>));
+      case 'usage':
+        return guardUsage(who, () => pass(params));
+      case 'usage.history':
+        return guardHistory(who, params as Params<'usage.history'>, pass);
       case 'query2':
         return query(who, params as Params<'query2'>, pass);
       case 'query':

@@ -4,11 +4,13 @@
  */
 
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { DriverError } from '../../types.ts';
 import { notRunning, otherGuestRunning, stillRunning, stoppedMeanwhile } from '../errors.ts';
 import { linuxResources } from '../linux-resources.ts';
 import type { GuestInfo, GuestSpec, HypervisorDriver } from '../types.ts';
+import { fakeCounters } from './fake-usage.ts';
 
 export interface FakeDriverOptions {
   readonly dir: string;
@@ -48,6 +50,19 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
       throw error;
     }
+  }
+
+  async function records(): Promise<readonly FakeRecord[]> {
+    const files = await readdir(dir).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return [];
+      throw error;
+    });
+    const found: FakeRecord[] = [];
+    for (const file of files.filter((name) => name.endsWith('.json')).sort()) {
+      const record = await read(file.slice(0, -'.json'.length));
+      if (record !== null) found.push(record);
+    }
+    return found;
   }
 
   async function write(record: FakeRecord): Promise<void> {
@@ -135,22 +150,24 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     },
     pause: (name) => change(name, (record) => ({ ...record, state: 'paused' })).then(() => true),
     resume: (name) => change(name, (record) => ({ ...record, state: 'running' })),
-    async list() {
-      const files = await readdir(dir).catch((error: NodeJS.ErrnoException) => {
-        if (error.code === 'ENOENT') return [];
-        throw error;
-      });
-      const rows: GuestInfo[] = [];
-      for (const file of files.filter((name) => name.endsWith('.json')).sort()) {
-        const record = await read(file.slice(0, -'.json'.length));
-        if (record === null) continue;
-        const { name, uuid, epoch, vcpus, balloon_setting } = record.guest;
-        const memory_mib = record.guest.memory_mib - (balloon_setting?.withheld_mib ?? 0);
-        const state = record.state === 'running' ? 'running' : 'paused';
-        rows.push({ name, uuid, epoch, state, memory_mib, vcpus, pid: 0 });
-      }
-      return rows;
-    },
+    list: async () =>
+      (await records()).map(({ guest, state }): GuestInfo => {
+        const { name, uuid, epoch, vcpus, balloon_setting } = guest;
+        const memory_mib = guest.memory_mib - (balloon_setting?.withheld_mib ?? 0);
+        return {
+          name,
+          uuid,
+          epoch,
+          state: state === 'running' ? 'running' : 'paused',
+          memory_mib,
+          vcpus,
+          pid: 0,
+        };
+      }),
+    usage: async () =>
+      (await records())
+        .filter(({ state }) => state === 'running')
+        .map(({ guest }) => fakeCounters(guest, uptime())),
     console: (name) => ({
       kind: 'none',
       path: '',

@@ -17,6 +17,8 @@ export interface GuestFiles {
   /** A second monitor, and what this process has answered on it (reset.ts). */
   readonly reset_qmp: string;
   readonly reset_log: string;
+  /** A third monitor, only for statistics. Guests that an older release has started lack it. */
+  readonly stats_qmp: string;
   readonly serial: string;
   readonly guest_agent: string;
   /** Of VNC or SPICE, as QEMU takes it. */
@@ -81,6 +83,7 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
     qmp: join(directory, 'qmp.sock'),
     reset_qmp: join(directory, 'reset.sock'),
     reset_log: join(directory, 'reset.log'),
+    stats_qmp: join(directory, 'stats.sock'),
     serial: join(directory, 'serial.sock'),
     guest_agent: join(directory, 'qga.sock'),
     password: join(directory, 'password'),
@@ -144,7 +147,9 @@ export async function removeSockets(files: GuestFiles): Promise<void> {
   // It also has a working copy of the TPM's keys.
   await rm(tpmFiles(files.directory).directory, { recursive: true, force: true });
   await Promise.all(
-    [files.qmp, files.reset_qmp, files.serial, files.guest_agent].map((path) => rm(path, { force: true })),
+    [files.qmp, files.reset_qmp, files.stats_qmp, files.serial, files.guest_agent].map((path) =>
+      rm(path, { force: true }),
+    ),
   );
 }
 

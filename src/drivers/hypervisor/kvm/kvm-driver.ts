@@ -47,6 +47,7 @@ import { createRescueMonitors } from './rescue-monitor.ts';
 import { resetOnce } from './reset.ts';
 import { createBalloon } from './resources/balloon.ts';
 import { checkNamedCpus, createCpuBinding } from './resources/cpu-binding.ts';
+import { KvmUsage } from './resources/usage.ts';
 import { followSockets } from './sandbox/sandbox.ts';
 import { GuestStarter } from './start.ts';
 import { checkFiles } from './start-checks.ts';
@@ -188,6 +189,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
   const stopping: StopDeps = { agents, guests, status, networks };
   const resize = new KvmResize(guests, options.unplug_timeout_ms ?? default_unplug_timeout_ms);
   const capture = new KvmCapture(guests, options.scratch_dir ?? run_dir);
+  const usage = new KvmUsage(guests);
   const live_emulated = options.live_emulated === true;
   const sent = createSentGuests(guests);
   const migrating: MigrationDeps = {
@@ -249,6 +251,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     },
     describe: (name) => agents.thawForMigration(name).then(() => describeGuest(guests, name)),
     details: () => agents.details(),
+    usage: () => usage.read(),
     freeze: agents,
     capture,
     platformOf: (name) =>

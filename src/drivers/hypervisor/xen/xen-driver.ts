@@ -13,6 +13,7 @@ import { checkLiveMigration, checkPaths, dryStart, validate } from './checks.ts'
 import { ask } from './control.ts';
 import { readStatus } from './guest-files.ts';
 import { interfacesOf, type Networks } from './nics.ts';
+import { xenUsage } from './usage.ts';
 import { start_timeout_ms, XenGuests, type XenOptions } from './xen-guests.ts';
 import { xenCapabilities } from './xen-host.ts';
 import { command_timeout_ms, runTool, xl } from './xl.ts';
@@ -165,6 +166,7 @@ export function createXenDriver(hypervisor: XenName, options: XenOptions): Hyper
     pause: () => Promise.resolve(false),
     resume,
     list: () => guests.list(),
+    usage: () => xenUsage(guests),
     describe: async (name) => (await guests.running(name)).guest,
     console: (name) => consoleOf(guests, name),
     consoleLog: (name, most_bytes) => readConsoleLog(guests.files(name), most_bytes),

@@ -52,6 +52,16 @@ export function parseDomains(text: string): readonly Domain[] {
   });
 }
 
+/** Reads the CPU time of each domain from `xl list -v`, by UUID. */
+export function parseDomainTimes(
+  text: string,
+): ReadonlyMap<string, { readonly id: number; readonly cpu_s: number }> {
+  const lines = text.matchAll(/(\d+) +\d+ +\d+ +\S{6} +([\d.]+) ([0-9a-f-]{36}) +\S+ +\S+ *$/gm);
+  return new Map(
+    [...lines].map(([, id, cpu_s, uuid = '']) => [uuid, { id: Number(id), cpu_s: Number(cpu_s) }]),
+  );
+}
+
 /** The UUID is the only thing that a domain has from its first moment to its last. */
 export async function domainsOf(uuid: string, run: Xl = xl): Promise<readonly Domain[]> {
   return parseDomains(await run(['list', '-v'])).filter((domain) => domain.uuid === uuid);

@@ -8,6 +8,7 @@ const files = {
   qmp: '/run/a/qmp.sock',
   reset_qmp: '/run/a/reset.sock',
   reset_log: '/run/a/reset.log',
+  stats_qmp: '/run/a/stats.sock',
   serial: '/run/a/serial.sock',
   console_log: '/run/a/console.log',
   guest_agent: '/run/a/qga.sock',
@@ -43,6 +44,7 @@ test('every guest starts stopped, attached to nothing, with its monitor on a soc
   assert.deepEqual(values(list, '-chardev'), [
     'socket,id=qmp0,path=/run/a/qmp.sock,server=on,wait=off',
     'socket,id=qmp1,path=/run/a/reset.sock,server=on,wait=off,logfile=/run/a/reset.log',
+    'socket,id=skein-stats,path=/run/a/stats.sock,server=on,wait=off',
     'socket,id=serial0,path=/run/a/serial.sock,server=on,wait=off,logfile=/run/a/console.log,logappend=on',
   ]);
 });

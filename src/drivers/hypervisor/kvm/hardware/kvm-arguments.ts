@@ -44,7 +44,7 @@ export interface KvmArguments {
   readonly guest: GuestSpec;
   readonly files: Pick<
     GuestFiles,
-    'qmp' | 'reset_qmp' | 'reset_log' | 'serial' | 'console_log' | 'guest_agent'
+    'qmp' | 'reset_qmp' | 'reset_log' | 'stats_qmp' | 'serial' | 'console_log' | 'guest_agent'
   >;
   /** Tap of each NIC in order; null for QEMU's own user-mode network. */
   readonly taps: readonly (string | null)[];
@@ -173,6 +173,10 @@ function channels({ guest, files }: KvmArguments): readonly string[] {
     `socket,id=qmp1,path=${escaped(files.reset_qmp)},server=on,wait=off,logfile=${escaped(files.reset_log)}`,
     '-mon',
     'chardev=qmp1,mode=control',
+    '-chardev',
+    `socket,id=skein-stats,path=${escaped(files.stats_qmp)},server=on,wait=off`,
+    '-mon',
+    'chardev=skein-stats,mode=control',
   ];
   if (!flag(guest.hvparams, 'serial_console', true)) return [...qmp, '-serial', 'none'];
   const socket = `socket,id=serial0,path=${escaped(files.serial)},server=on,wait=off`;

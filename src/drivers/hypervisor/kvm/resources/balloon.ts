@@ -3,7 +3,7 @@
  * written first, and {@link AutomaticBalloon.inspect} repeats a request that an agent did not live to send.
  */
 
-import { readFile } from 'node:fs/promises';
+import { readProc } from '../../../host/host-counters.ts';
 import { DriverError } from '../../../types.ts';
 import { notRunning } from '../../errors.ts';
 import type { Balloon, BalloonReading, GuestSpec } from '../../types.ts';
@@ -94,10 +94,11 @@ async function readReport(client: QmpClient, guest: GuestSpec): Promise<BalloonR
   return { age_ms, ...(available_mib !== undefined && { available_mib }) };
 }
 
-async function residentMib(pid: number, guest: GuestSpec): Promise<number> {
+/** The host memory that a guest occupies; 0 if its process has ended. */
+export function residentMib(pid: number, guest: GuestSpec): number {
   // Huge pages are reserved when QEMU starts, and are not part of the figures below.
   if (guest.hvparams['mem_path']) return guest.memory_mib;
-  const status = await readFile(`/proc/${pid}/status`, 'latin1');
+  const status = readProc(`${pid}/status`);
   const kib = (field: string) => Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)?.[1] ?? 0);
   return Math.max(0, Math.floor((kib('RssAnon') + kib('RssShmem')) / 1024) - overhead_mib);
 }
@@ -117,7 +118,7 @@ async function inspect(guests: GuestProcesses, name: string): Promise<BalloonRea
   const report = may_ask ? await read().catch(noReport) : undefined;
   return {
     most_mib: guest.memory_mib,
-    resident_mib: await residentMib(process.pid, guest),
+    resident_mib: residentMib(process.pid, guest),
     ...(guest.balloon_setting && { setting: guest.balloon_setting }),
     ...(report && { report }),
   };

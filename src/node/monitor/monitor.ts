@@ -1,0 +1,102 @@
+/** Starts the monitoring of a member: the sampler, its history, and the methods that serve both. */
+import { join } from 'node:path';
+import { z } from 'zod';
+import { readHostCounters } from '../../drivers/host/host-counters.ts';
+import { findNamed, findNamedInstance } from '../../ops/engine/full-names.ts';
+import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
+import { methodTable, no_params } from '../api/method-table.ts';
+import { within } from '../host/within.ts';
+import type { Member } from '../member-types.ts';
+import { cachedUsage, gatherHistory } from './cluster-usage.ts';
+import { Histories } from './history.ts';
+import { readHistoryFile, writeHistoryFile } from './history-file.ts';
+import { watchPools } from './pools.ts';
+import { roundedAll } from './rates.ts';
+import { ratesBetween, type Sampler, startSampler } from './sampler.ts';
+import { instance_series, max_history_s, node_series } from './usage-types.ts';
+
+/** A host that crashes loses at most this much of its history. */
+const save_every_s = 600;
+
+const history_schema = z.object({
+  kind: z.enum(['node', 'instance']),
+  name: z.string().max(255),
+  seconds: z.number().int().min(1).max(max_history_s),
+});
+
+export interface Monitor {
+  /** For the local API. */
+  readonly methods: ReadonlyMap<string, ApiHandler>;
+  close(): Promise<void>;
+}
+
+function servePeers(
+  member: Member,
+  sampler: Sampler,
+  histories: Histories,
+  pools: ReturnType<typeof watchPools>,
+): void {
+  member.mesh.handle('usage.latest', async () => {
+    const { before, now } = await sampler.latest();
+    const { node, guests } = ratesBetween(before, now);
+    const time = now.wall_s;
+    return {
+      node: { time, cpus: now.host.busy_s.length, ...roundedAll(node), pools: pools() },
+      instances: guests.map(([{ uuid, vcpus }, figures]) => ({ uuid, time, vcpus, ...roundedAll(figures) })),
+    };
+  });
+  member.mesh.handle('usage.history', async (_from, { uuid, grid }) => histories.read(uuid, grid));
+}
+
+function apiMethods(member: Member): ReadonlyMap<string, ApiHandler> {
+  const { state } = member;
+  const { methods, on } = methodTable();
+  on('usage', no_params, cachedUsage(member));
+  on('usage.history', history_schema, async ({ kind, name, seconds }) => {
+    const found = kind === 'node' ? findNamed(state.list('nodes'), name) : findNamedInstance(state, name);
+    if (found) return await gatherHistory(member, kind, found.uuid, seconds);
+    throw new ApiFailure('not-found', `${kind} ${JSON.stringify(name)} does not exist`, `skein ${kind} list`);
+  });
+  return methods;
+}
+
+export function startMonitor(member: Member): Monitor {
+  const { env, options, drivers, node_uuid } = member;
+  const path = join(options.data_dir, 'history');
+  const histories = new Histories();
+  const loaded = readHistoryFile(path).then((saved) => histories.load(saved));
+  let saving: Promise<void> | null = null;
+  const save = (): Promise<void> =>
+    (saving ??= loaded
+      .then(() => writeHistoryFile(path, histories.save()))
+      .catch((error: Error) => env.log('warn', 'cannot save the history', { error: error.message }))
+      .finally(() => {
+        saving = null;
+      }));
+
+  const sampler = startSampler({
+    env,
+    readHost: readHostCounters,
+    readGuests: new Map(
+      [...drivers.hypervisors].flatMap(([name, { usage }]) => (usage ? [[name, usage]] : [])),
+    ),
+    onStep(time_s, before, now) {
+      if (before === undefined) return;
+      const { node, guests } = ratesBetween(before, now);
+      histories.add(node_uuid, node_series, time_s, node);
+      for (const [{ uuid }, figures] of guests) histories.add(uuid, instance_series, time_s, figures);
+      if (time_s % save_every_s === 0) void save();
+    },
+  });
+  const pools = watchPools(member);
+  servePeers(member, sampler, histories, pools);
+
+  return {
+    methods: apiMethods(member),
+    async close() {
+      sampler.stop();
+      // A disk that hangs must not keep the agent from stopping.
+      await within(env.after, save(), 1_000, 'saving the history').catch(() => undefined);
+    },
+  };
+}
