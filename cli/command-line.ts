@@ -55,6 +55,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/filter.ts')).register,
   },
   {
+    name: 'user',
+    summary: 'manage the users of the web interface',
+    load: async () => (await import('./commands/user.ts')).register,
+  },
+  {
     name: 'token',
     summary: 'manage access tokens for the remote API',
     load: async () => (await import('./commands/token.ts')).register,

@@ -95,6 +95,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/lease\/(release-check|who-server)\.ts$/,
   /^src\/node\/monitor\/(history-file|mond-server)\.ts$/,
   /^src\/node\/secrets\/(identity|sealing)\.ts$/,
+  /^src\/node\/users\/passwords\.ts$/,
   /^src\/node\/store\/(image|job-archive)\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
   /^src\/node\/rapi\/(answer|certificates|make-certificate|member-authority|server|users-file)\.ts$/,

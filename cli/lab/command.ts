@@ -17,6 +17,7 @@ import { hostArgv, hostEnvironment, logFile, packageRoot } from './host.ts';
 import { type Lab, labUp, openLab } from './lab.ts';
 import { labStatus, printLabStatus } from './status.ts';
 import { describeTorture, type TortureCommandOptions, torture } from './torture.ts';
+import { labWeb } from './web.ts';
 
 interface DirOptions {
   readonly dir?: string;
@@ -179,6 +180,15 @@ export const register: Register = (program, wrap) => {
     .action(
       wrap(async (session, options: DirOptions) => {
         await printLabStatus(session, openLab(dirOf(session, options)));
+      }),
+    );
+  labCommand(lab, 'web', 'skein lab web')
+    .description('print addresses of the web interface that a browser on this machine can open')
+    .action(
+      wrap(async (session, options: DirOptions) => {
+        const urls = await labWeb(openLab(dirOf(session, options)));
+        if (session.globals.json) session.printJson(urls);
+        else session.printLines(Object.entries(urls).map(([name, url]) => `${name.padEnd(7)} ${url}/ui/`));
       }),
     );
   labCommand(lab, 'power', { note: 'Simulate a power failure of n2', line: 'skein lab power n2 off' })

@@ -8,7 +8,7 @@ import { limits } from './limits.ts';
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
 const verbs_of = {
-  instance: ['read', 'create', 'modify', 'remove', 'tag', 'power', 'move', 'export'],
+  instance: ['read', 'create', 'modify', 'remove', 'tag', 'power', 'move', 'export', 'console'],
   node: ['read', 'modify', 'tag', 'power', 'move'],
   group: ['read', 'create', 'modify', 'remove', 'tag'],
   network: ['read', 'create', 'modify', 'remove', 'tag', 'use'],
@@ -55,13 +55,38 @@ export function isAmong(name: string, allowed: readonly string[]): boolean {
   });
 }
 
-/** Value: null. */
-export function applyApiTokenAdd(draft: Draft, { token }: Of<'api-token-add'>): null {
-  draft.cluster();
-  for (const right of token.rights) {
+const presets: ReadonlyMap<string, readonly string[]> = new Map([
+  ['admin', ['*:*']],
+  ['operator', ['*:read', 'instance:*', 'network:use', 'job:cancel']],
+  ['read-only', ['*:read']],
+]);
+
+/** Replaces the names of presets by their rights. Only rights are stored, so a later release cannot widen them. */
+export function expandPresets(words: readonly string[]): string[] {
+  return [...new Set(words.flatMap((word) => presets.get(word) ?? word))];
+}
+
+/** Whether one of the rights has the verb `console` by name, and not through `*`. */
+export function namesConsole(rights: readonly string[]): boolean {
+  return rights.some((right) => right.split(':')[1]?.split(',').includes('console'));
+}
+
+/** Refuses rights that are malformed, or that the feature level does not have. */
+export function checkRights(rights: readonly string[], level: number): void {
+  for (const right of rights) {
     const expected = wrongRight(right);
     if (expected !== null) refuse('invalid', `invalid right ${shown(right)}: expected ${expected}`);
   }
+  if (level < 3 && namesConsole(rights))
+    refuse(
+      'invalid',
+      `the right instance:console needs feature level 3, but the cluster is at level ${level}; run skein cluster upgrade`,
+    );
+}
+
+/** Value: null. */
+export function applyApiTokenAdd(draft: Draft, { token }: Of<'api-token-add'>): null {
+  checkRights(token.rights, draft.cluster().feature_level);
   if (draft.get('api_tokens', token.name) !== undefined)
     refuse('exists', `API token ${token.name} already exists`);
   if (draft.count('api_tokens') >= limits.tokens)

@@ -10,6 +10,7 @@ import { backupSuccess, backupTarget } from './backups.ts';
 import { limits } from './limits.ts';
 import * as is from './object-schemas.ts';
 import type { Immutable } from './table-schema.ts';
+import { user_commands } from './user-schemas.ts';
 
 const maybe = z.exactOptional;
 
@@ -142,6 +143,7 @@ const fields = {
     vm_capable: z.boolean(),
     node: maybe(is.joinSettings),
   },
+  ...user_commands,
   'api-token-add': {
     token: is.apiToken,
   },

@@ -7,6 +7,7 @@
  * Whoever adds a command, or a field that replicas act on, after a release: a new level, and its row in each table here.
  */
 
+import { namesConsole } from './api-token.ts';
 import type { Draft } from './apply/draft.ts';
 import { refuse } from './apply/refused.ts';
 import { setsBallooning } from './balloon-parameters.ts';
@@ -60,6 +61,11 @@ const since: { readonly [type in Feature]?: number } = {
   'a detached disk': 2,
   'a forthcoming instance': 2,
   'a custom API certificate': 2,
+  'user-add': 3,
+  'user-set': 3,
+  'user-remove': 3,
+  'session-add': 3,
+  'session-remove': 3,
   'node-cpus': 3,
   'node-ballooned': 3,
   'devices-retire': 3,
@@ -83,6 +89,7 @@ const tables_since: readonly (readonly [table: TableName, level: number, what: s
   ['networks', 2, 'networks'],
   ['api_tokens', 2, 'API tokens'],
   ['backup_targets', 3, 'backup targets'],
+  ['users', 3, 'users'],
   ['images', 3, 'images'],
   ['disks', 2, 'detached disks', 'detached'],
   ['instances', 2, 'forthcoming instances', 'forthcoming'],
@@ -186,6 +193,8 @@ export function checkLowerLevel(draft: Draft, level: number): void {
   if (level < 3) {
     for (const { name } of draft.values('instances'))
       if (name.includes('_')) refuseFor('underscores in instance names');
+    for (const { rights } of draft.values('api_tokens'))
+      if (namesConsole(rights)) refuseFor('API tokens with the right instance:console');
     for (const network of draft.values('networks'))
       if (hasLinkLocalGateway(network)) refuseFor('link-local IPv6 gateways');
     for (const { diskparams } of [draft.cluster(), ...draft.values('groups')])
@@ -228,6 +237,8 @@ export function levelHas(level: number, type: Command['type']): boolean {
 export function forgetAbove(draft: Draft, level: number): void {
   if (level < failover_history_level)
     for (const key of draft.keysUnder('failovers', '')) draft.delete('failovers', key);
+  if (!levelHas(level, 'session-add'))
+    for (const { id } of [...draft.values('sessions')]) draft.delete('sessions', id);
   for (const { cpu_support, ...node } of [...draft.values('nodes')])
     if (cpu_support && !levelHas(level, 'node-cpus')) draft.put('nodes', node.uuid, node);
   if (!levelHas(level, 'node-ballooned'))

@@ -48,6 +48,10 @@ export const limits = {
   disk_mib: 1024 * 1024 * 1024,
 
   backup_targets: 64,
+  users: 1_000,
+  /** A further login ends the oldest session. */
+  sessions: 2_000,
+  sessions_of_user: 20,
   images: 1_000,
   /** OS definitions that are hidden, or blacklisted. */
   os_names: 1_000,

@@ -9,6 +9,7 @@ import type { Failover } from './failovers.ts';
 import type * as is from './object-schemas.ts';
 import type { ReasonTrail } from './reason-trail.ts';
 import type { Infer } from './table-schema.ts';
+import type { Session, User } from './user-schemas.ts';
 import type { Params } from './value-types.ts';
 
 export type { GroupIPolicy, InstanceSpec, IPolicy, SpecRange } from './ipolicy.ts';
@@ -236,6 +237,8 @@ export interface Tables {
   jobs: Job;
   steps: Step;
   tokens: JoinToken;
+  users: User;
+  sessions: Session;
   api_tokens: ApiToken;
   backup_targets: BackupTarget;
   backup_status: BackupStatus;

@@ -19,3 +19,6 @@ export function opcodeReasons(job: SubmittedJob): ReasonTrail {
 
 /** The source of the line that names the token by which a job came. No client of the remote API can choose sources. */
 export const token_source = 'skein:token';
+/** The same for a user of the cluster, and for a user of the users file. */
+export const user_source = 'skein:user';
+export const file_user_source = 'skein:file';

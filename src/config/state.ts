@@ -40,6 +40,8 @@ function emptyTables(): TableSet {
     requests: new Table<Tables['requests']>('requests', undefined, ({ index }) => index),
     meta: new Table('meta'),
     networks: new Table('networks'),
+    users: new Table('users'),
+    sessions: new Table('sessions'),
     api_tokens: new Table('api_tokens'),
     backup_targets: new Table('backup_targets'),
     backup_status: new Table('backup_status'),

@@ -51,6 +51,8 @@ export interface Member {
   /** When something was last applied or confirmed (own clock). */
   appliedAt(): number;
   onApplied(handler: () => void): () => void;
+  /** Encrypts a secret so that it can be put into the state. */
+  seal(text: string): Promise<string>;
   /** @throws Error while this host lacks the key of the cluster's secrets */
   unseal(sealed: string): string;
   stateHash(): { readonly index: number; readonly hash: string };

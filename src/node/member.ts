@@ -226,6 +226,7 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
     readBarrier: reads.readBarrier,
     appliedAt: reads.appliedAt,
     onApplied,
+    seal: node.secrets.seal,
     unseal: node.secrets.unseal,
     surveyRecovery,
     stateHash: node.world.hash,

@@ -93,6 +93,13 @@ import { applyDevicesRelease, applyDevicesRetire } from './apply-retired.ts';
 import { applyStepBegin, applyStepEnd } from './apply-step.ts';
 import { applyTags } from './apply-tags.ts';
 import { applyTokenAdd, applyTokenRevoke } from './apply-token.ts';
+import {
+  applySessionAdd,
+  applySessionRemove,
+  applyUserAdd,
+  applyUserRemove,
+  applyUserSet,
+} from './apply-user.ts';
 import type { Draft } from './draft.ts';
 import { refuse } from './refused.ts';
 
@@ -170,6 +177,16 @@ function dispatch(
       return applyImageAdd(draft, command);
     case 'image-remove':
       return applyImageRemove(draft, command);
+    case 'user-add':
+      return applyUserAdd(draft, command);
+    case 'user-set':
+      return applyUserSet(draft, command);
+    case 'user-remove':
+      return applyUserRemove(draft, command);
+    case 'session-add':
+      return applySessionAdd(draft, command);
+    case 'session-remove':
+      return applySessionRemove(draft, command);
     case 'token-revoke':
       return applyTokenRevoke(draft, command);
     case 'node-join':

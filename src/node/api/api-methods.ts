@@ -15,6 +15,7 @@ import { raftMethods } from './raft-methods.ts';
 import { remoteMethods } from './remote-methods.ts';
 import { reportMethods } from './report-methods.ts';
 import { tokenMethods } from './token-methods.ts';
+import { userMethods } from './user-methods.ts';
 
 const subjects = [
   queryMethods,
@@ -23,6 +24,7 @@ const subjects = [
   remoteMethods,
   jobMethods,
   tokenMethods,
+  userMethods,
   haMethods,
   instanceMethods,
   raftMethods,

@@ -229,6 +229,21 @@ export interface ApiMethods {
     result: { uuid: string };
   };
   'filter.delete': { params: { uuid: string }; result: null };
+  /** `rights` may contain the names of presets. */
+  'user.add': { params: { name: string; password: string; rights: readonly string[] }; result: null };
+  /** `totp` is an offered secret with a code that belongs to it, or null to disable TOTP. */
+  'user.set': {
+    params: {
+      name: string;
+      password?: string;
+      rights?: readonly string[];
+      totp?: { secret: string; code: string } | null;
+    };
+    result: null;
+  };
+  'user.remove': { params: { name: string }; result: null };
+  'user.list': { params: Record<string, never>; result: { users: readonly UserRow[] } };
+  'user.totp-offer': { params: { name: string }; result: TotpOffer };
   /** The token is told this once. `expires_s` null: never. */
   'api-token.add': {
     params: { name: string; rights: readonly string[]; expires_s: number | null };
@@ -421,4 +436,22 @@ export interface ClusterEvent {
   readonly kind: string;
   readonly name: string;
   readonly text: string;
+}
+
+export interface UserRow {
+  readonly name: string;
+  readonly uuid: string;
+  readonly rights: readonly string[];
+  readonly totp: boolean;
+  /** The number of sessions that have not expired. */
+  readonly sessions: number;
+}
+
+/** A new TOTP secret, in the forms that authenticator apps accept. */
+export interface TotpOffer {
+  /** In base32. */
+  readonly secret: string;
+  readonly uri: string;
+  /** The rows of a QR code of the URI, without a border. True is dark. */
+  readonly qr: readonly (readonly boolean[])[];
 }

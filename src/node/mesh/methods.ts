@@ -21,6 +21,7 @@ import type { Grid } from '../monitor/history.ts';
 import type { InstanceUsage, NodeUsage, Series } from '../monitor/usage-types.ts';
 import type { QueryFilter } from '../query/types.ts';
 import type { PemPair } from '../rapi/make-certificate.ts';
+import type { LoginEvent } from '../users/login-limits.ts';
 
 type None = Record<string, never>;
 /** `instance` is a UUID. */
@@ -107,6 +108,8 @@ export interface PeerMethods {
   };
   /** Returns null if the node has no history of the node or instance with this UUID. */
   'usage.history': { params: { uuid: string; grid: Grid }; result: Series | null };
+  /** Counts a login on the leader. Returns the milliseconds that the client must wait, or 0. */
+  'login.note': { params: LoginEvent; result: number };
 
   // The CA of the remote API.
   'rapi.authority': { params: None; result: PemPair | null };

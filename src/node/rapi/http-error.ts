@@ -8,6 +8,7 @@ const explanations: Readonly<Record<number, string>> = {
   408: 'Request timed out; try again later.',
   413: 'Entity is too large.',
   415: 'Entity body in unsupported format',
+  429: 'The user has sent too many requests in a given amount of time',
   500: 'Server got itself in trouble',
   501: 'Server does not support this operation',
   502: 'Invalid responses from another server/proxy',
@@ -15,12 +16,20 @@ const explanations: Readonly<Record<number, string>> = {
   504: 'The gateway server did not receive a timely response',
 };
 
+/** What an answer has besides the status and the message. */
+interface Extras {
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Readonly<Record<string, unknown>>;
+}
+
 export class HttpError extends Error {
   readonly status: number;
-  constructor(status: number, message: string) {
+  readonly extras: Extras;
+  constructor(status: number, message: string, extras: Extras = {}) {
     super(message);
     this.name = 'HttpError';
     this.status = status;
+    this.extras = extras;
   }
 }
 
@@ -36,10 +45,11 @@ const entities: Readonly<Record<string, string>> = {
  * Clients make their exception of exactly these keys; the text is escaped as for HTML. Some tell that an object does not
  * exist by the whole body of a 404, so that never says more than Ganeti's does.
  */
-export function errorBody({ status, message }: HttpError) {
+export function errorBody({ status, message, extras }: HttpError) {
   return {
     code: status,
     message: status === 404 ? 'Not Found' : message.replace(/[&<>"']/g, (char) => entities[char]!),
     explain: explanations[status] ?? '',
+    ...extras.body,
   };
 }

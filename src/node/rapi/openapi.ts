@@ -1,4 +1,5 @@
 /** The table of resources as an OpenAPI document. Pure. */
+import { cookie_name } from './browser-guards.ts';
 import type { Resource } from './resource.ts';
 import { realm } from './users.ts';
 
@@ -32,7 +33,9 @@ function operationOf(resource: Resource) {
       : {}),
     parameters: parametersOf(resource),
     ...(schema && { requestBody: { content: { 'application/json': { schema: schema() } } } }),
-    security: [...(access === 'any' ? [{}] : []), { basic: [] }, { token: [] }],
+    security: resource.login
+      ? []
+      : [...(access === 'any' ? [{}] : []), { basic: [] }, { token: [] }, { session: [] }],
     responses: {
       200: {
         description: opcodes.length > 0 ? 'Job ID' : 'Success',
@@ -64,6 +67,12 @@ export function describeApi(resources: readonly Resource[], version: string) {
       securitySchemes: {
         basic: { type: 'http', scheme: 'basic', description: realm },
         token: { type: 'http', scheme: 'bearer', description: 'Created with `skein token add`' },
+        session: {
+          type: 'apiKey',
+          in: 'cookie',
+          name: cookie_name,
+          description: 'Requests other than GET also need the X-CSRF-Token header',
+        },
       },
       schemas: {
         Error: {

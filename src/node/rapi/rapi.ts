@@ -8,6 +8,8 @@ import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
+import { accountDeps } from '../users/account-deps.ts';
+import { Sessions } from '../users/sessions.ts';
 import { certificateReport, createCertificates } from './certificates.ts';
 import { createClusterApi } from './cluster-api.ts';
 import { type RapiServer, startRapiServer } from './server.ts';
@@ -35,10 +37,13 @@ export function runRapi(
   const certificates = ssl
     ? createCertificates(member, join(member.options.data_dir, 'rapi'), certificate)
     : async () => null;
+  const users_file = openUsersFile(users, env);
   const deps = {
     env,
     cluster: createClusterApi(methods, version, env),
-    users: openUsersFile(users, env).users,
+    users: users_file.users,
+    sessions: new Sessions(accountDeps(member, users_file)),
+    onApplied: member.onApplied,
     state: () => readState(member, false).then(() => member.state),
     require_authentication,
   };

@@ -1,4 +1,6 @@
 /** A request as resources see it, and Ganeti's rules for its arguments. */
+import type { Sessions } from '../users/sessions.ts';
+import type { Caller } from './caller.ts';
 import { HttpError } from './http-error.ts';
 
 export type Dict = Readonly<Record<string, unknown>>;
@@ -15,6 +17,17 @@ export interface RapiRequest {
   readonly last_event_id: string | null;
   /** Aborted when the client has gone. */
   readonly signal: AbortSignal;
+  /** The age of the local replica if the credentials were checked against it (see `stale_ok`); otherwise null. */
+  readonly stale_ms: number | null;
+  /** For the routes that deal with the caller's session and rights. */
+  readonly access: {
+    readonly sessions: Sessions | undefined;
+    /** Null if the request has no credentials. */
+    readonly caller: Caller | null;
+    /** The client's IP address. */
+    readonly address: string;
+    setHeader(name: string, value: string): void;
+  };
 }
 
 export class QueryArgs {

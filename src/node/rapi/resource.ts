@@ -7,15 +7,14 @@ import { bodyOf } from './body-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
 import { HttpError } from './http-error.ts';
 import { type Dict, dictBody, QueryArgs, type RapiRequest } from './request.ts';
-import type { Access } from './users.ts';
+import type { RouteAccess } from './users.ts';
 
 export type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
-export interface Resource {
+export interface Resource extends RouteAccess {
   readonly method: Method;
   /** `{name}` stands for a name or a UUID, `{#id}` for a number. */
   readonly path: string;
-  readonly access: Access;
   /** For the description. */
   readonly about: string;
   readonly query: readonly string[];

@@ -13,6 +13,7 @@ import { describeApi } from './openapi.ts';
 import { plan_resources } from './plans.ts';
 import { query_resources } from './queries.ts';
 import { get, type Resource } from './resource.ts';
+import { session_resources } from './session-routes.ts';
 import { own_resources } from './skein-v1.ts';
 import { storage_resource } from './storage.ts';
 import { submit_job } from './submit-job.ts';
@@ -28,6 +29,7 @@ export const resources: readonly Resource[] = [
   ...query_resources,
   ...filter_resources,
   ...usage_resources,
+  ...session_resources,
   ...own_resources,
   submit_job,
   ...explanation_resources,

@@ -323,6 +323,7 @@ test('what an opcode says of its job goes to the job, with the reason', async (t
     [
       ['gnt:user', 'why'],
       ['gnt:library:rlib2:instances_name_migrate', ''],
+      ['skein:file', 'w'],
     ],
   );
 });

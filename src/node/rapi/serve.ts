@@ -3,31 +3,23 @@
  */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { StateView } from '../../config/api.ts';
 import { checkSize, decodeStream, parseJson, TextError } from '../../text/decode.ts';
 import { input_limits } from '../../text/input-limits.ts';
 import type { Env } from '../host/env.ts';
 import { openEvents, sendJson } from './answer.ts';
-import { type ClusterApi, toHttpError } from './cluster-api.ts';
+import { type AuthorizeDeps, authorize, type Client } from './authorize.ts';
+import { isFromPage, refuseForeign, refuseForeignOrigin, sessionSecretOf } from './browser-guards.ts';
+import { toHttpError } from './cluster-api.ts';
 import { errorBody, HttpError } from './http-error.ts';
 import { QueryArgs, type RapiRequest } from './request.ts';
-import type { Resource, SendEvent } from './resource.ts';
+import type { SendEvent } from './resource.ts';
 import { route } from './resources.ts';
-import { tokenGuard } from './token-guard.ts';
-import { bearerOf, needToken } from './tokens.ts';
-import { identify, mayAccess, realm, type User } from './users.ts';
+import { bearerOf } from './tokens.ts';
+import { realm } from './users.ts';
+import { type WatchDeps, watchAccess } from './watch-access.ts';
 
-/** As much as the local API takes. */
-/** Long before a proxy or the server's own limit takes a stream for dead. */
-const beat_ms = 15_000;
-
-export interface ServeDeps {
+export interface ServeDeps extends AuthorizeDeps, WatchDeps {
   readonly env: Pick<Env, 'after' | 'log' | 'uuid' | 'wall_s'>;
-  readonly cluster: ClusterApi;
-  users(): Promise<ReadonlyMap<string, User>>;
-  /** With all that was committed before the call: a node that is cut off believes no token. */
-  state(): Promise<StateView>;
-  readonly require_authentication: boolean;
 }
 
 function bodyRefused({ message, too_large }: TextError): HttpError {
@@ -54,38 +46,6 @@ function parseBody(text: string, type: string | undefined): unknown {
   }
 }
 
-/** A browser sends the password that it remembers along with what another site made it ask. @throws HttpError 403 */
-function refuseForeign({ method, headers }: IncomingMessage): void {
-  const from = headers['sec-fetch-site'];
-  if (method !== 'GET' && from !== undefined && from !== 'same-origin' && from !== 'none')
-    throw new HttpError(403, 'Forbidden: the request comes from another site');
-}
-
-interface Client {
-  /** null: it gave none. */
-  readonly name: string | null;
-  /** As far as it may ask. */
-  readonly cluster: ClusterApi;
-}
-
-/** @throws HttpError 401, 403 */
-async function authorize(deps: ServeDeps, { access }: Resource, header: string | undefined): Promise<Client> {
-  const { cluster, env } = deps;
-  if (header === undefined && access === 'any' && !deps.require_authentication)
-    return { name: null, cluster };
-  const text = bearerOf(header);
-  if (text !== null) {
-    const state = await deps.state();
-    const bearer = () => ({ state, token: needToken(state, text, env.wall_s()) });
-    const { name, uuid } = bearer().token;
-    return { name: `token ${name} ${uuid}`, cluster: cluster.behind(tokenGuard(bearer)) };
-  }
-  const user = header === undefined ? null : identify(await deps.users(), header);
-  if (!user) throw new HttpError(401, 'Unauthorized');
-  if (!mayAccess(user, access)) throw new HttpError(403, 'Forbidden');
-  return { name: user.name, cluster };
-}
-
 /**
  * A client that repeats a request under the same `Idempotency-Key` gets the job of the first time. The whole request counts:
  * a key that was used for something else by mistake keeps nothing from happening.
@@ -95,6 +55,12 @@ function requestId(deps: ServeDeps, request: IncomingMessage, user: string | nul
   if (key === undefined) return deps.env.uuid();
   const parts = [key, user ?? '', request.method, request.url, body];
   return `rapi-${createHash('sha256').update(JSON.stringify(parts)).digest('hex')}`;
+}
+
+/** Ganeti's clients expect 502 while there is no leader. A session gets the status that means "try again". */
+function toSessionError(error: unknown): HttpError {
+  const refusal = toHttpError(error);
+  return refusal.status === 502 || refusal.status === 504 ? new HttpError(503, refusal.message) : refusal;
 }
 
 /** @param onWait called when all that is left of the request is to wait */
@@ -107,13 +73,21 @@ export async function serve(
   const gone = new AbortController();
   response.on('close', () => gone.abort());
   const { method = '', url = '/' } = message;
+  let of_session = sessionSecretOf(message) !== null;
   try {
     refuseForeign(message);
     const [path = '', ...query] = url.split('?');
     const { resource, params } = route(method, path);
-    const admit = () => authorize(deps, resource, message.headers.authorization);
-    const { name: user, cluster } = await admit();
+    if (resource.login) refuseForeignOrigin(message);
+    of_session ||= resource.own_account === true;
+    if (of_session) response.setHeader('cache-control', 'no-store');
+    response.setHeader('x-content-type-options', 'nosniff');
+    const admit = () => authorize(deps, resource, message);
+    const client = await admit();
+    const { name: user, cluster } = client;
     const text = await readBody(message);
+    // The body may have taken long to arrive.
+    client.recheck();
     const request: RapiRequest = {
       path: params,
       query: new QueryArgs(query.join('?')),
@@ -121,27 +95,36 @@ export async function serve(
       request_id: requestId(deps, message, user, text),
       last_event_id: message.headers['last-event-id']?.toString() ?? null,
       signal: gone.signal,
+      stale_ms: client.stale_ms,
+      access: {
+        sessions: deps.sessions,
+        caller: client.caller,
+        address: message.socket.remoteAddress ?? '',
+        setHeader: (name, value) => response.setHeader(name, value),
+      },
     };
     if (resource.waits || resource.events) onWait();
     const answer = await resource.answer(request, cluster);
     const { events } = resource;
-    if (events) return await stream(deps, (send) => events(request, cluster, send), admit, response);
+    if (events) return await stream(deps, (send) => events(request, cluster, send), client, admit, response);
     if (user && resource.opcodes.length > 0)
       deps.env.log('info', 'job submitted through the remote API', { user, method, path, job: answer });
     if (resource.text_type) response.writeHead(200, { 'content-type': resource.text_type }).end(answer);
     else await sendJson(response, 200, answer);
   } catch (error) {
     if (gone.signal.aborted) return;
-    const refusal = toHttpError(error);
+    const refusal = of_session ? toSessionError(error) : toHttpError(error);
     if (refusal.status === 500)
       deps.env.log('error', 'remote API request failed', { method, url, error: (error as Error).stack });
     if (response.headersSent) {
       response.destroy();
       return;
     }
-    const headers: Record<string, string> = {};
+    const headers: Record<string, string> = { ...refusal.extras.headers };
     const scheme = bearerOf(message.headers.authorization) === null ? 'Basic' : 'Bearer';
-    if (refusal.status === 401) headers['www-authenticate'] = `${scheme} realm="${realm}"`;
+    // With this header, a browser would show its own login dialog.
+    if (refusal.status === 401 && !of_session && !isFromPage(message))
+      headers['www-authenticate'] = `${scheme} realm="${realm}"`;
     // What is left of the request is not read. Only a body that was announced as too large is discarded, until the
     // request times out: most clients send all of it before they read the answer, and would only see EPIPE.
     const discard = refusal.status === 413 && 'content-length' in message.headers;
@@ -150,28 +133,20 @@ export async function serve(
   }
 }
 
-/** @param admit asked again with every beat: a stream does not outlast the right to it */
 async function stream(
-  { env }: ServeDeps,
+  deps: ServeDeps,
   events: (send: SendEvent) => Promise<void>,
+  client: Client,
   admit: () => Promise<unknown>,
   response: ServerResponse,
 ): Promise<void> {
   const { send, beat } = openEvents(response);
   const refused = Promise.withResolvers<never>();
-  let cancel: () => void = () => undefined;
-  const again = () => {
-    beat();
-    cancel = env.after(beat_ms, () => {
-      admit().catch(refused.reject);
-      again();
-    });
-  };
-  again();
+  const stop = watchAccess(deps, { client, admit, beat, onLost: refused.reject });
   try {
     await Promise.race([events(send), refused.promise]);
     response.end();
   } finally {
-    cancel();
+    stop();
   }
 }

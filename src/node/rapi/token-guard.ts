@@ -5,7 +5,7 @@
 import { isAmong, namesAllowed, right_kinds } from '../../config/api-token.ts';
 import { jobKey } from '../../config/keys.ts';
 import type { Job } from '../../config/model.ts';
-import { token_source } from '../../config/reason-trail.ts';
+import { file_user_source, token_source, user_source } from '../../config/reason-trail.ts';
 import type { ApiMethods } from '../api/api-types.ts';
 import type { QueryAnswer } from '../query/types.ts';
 import type { Guard } from './cluster-api.ts';
@@ -17,8 +17,9 @@ type Params<M extends keyof ApiMethods> = ApiMethods[M]['params'];
 type Pass = Parameters<Guard>[2];
 
 const markOf = ({ token }: Bearer) => `${token.name} ${token.uuid}`;
+const sourceOf = ({ is_user }: Bearer) => (is_user ? user_source : token_source);
 const isOwn = (who: Bearer, reason: Job['reason']) =>
-  reason.some(([from, text]) => from === token_source && text === markOf(who));
+  reason.some(([from, text]) => from === sourceOf(who) && text === markOf(who));
 
 function needJob(who: Bearer, verb: 'read' | 'cancel', id: number): void {
   const job = id > 0 ? who.state.get('jobs', jobKey(id)) : undefined;
@@ -67,7 +68,7 @@ function permitJobs(who: Bearer, params: Params<'submit'>): Params<'submit'> {
     const { priority = 0, depends = [], reason = [] } = job;
     if (priority < 0) needAll(who, 'cluster', 'modify', `the priority ${priority}`);
     for (const other of depends) needJob(who, 'read', other.job);
-    const mark = [token_source, markOf(who), reason.at(-1)?.[2] ?? 0] as const;
+    const mark = [sourceOf(who), markOf(who), reason.at(-1)?.[2] ?? 0] as const;
     return { ...job, ops: job.ops.map((op) => permitOp(who, op)), reason: [...reason, mark] };
   });
   return { ...params, jobs };
@@ -126,8 +127,23 @@ export function tokenGuard(bearer: () => Bearer): Guard {
       case 'query.fields':
         break;
       default:
-        throw new HttpError(403, `Forbidden: ${method} is not available to API tokens`);
+        throw new HttpError(
+          403,
+          `Forbidden: ${method} is not available to ${who.is_user ? 'users' : 'API tokens'}`,
+        );
     }
     return pass(params);
+  };
+}
+
+/** For a user of the users file, whose rights the route checks: only records who submits a job. */
+export function markJobs(name: string): Guard {
+  return (method, params, pass) => {
+    if (method !== 'submit') return pass(params);
+    const jobs = (params as Params<'submit'>).jobs.map(({ reason = [], ...job }) => ({
+      ...job,
+      reason: [...reason, [file_user_source, name, reason.at(-1)?.[2] ?? 0]],
+    }));
+    return pass({ ...params, jobs });
   };
 }

@@ -19,7 +19,9 @@ import { isDict, shortened } from './request.ts';
 
 /** Who asks, and the state that it is judged by. */
 export interface Bearer {
-  readonly token: ApiToken;
+  readonly token: Pick<ApiToken, 'name' | 'uuid' | 'rights'>;
+  /** `token` stands for a user of the cluster who has logged in. */
+  readonly is_user?: true;
   readonly state: StateView;
 }
 
@@ -28,8 +30,11 @@ type Kind = OpRights['kind'];
 const everywhere = ['OP_ID', 'dry_run', 'comment', 'iallocator', 'opportunistic_locking', 'shutdown_timeout'];
 
 /** The refusal that names the right which is lacking. */
-export function lacks({ token }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
-  return new HttpError(403, `Forbidden: the token ${token.name} lacks ${kind}:${verb} for ${what}`);
+export function lacks({ token, is_user }: Bearer, kind: RightKind, verb: RightVerb, what: string): HttpError {
+  return new HttpError(
+    403,
+    `Forbidden: the ${is_user ? 'user' : 'token'} ${token.name} lacks ${kind}:${verb} for ${what}`,
+  );
 }
 
 /** Whether it may do that to every object of the kind. */

@@ -142,7 +142,7 @@ test('no resource serves a token whose rights are about something else', async (
     '/skein/v1/jobs': { ops: [{ OP_ID: 'OP_BALANCE_RUN' }] },
   };
   const others: string[] = [];
-  for (const { method, path } of resources) {
+  for (const { method, path } of resources.filter(({ own_account }) => !own_account)) {
     const filled = path
       .replace('query/{name}', 'query/node')
       .replace(/\{#\w+\}/, '1')

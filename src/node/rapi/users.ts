@@ -7,6 +7,17 @@ export const realm = 'Ganeti Remote API';
 /** `any`: also who gives no name. `read`: who may read or write. */
 export type Access = 'any' | 'read' | 'write';
 
+/** Who may use a route. */
+export interface RouteAccess {
+  readonly access: Access;
+  /** Without a leader, credentials are checked against the local replica. Only for metrics and the read-only overview. */
+  readonly stale_ok?: true;
+  /** It concerns only the caller's own account, so it needs credentials but no right. */
+  readonly own_account?: true;
+  /** Its body holds the credentials, so it needs no others. */
+  readonly login?: true;
+}
+
 export interface User {
   readonly name: string;
   /** Of a password as it is, or of what `{ha1}` was followed by. */
@@ -65,12 +76,33 @@ export function identify(users: ReadonlyMap<string, User>, header: string): User
   const given = Buffer.from(encoded, 'base64').toString('utf8');
   const colon = given.indexOf(':');
   if (colon < 0) return null;
-  const user = users.get(given.slice(0, colon)) ?? nobody;
-  const password = given.slice(colon + 1);
-  const hash = createHash('md5').update(`${user.name}:${realm}:${password}`).digest('hex');
+  return identifyByPassword(users, given.slice(0, colon), given.slice(colon + 1));
+}
+
+const ha1 = (name: string, password: string) =>
+  createHash('md5').update(`${name}:${realm}:${password}`).digest('hex');
+
+/** The same for both ways of writing a password in the file. */
+export function ha1Of({ name, scheme, secret }: User): string {
+  return scheme === 'ha1' ? secret.toLowerCase() : ha1(name, secret);
+}
+
+/** Returns null unless the file has this user with this password. */
+export function identifyByPassword(
+  users: ReadonlyMap<string, User>,
+  name: string,
+  password: string,
+): User | null {
+  const user = users.get(name) ?? nobody;
   const [shown, expected] =
-    user.scheme === 'ha1' ? [hash, user.secret.toLowerCase()] : [password, user.secret];
+    user.scheme === 'ha1' ? [ha1(user.name, password), ha1Of(user)] : [password, user.secret];
   return timingSafeEqual(sha256(shown), sha256(expected)) && user !== nobody ? user : null;
+}
+
+/** The rights of a token that correspond to the user's. */
+export function rightsOf({ rights }: User): readonly string[] {
+  if (rights.has('write')) return ['*:*'];
+  return rights.has('read') ? ['*:read'] : [];
 }
 
 export function mayAccess(user: User, access: Access): boolean {

@@ -29,6 +29,8 @@ export interface ClusterKeyDeps {
 export interface ClusterKey {
   /** On the leader alone. @throws an error with code `invalid` that names the parameter, and not its value */
   sealJobs<J extends { readonly ops: readonly OpInput[] }>(jobs: readonly J[]): Promise<readonly J[]>;
+  /** Makes the cluster's key if there is none yet. */
+  seal(text: string): Promise<string>;
   unseal(sealed: string): string;
   /** Nodes were changed, or a lease was granted. */
   wake(): void;
@@ -151,6 +153,7 @@ export function createClusterKey(deps: ClusterKeyDeps): ClusterKey {
         ops: job.ops.map((op) => mapSecrets(op, (value, name) => sealed(value, name, public_key))),
       }));
     },
+    seal: async (text) => needSealer().seal({ public_key: await needPublicKey() }, text),
     unseal: (text) => needSealer().unseal(privateKey(), text),
     wake,
     stop() {

@@ -1,0 +1,63 @@
+/** API methods for the users of the web interface. Only root on a node can call them. */
+import { z } from 'zod';
+import { expandPresets } from '../../config/api-token.ts';
+import type { Command } from '../../config/commands.ts';
+import type { Member } from '../member-types.ts';
+import { hashPassword } from '../users/passwords.ts';
+import { confirmTotp, offerTotp } from '../users/totp.ts';
+import { ApiFailure, type ApiHandler } from './api-server.ts';
+import { propose } from './member-calls.ts';
+import { methodTable, no_params } from './method-table.ts';
+import { readState } from './read-state.ts';
+
+const named = z.object({ name: z.string() });
+const add_schema = named.extend({ password: z.string(), rights: z.array(z.string()) });
+const set_schema = named.extend({
+  password: z.string().optional(),
+  rights: z.array(z.string()).optional(),
+  totp: z.object({ secret: z.string(), code: z.string() }).nullable().optional(),
+});
+
+export function userMethods(member: Member): ReadonlyMap<string, ApiHandler> {
+  const { state, env } = member;
+  const { methods, on } = methodTable();
+  const commit = (command: Command) => propose(member, command).then(() => null);
+
+  on('user.add', add_schema, async ({ name, password, rights }) => {
+    const password_hash = await hashPassword(password);
+    const user = { name, uuid: env.uuid(), password_hash, rights: expandPresets(rights), totp: null };
+    return commit({ type: 'user-add', time: env.wall_s(), user });
+  });
+
+  on('user.set', set_schema, async ({ name, password, rights, totp }) => {
+    const changes = {
+      ...(rights && { rights: expandPresets(rights) }),
+      ...(password !== undefined && { password_hash: await hashPassword(password) }),
+      ...(totp !== undefined && { totp: totp && (await confirmTotp(member, totp.secret, totp.code)) }),
+    };
+    return commit({ type: 'user-set', time: env.wall_s(), name, changes });
+  });
+
+  on('user.remove', named, ({ name }) => commit({ type: 'user-remove', time: env.wall_s(), name }));
+
+  on('user.list', no_params, async () => {
+    await readState(member, false);
+    const open = state.list('sessions').filter(({ expires }) => expires > env.wall_s());
+    const sessions_of = Map.groupBy(open, ({ user }) => user);
+    const users = state.list('users').map(({ name, uuid, rights, totp }) => ({
+      ...{ name, uuid, rights },
+      totp: totp !== null,
+      sessions: sessions_of.get(name)?.length ?? 0,
+    }));
+    return { users };
+  });
+
+  on('user.totp-offer', named, async ({ name }) => {
+    await readState(member, false);
+    if (!state.get('users', name))
+      throw new ApiFailure('not-found', `there is no user ${JSON.stringify(name)}`);
+    return offerTotp(name, state, env);
+  });
+
+  return methods;
+}

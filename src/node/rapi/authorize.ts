@@ -1,0 +1,127 @@
+/** Who a request is from: the bearer of a token, the owner of a session, a user of the users file, or nobody. */
+import type { StateView } from '../../config/api.ts';
+import type { Env } from '../host/env.ts';
+import type { Reading } from '../users/account-deps.ts';
+import type { Login, Sessions } from '../users/sessions.ts';
+import { type RequestHead, refuseForgery, sessionSecretOf } from './browser-guards.ts';
+import { type Caller, callerOf } from './caller.ts';
+import type { ClusterApi } from './cluster-api.ts';
+import { HttpError } from './http-error.ts';
+import { markJobs, tokenGuard } from './token-guard.ts';
+import type { Bearer } from './token-ops.ts';
+import { bearerOf, needToken } from './tokens.ts';
+import { identify, mayAccess, type RouteAccess, rightsOf, type User } from './users.ts';
+
+export interface AuthorizeDeps {
+  readonly env: Pick<Env, 'wall_s'>;
+  readonly cluster: ClusterApi;
+  users(): Promise<ReadonlyMap<string, User>>;
+  /** With all that was committed before the call: a node that is cut off believes no token. */
+  state(): Promise<StateView>;
+  readonly require_authentication: boolean;
+  /** Without it nobody can log in, and no route uses the local replica. */
+  readonly sessions?: Sessions;
+}
+
+export interface Client {
+  /** Null if the request has no credentials. */
+  readonly caller: Caller | null;
+  /** Identifies the caller in the agent's log and in request IDs. */
+  readonly name: string | null;
+  /** As far as it may ask. */
+  readonly cluster: ClusterApi;
+  /** See {@link Reading}. */
+  readonly stale_ms: number | null;
+  /** Looks at the local replica again. @throws HttpError 401 if the credentials have ended, 503 if the rights have changed */
+  recheck(): void;
+}
+
+const nobody = (cluster: ClusterApi): Client => ({
+  ...{ caller: null, name: null, cluster, stale_ms: null },
+  recheck: () => undefined,
+});
+
+/** A replica that may be out of date cannot tell that credentials are wrong. */
+function believe<T>({ stale_ms }: Reading, find: () => T): T {
+  try {
+    return find();
+  } catch (error) {
+    if (stale_ms === null) throw error;
+    throw new HttpError(503, 'The cluster has no leader, and this node cannot confirm the credentials');
+  }
+}
+
+async function ofToken(deps: AuthorizeDeps, route: RouteAccess, text: string): Promise<Client> {
+  const reading =
+    route.stale_ok && deps.sessions
+      ? await deps.sessions.deps.read(true)
+      : { state: await deps.state(), stale_ms: null };
+  const { state, stale_ms } = reading;
+  const bearer = (): Bearer => ({ state, token: needToken(state, text, deps.env.wall_s()) });
+  const { name, uuid, rights } = believe(reading, bearer).token;
+  return {
+    caller: { kind: 'token', name, rights, login: null },
+    name: `token ${name} ${uuid}`,
+    cluster: deps.cluster.behind(tokenGuard(bearer)),
+    stale_ms,
+    recheck: bearer,
+  };
+}
+
+function ofFileUser(deps: AuthorizeDeps, route: RouteAccess, user: User, login: Caller['login']): Client {
+  const { name } = user;
+  if (!route.own_account && !mayAccess(user, route.access)) throw new HttpError(403, 'Forbidden');
+  const caller: Caller = { kind: 'file', name, rights: rightsOf(user), login };
+  return { ...nobody(deps.cluster.behind(markJobs(name))), caller, name };
+}
+
+async function ofSession(deps: AuthorizeDeps, route: RouteAccess, secret: string): Promise<Client> {
+  const { sessions } = deps;
+  if (!sessions) throw new HttpError(401, 'Unauthorized');
+  const reading = await sessions.read(secret, route.stale_ok === true);
+  const { state, stale_ms } = reading;
+  const file_users = await deps.users();
+  function find(): Login {
+    const found = sessions?.find(secret, state, file_users);
+    if (!found) throw new HttpError(401, 'Unauthorized: the session has ended');
+    return found;
+  }
+  const login = believe(reading, find);
+  if (login.file_user) return { ...ofFileUser(deps, route, login.file_user, login), stale_ms, recheck: find };
+  const { name, uuid, rights } = login.user;
+  function bearer(): Bearer {
+    if (find().user?.rights.join(' ') !== rights.join(' '))
+      throw new HttpError(503, `The rights of ${name} have changed: try again`);
+    return { state, token: { name, uuid, rights }, is_user: true };
+  }
+  return {
+    caller: callerOf(login),
+    name: `user ${name} ${uuid}`,
+    cluster: deps.cluster.behind(tokenGuard(bearer)),
+    stale_ms,
+    recheck: bearer,
+  };
+}
+
+/** @throws HttpError 401, 403, 503 */
+export async function authorize(
+  deps: AuthorizeDeps,
+  route: RouteAccess,
+  request: RequestHead,
+): Promise<Client> {
+  if (route.login) return nobody(deps.cluster);
+  const header = request.headers.authorization;
+  const token = bearerOf(header);
+  if (token !== null) return ofToken(deps, route, token);
+  // The cookie comes first, because a browser may also send a password that it remembers.
+  const secret = sessionSecretOf(request);
+  if (secret !== null) {
+    refuseForgery(request, secret);
+    return ofSession(deps, route, secret);
+  }
+  if (header === undefined && route.access === 'any' && !deps.require_authentication)
+    return nobody(deps.cluster);
+  const user = header === undefined ? null : identify(await deps.users(), header);
+  if (!user) throw new HttpError(401, 'Unauthorized');
+  return ofFileUser(deps, route, user, null);
+}
