@@ -99,6 +99,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/store\/(image|job-archive)\.ts$/,
   /^src\/node\/(mesh|keeper)\//,
   /^src\/node\/rapi\/(answer|certificates|make-certificate|member-authority|server|users-file)\.ts$/,
+  /^src\/node\/rapi\/web-ui\.ts$/,
   /^src\/node\/gate\/(main|control-server|export-session|primary-disk|replica-link|replica-server|sockets|tls-identity)\.ts$/,
   /^(cli|scripts|bench|test)\//,
   // The simulator's command line; its world may not.

@@ -4,21 +4,13 @@
  * whole or not at all, so builds may run side by side with each other and with tests.
  * Fails when anything cannot be built.
  */
-import { createHash, randomBytes } from 'node:crypto';
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { createHash } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
+import { buildUi } from './build-ui.mjs';
+import { putWhole } from './put-whole.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const sourcemap = process.argv.includes('--sourcemap') ? 'inline' : false;
@@ -108,19 +100,6 @@ const assets = [
   'src/drivers/storage/ext/providers',
 ];
 
-function putWhole(path, bytes, mode = 0o644) {
-  if (existsSync(path) && readFileSync(path).equals(bytes) && (statSync(path).mode & 0o777) === mode) return;
-  const temporary = `${path}.${process.pid}.${randomBytes(4).toString('hex')}`;
-  try {
-    writeFileSync(temporary, bytes);
-    chmodSync(temporary, mode);
-    renameSync(temporary, path);
-  } catch (error) {
-    rmSync(temporary, { force: true });
-    throw error;
-  }
-}
-
 function copyAsset(from, to) {
   const stats = statSync(from);
   if (!stats.isDirectory()) {
@@ -166,7 +145,10 @@ const esbuild = await loadEsbuild();
 if (esbuild) {
   mkdirSync(join(root, 'dist'), { recursive: true });
   for (const asset of assets) copyAsset(join(root, asset), join(root, 'dist', basename(asset)));
-  const outcomes = await Promise.allSettled(bundles.map((bundle) => build(esbuild, bundle)));
+  const outcomes = await Promise.allSettled([
+    ...bundles.map((bundle) => build(esbuild, bundle)),
+    buildUi(esbuild),
+  ]);
   const failures = outcomes.filter((outcome) => outcome.status === 'rejected');
   for (const failure of failures) console.error(`build: ${failure.reason?.message ?? failure.reason}`);
   if (failures.length > 0) process.exitCode = 1;

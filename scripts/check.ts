@@ -58,6 +58,7 @@ function typescriptFiles(folder: string): readonly string[] {
 const outcomes: readonly (readonly [string, boolean])[] = [
   ['format and lint', tool('format and lint', 'biome', ['check', '--error-on-warnings', '.'])],
   ['types', tool('types', 'tsc', ['-p', '.'])],
+  ['types of the web interface', tool('types of the web interface', 'tsc', ['-p', 'ui'])],
   ['boundaries', boundaries()],
   ['reference', tool('reference', 'node', ['scripts/docs/generate.ts', '--check'])],
 ];

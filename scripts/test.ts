@@ -36,6 +36,7 @@ const suites: Readonly<Record<string, Suite>> = {
       'sim/scenarios/*.test.ts',
       'test/smoke/*.test.ts',
       '{src,cli,scripts,bench}/**/*.test.ts',
+      'test/ui/*.test.ts',
       'test/conformance/**/*.test.ts',
     ],
     concurrency: 2,

@@ -6,6 +6,7 @@ import { sendJson } from './answer.ts';
 import { errorBody, HttpError } from './http-error.ts';
 import type { PemPair } from './make-certificate.ts';
 import { type ServeDeps, serve } from './serve.ts';
+import { isWebUiRequest, serveWebUi } from './web-ui.ts';
 
 const max_connections = 512;
 /** One client, whether it is slow or means harm, leaves room for others. */
@@ -71,7 +72,8 @@ export async function startRapiServer(
       counts = false;
     };
     response.on('close', release);
-    serve(deps, request, response, release).catch(failed);
+    if (isWebUiRequest(request)) serveWebUi(request, response).catch(failed);
+    else serve(deps, request, response, release).catch(failed);
   };
   const tls = { minVersion: 'TLSv1.2' as const, handshakeTimeout: 10_000 };
   const secure = certificate && createTlsServer({ ...limits, ...tls, ...certificate }, listener);

@@ -1,0 +1,111 @@
+/** The dialog of every action: it explains the action, shows its command, submits its jobs and follows them. */
+import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { Button } from '../components/button.tsx';
+import { Command } from '../components/command.tsx';
+import { closeDialog, Dialog, openDialog } from '../components/dialog.tsx';
+import { TextField } from '../components/fields.tsx';
+import { JobProgress } from '../components/job-progress.tsx';
+import { Notice } from '../components/states.tsx';
+import { toast } from '../components/toast.tsx';
+import { plural } from '../format.ts';
+import type { Action } from './action.ts';
+import { createRun, type Run } from './run.ts';
+
+interface Props {
+  readonly action: Action;
+  /** Disables the button while the form lacks a value. */
+  readonly incomplete?: boolean;
+  /** Called if all jobs succeed while the dialog is open. */
+  readonly onSuccess?: (() => void) | undefined;
+  /** The fields of a form. */
+  readonly children?: ComponentChildren;
+}
+
+export const confirmAction = (action: Action, onSuccess?: () => void): void =>
+  openDialog(<ActionDialog action={action} onSuccess={onSuccess} />);
+
+function Progress({ run }: { readonly run: Run }) {
+  const ids = run.ids.value;
+  if (ids.length === 1) return <JobProgress id={ids[0]!} />;
+  const failed = run.failed.value;
+  return (
+    <>
+      <p role="status">
+        {run.finished.value} of {plural(ids.length, 'job')} finished
+        {failed.length > 0 && `, and ${failed.length} failed`}.
+      </p>
+      <progress aria-label="Finished jobs" value={run.finished.value} max={ids.length} />
+      {run.finished.value === ids.length && failed.slice(0, 3).map((id) => <JobProgress key={id} id={id} />)}
+    </>
+  );
+}
+
+function Losses({ loses }: { readonly loses: readonly string[] }) {
+  return (
+    <Notice tone="bad">
+      <strong>This cannot be undone. You will lose:</strong>
+      <ul>
+        {loses.map((loss) => (
+          <li key={loss}>{loss}</li>
+        ))}
+      </ul>
+    </Notice>
+  );
+}
+
+export function ActionDialog({ action, incomplete = false, onSuccess, children }: Props) {
+  const run = useRef(createRun()).current;
+  const typed = useSignal('');
+  const open = useRef(true);
+  useEffect(
+    () => () => {
+      open.current = false;
+    },
+    [],
+  );
+
+  async function start(): Promise<void> {
+    const outcome = await run.start(action.jobs);
+    if (outcome === 'success') toast(`${action.title}: done`, 'ok');
+    else if (!open.current) toast(`${action.title}: ${run.error.value ?? 'failed. See the jobs.'}`, 'bad');
+    if (outcome !== 'success' || !open.current) return;
+    closeDialog();
+    onSuccess?.();
+  }
+
+  if (run.ids.value.length > 0) {
+    const footer = (
+      <>
+        {!run.busy.value && <Button onClick={run.reset}>Back</Button>}
+        <Button onClick={closeDialog}>{run.busy.value ? 'Continue in the background' : 'Close'}</Button>
+      </>
+    );
+    return (
+      <Dialog title={action.title} footer={footer}>
+        <Progress run={run} />
+        {run.error.value && <Notice tone="bad">{run.error.value}</Notice>}
+      </Dialog>
+    );
+  }
+  const blocked = incomplete || run.busy.value || (action.confirm ?? '') !== typed.value.trim();
+  const footer = (
+    <>
+      <Button onClick={closeDialog}>{run.busy.value ? 'Close' : 'Cancel'}</Button>
+      <Button submit kind={action.loses ? 'danger' : 'primary'} disabled={blocked}>
+        {run.busy.value ? 'Submitting…' : action.verb}
+      </Button>
+    </>
+  );
+  return (
+    <Dialog title={action.title} footer={footer} onSubmit={() => blocked || void start()}>
+      {action.text && <p>{action.text}</p>}
+      {children}
+      {action.loses && <Losses loses={action.loses} />}
+      {action.confirm && <TextField label={`Type ${action.confirm} to confirm`} value={typed} />}
+      {!incomplete && <Command commands={action.commands} />}
+      {run.error.value && <Notice tone="bad">{run.error.value}</Notice>}
+    </Dialog>
+  );
+}

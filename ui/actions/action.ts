@@ -1,0 +1,27 @@
+/** What a button does to the cluster, as data: the jobs that it submits and the equivalent commands. */
+
+export interface Op {
+  readonly OP_ID: string;
+  readonly [parameter: string]: unknown;
+}
+
+export interface Action {
+  /** For example "Shut down web1". */
+  readonly title: string;
+  /** The label of the button that starts it. */
+  readonly verb: string;
+  readonly text?: string;
+  /** What is lost for good. An action with this list is shown as destructive. */
+  readonly loses?: readonly string[];
+  /** The text that the user must type to confirm. */
+  readonly confirm?: string;
+  /** The arguments of each equivalent `skein` command. */
+  readonly commands: readonly (readonly string[])[];
+  /** The opcodes of each job. */
+  readonly jobs: readonly (readonly Op[])[];
+}
+
+const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
+
+/** The command as it is typed into a POSIX shell. */
+export const commandLine = (args: readonly string[]): string => ['skein', ...args].map(quote).join(' ');

@@ -1,0 +1,136 @@
+/** Submits jobs and follows them, also across a change of leader. */
+import { useEffect, useState } from 'preact/hooks';
+import type { Op } from '../actions/action.ts';
+import { ApiError, get, query, send, sleep } from './client.ts';
+import { onEvent } from './events.ts';
+import { readStream } from './stream.ts';
+
+type LogLine = readonly [serial: number, time: readonly [number, number], type: string, text: unknown];
+
+export interface Job {
+  readonly id: number;
+  readonly status: string;
+  readonly ops: readonly {
+    readonly input: Op;
+    readonly status: string;
+    readonly result: unknown;
+    readonly log: readonly LogLine[];
+  }[];
+}
+
+export interface JobProgress {
+  readonly text: string;
+  readonly done: number | null;
+  readonly total: number | null;
+  readonly eta_s: number | null;
+}
+
+const retry_ms = 1_000;
+const submit_limit_ms = 60_000;
+
+export const isFinished = (status: string): boolean => ['success', 'error', 'canceled'].includes(status);
+
+/** The message of the first opcode that failed. Its result has Ganeti's form, `[class, [message, code]]`. */
+export function jobError({ ops }: Job): string | null {
+  const failed = ops.find(({ status }) => status === 'error');
+  if (!failed) return null;
+  const message: unknown = (failed.result as [string, unknown[]] | null)?.[1]?.[0];
+  return typeof message === 'string' ? message : JSON.stringify(failed.result);
+}
+
+export const jobLog = ({ ops }: Job): readonly { readonly time: number; readonly text: string }[] =>
+  ops.flatMap(({ log }) =>
+    log.map(([, [time], , text]) => ({ time, text: typeof text === 'string' ? text : JSON.stringify(text) })),
+  );
+
+/** Retries while there is no leader. The idempotency key makes sure that the job is created only once. */
+async function submitJob(ops: readonly Op[]): Promise<number> {
+  const headers = { 'idempotency-key': crypto.randomUUID() };
+  const deadline = Date.now() + submit_limit_ms;
+  for (;;) {
+    try {
+      return await send<number>('POST', '/skein/v1/jobs', { ops }, headers);
+    } catch (error) {
+      if (!(error instanceof ApiError) || !error.temporary) throw error;
+      if (Date.now() > deadline)
+        throw new Error(`${error.message} (Check the list of jobs before you try again.)`);
+      await sleep(retry_ms);
+    }
+  }
+}
+
+/** Submits the jobs in order, and stops at the first one that is refused. */
+export async function submitJobs(
+  jobs: readonly (readonly Op[])[],
+  onAccepted?: (ids: readonly number[]) => void,
+): Promise<readonly number[]> {
+  const ids: number[] = [];
+  for (const ops of jobs) {
+    ids.push(await submitJob(ops));
+    onAccepted?.([...ids]);
+  }
+  return ids;
+}
+
+function statusesOf(ids: readonly number[]) {
+  type Row = { id: number; status: string };
+  if (ids.length === 1) return get<Row>(`/2/jobs/${ids[0]}`).then((row) => [row]);
+  return query<Row>('job', ['id', 'status'], ['>=', 'id', Math.min(...ids)]);
+}
+
+/** Resolves when all the jobs have finished. It polls, and a job's event makes it poll at once. */
+export async function waitForJobs(
+  ids: readonly number[],
+  onFinished: (id: number, status: string) => void,
+): Promise<void> {
+  const open = new Set(ids);
+  let changed = Promise.withResolvers<void>();
+  const stop = onEvent(({ kind, name }) => kind === 'job' && open.has(Number(name)) && changed.resolve());
+  try {
+    while (open.size > 0) {
+      changed = Promise.withResolvers();
+      const rows = await statusesOf([...open]).catch((error: ApiError) => {
+        if (error.temporary) return [];
+        throw error;
+      });
+      for (const { id, status } of rows) if (isFinished(status) && open.delete(id)) onFinished(id, status);
+      if (open.size > 0) await Promise.race([changed.promise, sleep(retry_ms)]);
+    }
+  } finally {
+    stop();
+  }
+}
+
+interface LiveJob {
+  readonly job?: Job;
+  readonly progress?: JobProgress | null;
+  readonly error?: Error | null;
+}
+
+/** The job, live until it finishes. */
+export function useJob(id: number): LiveJob {
+  const [state, setState] = useState<LiveJob>({});
+  useEffect(() => {
+    const left = new AbortController();
+    let finished = false;
+    const onData = (event: { type: 'job'; job: Job } | ({ type: 'progress' } & JobProgress)) => {
+      if (event.type === 'progress') return setState((old) => ({ ...old, progress: event }));
+      finished = isFinished(event.job.status);
+      setState((old) => ({ job: event.job, progress: finished ? null : (old.progress ?? null) }));
+    };
+    async function follow(): Promise<void> {
+      while (!finished && !left.signal.aborted) {
+        const error = await readStream(`/skein/v1/jobs/${id}/events`, left.signal, { onData }).catch(
+          (e) => e,
+        );
+        if (error instanceof ApiError && !left.signal.aborted) setState((old) => ({ ...old, error }));
+        if (error instanceof ApiError && !error.temporary) return;
+        await sleep(retry_ms);
+      }
+    }
+    setState({});
+    void follow();
+    return () => left.abort();
+  }, [id]);
+  return state;
+}

@@ -1,0 +1,74 @@
+/** Who is logged in, and with which rights. The server checks every request; the page only hides what would be refused. */
+import { signal } from '@preact/signals';
+import { isAmong, namesAllowed, type RightKind, type RightVerb } from '../../src/config/api-token.ts';
+import { ApiError, credentials, get, send } from './client.ts';
+import { forgetResources } from './resource.ts';
+
+export interface Session {
+  readonly name: string;
+  /** `file` is a user of the users file. */
+  readonly kind: 'user' | 'file' | 'token';
+  readonly rights: readonly string[];
+  readonly csrf_token: string | null;
+  readonly cluster_name: string;
+  readonly totp: boolean;
+  readonly expires: number | null;
+  /** Whether the user logged in while the cluster had no leader. Such a session can read only the overview. */
+  readonly overview_only: boolean;
+}
+
+export const session_url = '/skein/v1/session';
+const retry_ms = 2_000;
+
+/** Undefined until the node has answered, and null if nobody is logged in. */
+export const session = signal<Session | null | undefined>(undefined);
+/** Why the node cannot tell whether somebody is logged in. */
+export const session_error = signal<string | null>(null);
+
+let retry: ReturnType<typeof setTimeout> | undefined;
+/** Counts changes of the session, so that a late answer does not undo a login or a logout. */
+let changes = 0;
+
+export function setSession(next: Session | null): void {
+  changes += 1;
+  clearTimeout(retry);
+  if (next?.name !== session.value?.name) forgetResources();
+  credentials.csrf_token = next?.csrf_token ?? '';
+  session_error.value = null;
+  session.value = next;
+  if (next?.overview_only) retry = setTimeout(loadSession, retry_ms);
+}
+
+// The login may have been renewed in another tab, which changes the cookie and the CSRF token.
+credentials.onRejected = (url) => {
+  if (session.value && url !== session_url) void loadSession();
+};
+
+export async function loadSession(): Promise<void> {
+  const asked_at = changes;
+  const answer = await get<Session>(session_url).catch((error: ApiError) => error);
+  if (asked_at !== changes) return;
+  if (!(answer instanceof ApiError)) setSession(answer);
+  else if (answer.status === 401) setSession(null);
+  else {
+    session_error.value = answer.message;
+    session.value ??= null;
+    clearTimeout(retry);
+    retry = setTimeout(loadSession, retry_ms);
+  }
+}
+
+export async function logIn(name: string, password: string, code: string): Promise<void> {
+  setSession(await send<Session>('POST', session_url, { name, password, ...(code ? { code } : {}) }));
+}
+
+export async function logOut(): Promise<void> {
+  await send('DELETE', session_url);
+  setSession(null);
+}
+
+/** Whether the user has the right for that object or, without a name, for at least one object. */
+export function may(kind: RightKind, verb: RightVerb | 'console', name?: string): boolean {
+  const allowed = namesAllowed(session.value?.rights ?? [], kind, verb as RightVerb);
+  return name === undefined ? allowed.length > 0 : isAmong(name, allowed);
+}

@@ -1,0 +1,118 @@
+/** Form fields. Each one reads and writes a signal. */
+import type { Signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useId } from 'preact/hooks';
+
+interface FieldProps<T> {
+  readonly label: string;
+  readonly value: Signal<T>;
+  readonly hint?: ComponentChildren;
+  /** Why the value is invalid. It replaces the hint. */
+  readonly error?: string | false | null | undefined;
+  readonly required?: boolean;
+}
+
+/** Returns the attributes that tie a control to its label and hint, and a function that wraps the control. */
+function useField({ label, hint, error, required }: Omit<FieldProps<unknown>, 'value'>) {
+  const id = useId();
+  const note = error || hint;
+  const attributes = {
+    id,
+    required,
+    'aria-invalid': Boolean(error),
+    'aria-describedby': note ? `${id}-note` : undefined,
+  };
+  const wrap = (control: ComponentChildren) => (
+    <div class="field">
+      <label for={id}>{label}</label>
+      {control}
+      {note && (
+        <div id={`${id}-note`} class={error ? 'hint invalid' : 'hint'}>
+          {note}
+        </div>
+      )}
+    </div>
+  );
+  return { attributes, wrap };
+}
+
+interface TextProps extends FieldProps<string> {
+  readonly type?: 'text' | 'password' | 'number';
+  readonly placeholder?: string;
+  readonly autocomplete?: string;
+}
+
+export function TextField(props: TextProps) {
+  const { attributes, wrap } = useField(props);
+  const { value, type = 'text', placeholder, autocomplete = 'off' } = props;
+  return wrap(
+    <input
+      {...attributes}
+      // A number field would change its value when the user scrolls over it.
+      {...(type === 'password' ? { type } : { type: 'text' })}
+      inputMode={type === 'number' ? 'decimal' : undefined}
+      placeholder={placeholder}
+      autocomplete={autocomplete}
+      autocapitalize="none"
+      spellcheck={false}
+      value={value.value}
+      onInput={(event) => (value.value = event.currentTarget.value)}
+    />,
+  );
+}
+
+export function TextArea(
+  props: FieldProps<string> & { readonly placeholder?: string; readonly rows?: number },
+) {
+  const { attributes, wrap } = useField(props);
+  const { value, placeholder, rows = 3 } = props;
+  return wrap(
+    <textarea
+      {...attributes}
+      rows={rows}
+      placeholder={placeholder}
+      spellcheck={false}
+      value={value.value}
+      onInput={(event) => (value.value = event.currentTarget.value)}
+    />,
+  );
+}
+
+export type Option = string | readonly [value: string, label: string];
+
+export function SelectField(props: FieldProps<string> & { readonly options: readonly Option[] }) {
+  const { attributes, wrap } = useField(props);
+  const { value, options } = props;
+  return wrap(
+    <select
+      {...attributes}
+      value={value.value}
+      onChange={(event) => (value.value = event.currentTarget.value)}
+    >
+      {options.map((option) => {
+        const [key, label] = typeof option === 'string' ? [option, option] : option;
+        return (
+          <option key={key} value={key}>
+            {label}
+          </option>
+        );
+      })}
+    </select>,
+  );
+}
+
+export function CheckField({ label, value, hint }: FieldProps<boolean>) {
+  return (
+    <label class="check">
+      <input
+        type="checkbox"
+        checked={value.value}
+        onChange={(event) => (value.value = event.currentTarget.checked)}
+      />
+      <span>
+        {label}
+        {hint && <span class="hint">{hint}</span>}
+      </span>
+    </label>
+  );
+}

@@ -1,0 +1,84 @@
+/** What is shown instead of data: the loading, empty and error states. */
+import type { ComponentChildren } from 'preact';
+import { ApiError } from '../api/client.ts';
+import type { Resource } from '../api/resource.ts';
+import type { Tone } from './badge.tsx';
+import { Button } from './button.tsx';
+import { Icon } from './icon.tsx';
+
+export function Spinner({ label = 'Loading…' }: { readonly label?: string }) {
+  return (
+    <div class="loading" role="status">
+      <span class="spinner" />
+      {label}
+    </div>
+  );
+}
+
+export function Empty({
+  title,
+  children,
+}: {
+  readonly title: string;
+  readonly children?: ComponentChildren;
+}) {
+  return (
+    <div class="empty">
+      <strong>{title}</strong>
+      {children && <div>{children}</div>}
+    </div>
+  );
+}
+
+export function Notice({
+  tone = 'info',
+  children,
+}: {
+  readonly tone?: Tone;
+  readonly children: ComponentChildren;
+}) {
+  const urgent = tone === 'bad' || tone === 'warn';
+  return (
+    <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>
+      <Icon name={urgent ? 'warning' : tone === 'ok' ? 'check' : 'info'} />
+      <div>{children}</div>
+    </div>
+  );
+}
+
+function LoadError({ resource: { error, data, reload } }: { readonly resource: Resource<unknown> }) {
+  if (error instanceof ApiError && error.temporary)
+    return (
+      <Notice tone="warn">
+        {data === undefined ? 'This cannot be loaded at the moment.' : 'This may be out of date.'} Trying
+        again…
+        <div>{error.message}</div>
+      </Notice>
+    );
+  if (error instanceof ApiError && error.status === 403)
+    return <Empty title="You do not have the right to see this">{error.message}</Empty>;
+  return (
+    <Notice tone="bad">
+      This could not be loaded: {error?.message}{' '}
+      <Button small onClick={reload}>
+        Try again
+      </Button>
+    </Notice>
+  );
+}
+
+interface LoadedProps<T> {
+  readonly resource: Resource<T>;
+  readonly children: (data: T) => ComponentChildren;
+}
+
+/** Renders its children once the resource has data. An error appears above the last data. */
+export function Loaded<T>({ resource, children }: LoadedProps<T>) {
+  const { data, error } = resource;
+  return (
+    <>
+      {error && <LoadError resource={resource} />}
+      {data === undefined ? !error && <Spinner /> : children(data)}
+    </>
+  );
+}

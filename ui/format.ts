@@ -1,0 +1,46 @@
+/** Formats figures and times for display. An unknown value is shown as a dash. */
+
+type Figure = number | null | undefined;
+
+export const unknown_value = '–';
+const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+
+const rounded = (value: number) => String(Number(value.toFixed(Math.abs(value) < 100 ? 1 : 0)));
+
+export function bytes(value: Figure): string {
+  if (value == null) return unknown_value;
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, Math.abs(value))) / 10));
+  return `${rounded(value / 1024 ** power)} ${units[power]}`;
+}
+
+export const mib = (value: Figure): string => bytes(value == null ? null : value * 1024 ** 2);
+
+export const rate = (bytes_per_s: Figure): string =>
+  bytes_per_s == null ? unknown_value : `${bytes(bytes_per_s)}/s`;
+
+export const percent = (ratio: Figure): string =>
+  ratio == null ? unknown_value : `${rounded(ratio * 100)} %`;
+
+export function duration(seconds: Figure): string {
+  if (seconds == null) return unknown_value;
+  if (seconds < 1) return `${rounded(seconds * 1000)} ms`;
+  if (seconds < 10) return `${rounded(seconds)} s`;
+  if (seconds < 90) return `${Math.round(seconds)} s`;
+  if (seconds < 90 * 60) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 48 * 3600) return `${Math.round(seconds / 3600)} h`;
+  return `${Math.round(seconds / 86400)} days`;
+}
+
+const date_time = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
+
+export const dateTime = (unix_s: Figure): string =>
+  unix_s == null ? unknown_value : date_time.format(unix_s * 1000);
+
+export function ago(unix_s: Figure): string {
+  if (unix_s == null) return unknown_value;
+  const age_s = Date.now() / 1000 - unix_s;
+  return age_s < 10 ? 'just now' : `${duration(age_s)} ago`;
+}
+
+export const plural = (count: number, noun: string): string =>
+  `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;

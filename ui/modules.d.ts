@@ -1,0 +1,2 @@
+/** Style sheets are imported for their effect. The build collects them in one file. */
+declare module '*.css';

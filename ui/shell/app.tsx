@@ -1,0 +1,76 @@
+/** Shows the login page or the current page, depending on the session. */
+import type { ComponentType } from 'preact';
+import { useEffect, useErrorBoundary, useState } from 'preact/hooks';
+import { LoginPage } from '../account/login-page.tsx';
+import { followEvents } from '../api/events.ts';
+import { session } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { closeDialog, DialogHost } from '../components/dialog.tsx';
+import { Page } from '../components/page.tsx';
+import { Empty, Notice, Spinner } from '../components/states.tsx';
+import { Toasts } from '../components/toast.tsx';
+import { type PageEntry, type PageProps, pages } from '../pages.ts';
+import { Layout } from './layout.tsx';
+import { current_path, href, matchPath } from './router.ts';
+
+const loaded_pages = new Map<PageEntry, ComponentType<PageProps>>();
+
+function LazyPage({ entry, params }: PageProps & { readonly entry: PageEntry }) {
+  const [render_error] = useErrorBoundary();
+  const [outcome, setOutcome] = useState<Error | 'loaded' | null>(null);
+  useEffect(() => {
+    entry.load().then((component) => {
+      loaded_pages.set(entry, component);
+      setOutcome('loaded');
+    }, setOutcome);
+  }, [entry]);
+  const error = render_error ?? (outcome instanceof Error ? outcome : null);
+  const Component = loaded_pages.get(entry);
+  if (!error) return Component ? <Component params={params} /> : <Spinner />;
+  return (
+    <Page title={entry.title} actions={<Button onClick={() => location.reload()}>Reload</Button>}>
+      <Notice tone="bad">
+        This page cannot be shown. The node may have been upgraded. ({String(error)})
+      </Notice>
+    </Page>
+  );
+}
+
+function CurrentPage() {
+  const path = current_path.value;
+  useEffect(() => closeDialog, [path]);
+  for (const entry of pages) {
+    const params = matchPath(entry.path, path);
+    // The tabs of one object share their page's state, but different objects do not.
+    const key = JSON.stringify([entry.path, { ...params, tab: '' }]);
+    if (params) return <LazyPage key={key} entry={entry} params={params} />;
+  }
+  return (
+    <Page title="Page not found">
+      <Empty title="There is no page at this address">
+        <a href={href('instances')}>Go to the instances</a>
+      </Empty>
+    </Page>
+  );
+}
+
+function LoggedIn() {
+  useEffect(followEvents, []);
+  return (
+    <Layout>
+      <CurrentPage />
+      <DialogHost />
+      <Toasts />
+    </Layout>
+  );
+}
+
+export function App() {
+  if (session.value) return <LoggedIn />;
+  if (session.value === null) return <LoginPage />;
+  return (
+    <main class="centered">
+      <Spinner />
+    </main>
+  );
+}

@@ -1,0 +1,86 @@
+/** The frame around every page: the side bar, which becomes a menu on a phone, and the connection banner. */
+import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { connection } from '../api/events.ts';
+import { logOut, session } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { Icon, type IconName, Logo } from '../components/icon.tsx';
+import { Notice } from '../components/states.tsx';
+import { toast } from '../components/toast.tsx';
+import { pages } from '../pages.ts';
+import { current_path, href } from './router.ts';
+import { dark, theme_choice } from './theme.ts';
+
+function NavLink({ path, icon, label }: { path: string; icon: IconName; label: string }) {
+  const here = current_path.value === path || current_path.value.startsWith(`${path}/`);
+  return (
+    <a class="nav-link" href={`/ui${path}`} aria-current={here ? 'page' : undefined}>
+      <Icon name={icon} />
+      <span>{label}</span>
+    </a>
+  );
+}
+
+export function Layout({ children }: { readonly children: ComponentChildren }) {
+  const menu_open = useSignal(false);
+  useEffect(() => {
+    menu_open.value = false;
+  }, [current_path.value]);
+  return (
+    <div class="frame">
+      <a class="skip-link" href="#content">
+        Skip to the content
+      </a>
+      <header class={menu_open.value ? 'sidebar open' : 'sidebar'}>
+        <div class="sidebar-head">
+          <a class="brand" href={href()}>
+            <Logo />
+            <span>
+              Skein<small>{session.value?.cluster_name}</small>
+            </span>
+          </a>
+          <button
+            type="button"
+            class="button quiet menu-toggle"
+            aria-label="Menu"
+            aria-expanded={menu_open.value}
+            onClick={() => (menu_open.value = !menu_open.value)}
+          >
+            <Icon name="menu" />
+          </button>
+        </div>
+        <nav aria-label="Main">
+          {pages.map(
+            ({ path, nav, title }) => nav && <NavLink key={path} path={path} icon={nav} label={title} />,
+          )}
+        </nav>
+        <div class="sidebar-foot">
+          <NavLink path="/account" icon="user" label={session.value?.name ?? ''} />
+          <Button
+            kind="quiet"
+            icon={dark.value ? 'sun' : 'moon'}
+            label={dark.value ? 'Use the light theme' : 'Use the dark theme'}
+            onClick={() => (theme_choice.value = dark.value ? 'light' : 'dark')}
+          />
+          <Button
+            kind="quiet"
+            icon="logout"
+            label="Log out"
+            onClick={() =>
+              logOut().catch((error: Error) => toast(`You are still logged in. ${error.message}`, 'bad'))
+            }
+          />
+        </div>
+      </header>
+      <main id="content" tabIndex={-1}>
+        {connection.value === 'lost' && (
+          <Notice tone="warn">
+            Live updates from {location.host} have stopped, so this page may be out of date. Reconnecting…
+          </Notice>
+        )}
+        {children}
+      </main>
+    </div>
+  );
+}
