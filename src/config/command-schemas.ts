@@ -6,6 +6,7 @@
 
 import * as z from 'zod';
 import { refuse, shown } from './apply/refused.ts';
+import { backupSchedule } from './backup-schedule.ts';
 import { backupSuccess, backupTarget } from './backups.ts';
 import { limits } from './limits.ts';
 import * as is from './object-schemas.ts';
@@ -150,6 +151,10 @@ const fields = {
   'api-token-remove': { name: is.id },
   'backup-target-add': { target: backupTarget },
   'backup-target-remove': { name: is.name },
+  'backup-schedule-put': { schedule: backupSchedule },
+  'backup-schedule-remove': { name: is.name },
+  /** Sets when a schedule is due next, unless that has changed meanwhile. With `run`, it also submits the job of a run. */
+  'backup-schedule-due': { name: is.name, if_due: is.time, due: is.time, run: z.boolean() },
   'backup-succeeded': { instance: is.id, target: is.name, success: backupSuccess },
   'backup-failed': { instance: is.id, target: is.name, job: is.jobId, error: is.text },
   'image-add': { image: is.image },

@@ -73,6 +73,9 @@ const since: { readonly [type in Feature]?: number } = {
   'instance-overwrite': 3,
   'backup-target-add': 3,
   'backup-target-remove': 3,
+  'backup-schedule-put': 3,
+  'backup-schedule-remove': 3,
+  'backup-schedule-due': 3,
   'backup-succeeded': 3,
   'backup-failed': 3,
   'image-add': 3,
@@ -88,6 +91,7 @@ const since: { readonly [type in Feature]?: number } = {
 const tables_since: readonly (readonly [table: TableName, level: number, what: string, field?: string])[] = [
   ['networks', 2, 'networks'],
   ['api_tokens', 2, 'API tokens'],
+  ['backup_schedules', 3, 'backup schedules'],
   ['backup_targets', 3, 'backup targets'],
   ['users', 3, 'users'],
   ['images', 3, 'images'],

@@ -52,6 +52,7 @@ export const limits = {
   /** A further login ends the oldest session. */
   sessions: 2_000,
   sessions_of_user: 20,
+  backup_schedules: 64,
   images: 1_000,
   /** OS definitions that are hidden, or blacklisted. */
   os_names: 1_000,

@@ -4,6 +4,7 @@
  *
  * Fields that a command can carry are described in object-schemas.ts. Fields that only `apply` writes are added here.
  */
+import type { BackupSchedule } from './backup-schedule.ts';
 import type { BackupStatus, BackupTarget } from './backups.ts';
 import type { Failover } from './failovers.ts';
 import type * as is from './object-schemas.ts';
@@ -242,6 +243,7 @@ export interface Tables {
   api_tokens: ApiToken;
   backup_targets: BackupTarget;
   backup_status: BackupStatus;
+  backup_schedules: BackupSchedule;
   images: Image;
   filters: JobFilter;
   failovers: Failover;

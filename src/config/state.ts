@@ -44,6 +44,7 @@ function emptyTables(): TableSet {
     sessions: new Table('sessions'),
     api_tokens: new Table('api_tokens'),
     backup_targets: new Table('backup_targets'),
+    backup_schedules: new Table('backup_schedules'),
     backup_status: new Table('backup_status'),
     images: new Table('images'),
   };

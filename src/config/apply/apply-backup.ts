@@ -28,6 +28,9 @@ export function applyBackupTargetAdd(draft: Draft, { target, time }: Of<'backup-
 export function applyBackupTargetRemove(draft: Draft, { name }: Of<'backup-target-remove'>): null {
   if (draft.get('backup_targets', name) === undefined)
     refuse('not-found', `there is no backup target ${shown(name)}`);
+  for (const schedule of draft.values('backup_schedules'))
+    if (schedule.target === name)
+      refuse('in-use', `backup target ${name} is used by schedule ${schedule.name}`);
   for (const { instance, target } of [...draft.values('backup_status')])
     if (target === name) draft.delete('backup_status', backupStatusKey(instance, target));
   draft.delete('backup_targets', name);

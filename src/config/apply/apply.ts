@@ -19,6 +19,11 @@ import {
   applyBackupTargetAdd,
   applyBackupTargetRemove,
 } from './apply-backup.ts';
+import {
+  applyBackupScheduleDue,
+  applyBackupSchedulePut,
+  applyBackupScheduleRemove,
+} from './apply-backup-schedule.ts';
 import { applyNodeBallooned } from './apply-ballooning.ts';
 import { applyClusterDestroy, applyClusterInit, applyClusterSet } from './apply-cluster.ts';
 import { applyDiskRemove } from './apply-detached.ts';
@@ -169,6 +174,12 @@ function dispatch(
       return applyBackupTargetAdd(draft, command);
     case 'backup-target-remove':
       return applyBackupTargetRemove(draft, command);
+    case 'backup-schedule-put':
+      return applyBackupSchedulePut(draft, command);
+    case 'backup-schedule-remove':
+      return applyBackupScheduleRemove(draft, command);
+    case 'backup-schedule-due':
+      return applyBackupScheduleDue(draft, command);
     case 'backup-succeeded':
       return applyBackupSucceeded(draft, command);
     case 'backup-failed':

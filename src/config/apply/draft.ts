@@ -44,6 +44,7 @@ export const table_names: readonly TableName[] = [
   'images',
   'backup_targets',
   'backup_status',
+  'backup_schedules',
   'failovers',
 ];
 
@@ -58,6 +59,7 @@ export const later_tables: ReadonlySet<TableName> = new Set([
   'images',
   'backup_targets',
   'backup_status',
+  'backup_schedules',
 ]);
 
 export interface DraftWrite {
