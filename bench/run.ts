@@ -2,6 +2,7 @@
  * Measures what Skein promises, beside others where there are others. `npm run bench -- --help`.
  * Everything is measured on this machine, in labs and namespaces of its own that are gone afterwards; installs nothing.
  */
+
 import { appendFileSync, existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import process from 'node:process';
@@ -28,6 +29,7 @@ import { repairs } from './repair.ts';
 import { jsonLine, table, verdict, worstVerdict } from './report.ts';
 import { resync } from './resync.ts';
 import { scale } from './scale.ts';
+import { snapshot } from './snapshot.ts';
 
 const figures: readonly Figure[] = [
   failoverKill,
@@ -48,6 +50,7 @@ const figures: readonly Figure[] = [
   ganeti,
   lvmCreate,
   imageImport,
+  snapshot,
   nicRate,
 ];
 

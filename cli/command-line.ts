@@ -85,6 +85,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/network.ts')).register,
   },
   {
+    name: 'snapshot',
+    summary: 'take, roll back and remove snapshots of instances',
+    load: async () => (await import('./commands/snapshot.ts')).register,
+  },
+  {
     name: 'backup',
     summary: 'back up and restore instances',
     load: async () => (await import('./commands/backup.ts')).register,

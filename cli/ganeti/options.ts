@@ -224,7 +224,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
     },
     rename: { '-f, --force': 'nothing', '--no-name-check': 'nothing', '--no-ip-check': 'nothing' },
     'replace-disks': {
-      '-a, --auto': { param: 'mode', read: () => 'replace_auto' },
       '-p, --on-primary': { param: 'mode', read: () => 'replace_on_primary' },
       '--disks <list>': { param: 'disks', read: (value) => value.split(',').map(Number) },
       '--early-release': flag('early_release'),

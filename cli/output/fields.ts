@@ -17,6 +17,7 @@ const default_fields = {
   filter: ['uuid', 'watermark', 'priority', 'predicates', 'action', 'reason_trail'],
   export: ['node', 'export'],
   os: ['name'],
+  snapshot: ['instance', 'name', 'ctime', 'status', 'size', 'consistency', 'nodes'],
   image: ['name', 'format', 'size', 'disk_size', 'nodes'],
   extstorage: ['name', 'valid', 'dtotal', 'dfree'],
   lock: ['name', 'mode', 'owner', 'pending'],

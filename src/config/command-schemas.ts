@@ -10,6 +10,7 @@ import { backupSchedule } from './backup-schedule.ts';
 import { backupSuccess, backupTarget } from './backups.ts';
 import { limits } from './limits.ts';
 import * as is from './object-schemas.ts';
+import { consistency, copyStatus, newSnapshot } from './snapshot-schemas.ts';
 import type { Immutable } from './table-schema.ts';
 import { user_commands } from './user-schemas.ts';
 
@@ -159,6 +160,13 @@ const fields = {
   'backup-failed': { instance: is.id, target: is.name, job: is.jobId, error: is.text },
   'image-add': { image: is.image },
   'image-remove': { name: is.name },
+  /** Enters a snapshot that the instance's primary node is about to take. */
+  'snapshot-add': { snapshot: newSnapshot, if_epoch: is.ordinal },
+  'snapshot-ready': { uuid: is.id, consistency, paused_ms: is.count },
+  /** Sets the status of a node's copy. With null, the node reports that it has deleted a stale one. */
+  'snapshot-copy': { uuid: is.id, node: is.id, status: z.nullable(copyStatus) },
+  /** Marks all copies as stale. The snapshot is forgotten with the last one. */
+  'snapshot-remove': { uuid: is.id },
   'token-revoke': { id: is.id },
   /**
    * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same peer has

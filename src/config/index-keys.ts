@@ -7,7 +7,7 @@ import type { Disk, Instance, Tables } from './model.ts';
 import { addressesOf, heldNics } from './pool.ts';
 
 /** The tables that have terms. */
-export type Indexed = 'instances' | 'disks' | 'jobs';
+export type Indexed = 'instances' | 'disks' | 'jobs' | 'snapshots';
 
 /**
  * `short`: the first parts of a name. `address`: a network's uuid and an address in it. `place`: a shared disk's `logical_id`, as JSON.
@@ -16,10 +16,11 @@ export type Indexed = 'instances' | 'disks' | 'jobs';
  * `copy`: the uuid of a node that has a copy of a mirrored disk. `detached`: that of one that has a detached disk.
  * `home`: that of the one an instance is to return to. `unmanaged`: an instance with an address on a NIC that is in no network.
  * `claim`: a port or minor number that a DRBD disk uses.
+ * `instance`: the uuid of a snapshot's instance. Snapshots also have `copy` and `stale`.
  * `behind`: a mirrored disk with a copy that is not in sync. `open`: a job that has not ended.
  */
 export type Term =
-  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim'} ${string}`
+  | `${'name' | 'short' | 'mac' | 'address' | 'owner' | 'place' | 'stale' | 'network' | 'path' | 'copy' | 'detached' | 'home' | 'claim' | 'instance'} ${string}`
   | 'unmanaged'
   | 'behind'
   | 'open';
@@ -56,5 +57,11 @@ function diskTerms({ name, dev_type, logical_id, mirror, detached }: Disk): read
 export const terms_of: { readonly [T in Indexed]: (object: Tables[T]) => readonly Term[] } = {
   instances: instanceTerms,
   disks: diskTerms,
+  snapshots: ({ instance, copies }) => [
+    `instance ${instance}`,
+    ...Object.entries(copies).flatMap(([node, status]): Term[] =>
+      status === 'stale' ? [`copy ${node}`, `stale ${node}`] : [`copy ${node}`],
+    ),
+  ],
   jobs: ({ status }) => (isFinal(status) ? [] : ['open']),
 };

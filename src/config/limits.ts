@@ -54,6 +54,7 @@ export const limits = {
   sessions_of_user: 20,
   backup_schedules: 64,
   images: 1_000,
+  snapshots_per_instance: 32,
   /** OS definitions that are hidden, or blacklisted. */
   os_names: 1_000,
   /** Min-max pairs of an instance policy. */

@@ -5,10 +5,12 @@
  * Fields that a command can carry are described in object-schemas.ts. Fields that only `apply` writes are added here.
  */
 import type { BackupSchedule } from './backup-schedule.ts';
+
 import type { BackupStatus, BackupTarget } from './backups.ts';
 import type { Failover } from './failovers.ts';
 import type * as is from './object-schemas.ts';
 import type { ReasonTrail } from './reason-trail.ts';
+import type { CopyStatus, consistency, newSnapshot } from './snapshot-schemas.ts';
 import type { Infer } from './table-schema.ts';
 import type { Session, User } from './user-schemas.ts';
 import type { Params } from './value-types.ts';
@@ -193,6 +195,16 @@ export interface Image extends Infer<typeof is.image> {
   readonly ctime: number;
 }
 
+export interface Snapshot extends Infer<typeof newSnapshot> {
+  readonly ctime: number;
+  readonly status: 'creating' | 'ready' | 'removing';
+  /** By the uuid of each node that may have its volumes. */
+  readonly copies: Readonly<Record<string, CopyStatus>>;
+  /** These two are known when it is ready. */
+  readonly consistency?: Infer<typeof consistency>;
+  readonly paused_ms?: number;
+}
+
 /** The last `cluster recover`, and the nodes that have not been seen since. */
 export interface Recovery {
   readonly generation: number;
@@ -244,6 +256,7 @@ export interface Tables {
   backup_targets: BackupTarget;
   backup_status: BackupStatus;
   backup_schedules: BackupSchedule;
+  snapshots: Snapshot;
   images: Image;
   filters: JobFilter;
   failovers: Failover;

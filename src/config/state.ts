@@ -46,6 +46,7 @@ function emptyTables(): TableSet {
     backup_targets: new Table('backup_targets'),
     backup_schedules: new Table('backup_schedules'),
     backup_status: new Table('backup_status'),
+    snapshots: new Table('snapshots', terms_of.snapshots),
     images: new Table('images'),
   };
 }

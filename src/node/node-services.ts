@@ -27,6 +27,7 @@ import type { Mesh } from './mesh/mesh-types.ts';
 import { createMirrorLoop, type MirrorLoop } from './mirror/loop.ts';
 import type { ClusterKey } from './secrets/cluster-key.ts';
 import { createClusterKey } from './secrets/cluster-key.ts';
+import { createStaleCopyRemover } from './snapshots/stale-copies.ts';
 import type { Machine } from './store/machine.ts';
 
 /** For a call to another node during a job step. */
@@ -121,6 +122,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
   const isCurrent = () => lease.mayStart() === null;
   const recordHooks = createHookRecord({ ...node, driver: drivers.hooks, isCurrent, propose });
   const recordCpus = createCpuRecord({ ...node, isCurrent, propose });
+  const stale_snapshots = createStaleCopyRemover({ ...node, isCurrent, propose });
   const runWatcherHooks = createWatcherHooks(env, state, drivers.hooks);
   const secrets = createClusterKey({ ...node, sealer: host.sealer, propose });
 
@@ -169,6 +171,7 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     secrets.wake();
     recordHooks();
     recordCpus();
+    stale_snapshots.wake();
     runWatcherHooks();
     releases.wake();
     disarm.wake();
@@ -189,14 +192,15 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     ...{ lease, releases, updateKeeperPeers, world, steps, secrets, warmUp },
     storageProblems: report.storageProblems,
     wake() {
-      for (const part of [guard, watchdog, releases, disarm, mirrors, drbd, steps]) part.wake();
+      for (const part of [guard, watchdog, releases, disarm, mirrors, drbd, steps, stale_snapshots])
+        part.wake();
     },
     retire(reason) {
       guard.stop();
       return steps.close(reason);
     },
     stopProposing() {
-      for (const part of [watchdog, secrets, releases, disarm, mirrors, drbd]) part.stop();
+      for (const part of [watchdog, secrets, releases, disarm, mirrors, drbd, stale_snapshots]) part.stop();
     },
     stop() {
       for (const part of [lease, report, guard]) part.stop();

@@ -10,6 +10,7 @@ import type { ImageFacts } from '../drivers/image/types.ts';
 import type { OobCommand, OobPayload } from '../drivers/power/types.ts';
 import type { LvmFinding, LvmReport } from '../drivers/storage/lvm/types.ts';
 import type { FoundVolume } from '../drivers/storage/takeover/types.ts';
+import type { SnapshotVerbs } from './opcodes/snapshot/snapshot-verbs.ts';
 
 export interface PlacedDisk {
   readonly template: string;
@@ -17,7 +18,7 @@ export interface PlacedDisk {
 }
 
 /** Verbs that a node acts on for a step; arguments and results are plain data. Implemented in node/actions. */
-export interface NodeVerbs {
+export interface NodeVerbs extends SnapshotVerbs {
   'disk.create': { args: { disk: string }; result: null };
   'disk.remove': {
     args: { template: string; disk: import('../drivers/storage/types.ts').DiskSpec };

@@ -187,16 +187,20 @@ else {
   const cleaning: (() => Promise<void>)[] = [];
   const ceph = await withCeph({ after: (clean) => void cleaning.push(clean) });
   after(() => Promise.all(cleaning.map((clean) => clean())));
-  storageContract('rbd', async (t) => {
-    const driver = driverOf('n1');
-    t.after(async () => {
-      for (const path of await driver.list()) {
-        const name = path.slice('rbd/'.length);
-        await driver.remove({ ...newDisk(), uuid: name.slice(0, 36), logical_id: ['rbd', name] });
-      }
-    });
-    return { cluster, driver };
-  });
+  storageContract(
+    'rbd',
+    async (t) => {
+      const driver = driverOf('n1');
+      t.after(async () => {
+        for (const path of await driver.list()) {
+          const name = path.slice('rbd/'.length);
+          await driver.remove({ ...newDisk(), uuid: name.slice(0, 36), logical_id: ['rbd', name] });
+        }
+      });
+      return { cluster, driver };
+    },
+    { has_snapshots: true },
+  );
   fencingTests(ceph);
   usageTests(ceph);
   test('a sandboxed guest writes to its image', () => checkSandboxedWrites(driverOf('n1'), newDisk()));

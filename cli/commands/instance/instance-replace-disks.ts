@@ -9,6 +9,7 @@ import { addSubmitOptions, childJobs, type SubmitOptions, submitJobs } from '../
 interface ReplaceOptions extends SubmitOptions {
   readonly newSecondary?: string;
   readonly onSecondary?: boolean;
+  readonly auto?: boolean;
   readonly iallocator?: string;
 }
 
@@ -24,11 +25,14 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
     .option('-n, --new-secondary <node>', 'put the secondary replica on this node')
     .option('-I, --iallocator <name>', 'let this allocator (hail) choose the node; this is the default')
     .option('-s, --on-secondary', 'rebuild the replica on the current secondary node')
+    .option('-a, --auto', 'rebuild only a failed DRBD volume and missing copies of snapshots')
     .action(
       wrap(async (session, name: string, options: ReplaceOptions) => {
-        const { newSecondary, onSecondary, iallocator, params } = options;
+        const { newSecondary, onSecondary, iallocator, auto, params } = options;
         const { ganeti } = session.globals;
-        const ways = [newSecondary, onSecondary, iallocator, params?.mode].filter((way) => way !== undefined);
+        const ways = [newSecondary, onSecondary, iallocator, auto, params?.mode].filter(
+          (way) => way !== undefined,
+        );
         if (ganeti && ways.length !== 1)
           throw usageError(
             `expected exactly one of -p, -s, -a, -n and -I, but got ${ways.length}`,
@@ -36,13 +40,13 @@ export function registerReplaceDisks(parent: Command, wrap: Wrap): void {
           );
         if (ways.length > 1)
           throw usageError(
-            '--new-secondary, --on-secondary and --iallocator cannot be used together',
+            '--new-secondary, --on-secondary, --iallocator and --auto cannot be used together',
             'only one of them',
           );
         const op = {
           OP_ID: 'OP_INSTANCE_REPLACE_DISKS',
           instance_name: name,
-          mode: onSecondary ? 'replace_on_secondary' : 'replace_new_secondary',
+          mode: auto ? 'replace_auto' : onSecondary ? 'replace_on_secondary' : 'replace_new_secondary',
           ...(newSecondary === undefined ? {} : { remote_node: newSecondary }),
           ...(iallocator === undefined ? {} : { iallocator }),
           ...params,

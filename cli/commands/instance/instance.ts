@@ -5,6 +5,7 @@ import { registerConsole } from './console.ts';
 import { registerInstanceAdd } from './instance-add.ts';
 import { registerBatchCreate } from './instance-batch.ts';
 import { registerInstanceChange } from './instance-change.ts';
+import { registerClone } from './instance-clone.ts';
 import { registerInstanceDisks } from './instance-disks.ts';
 import { registerEject } from './instance-eject.ts';
 import { registerGrowDisk } from './instance-grow-disk.ts';
@@ -22,6 +23,7 @@ export const register: Register = (program, wrap) => {
     .description('create, start, stop and migrate virtual machines');
   registerInstanceAdd(instance, wrap);
   registerInstanceImport(instance, wrap);
+  registerClone(instance, wrap);
   registerBatchCreate(instance, wrap);
   addList(instance, wrap);
   registerListParameters(instance, wrap);

@@ -7,6 +7,7 @@ import type { Disk } from '../model.ts';
 import { attachDisk, detachDisk } from './apply-detached.ts';
 import { checkNewDisks } from './apply-instance.ts';
 import { keepSoundCopy } from './apply-mirror.ts';
+import { refuseWithSnapshots } from './apply-snapshot.ts';
 import { type Draft, touched } from './draft.ts';
 import { checkEpoch } from './epoch.ts';
 import { refuse } from './refused.ts';
@@ -25,6 +26,12 @@ export function applyDisksSet(draft: Draft, command: Extract<Command, { type: 'd
     );
   const uuids = disks.map((disk) => disk.uuid);
   if (new Set(uuids).size !== uuids.length) refuse('exists', `two disks of ${name} have the same UUID`);
+  refuseWithSnapshots(
+    draft,
+    instance,
+    'lose a disk',
+    instance.disks.filter((disk) => !uuids.includes(disk)),
+  );
   const handed = [...attach, ...detach];
   if (
     attach.some((disk) => !uuids.includes(disk.copy ?? disk.uuid)) ||

@@ -20,6 +20,7 @@ import { checkCopies, checkNewMirror, promoteDoubted, promoteMirrors } from './a
 import { refuseUnreached, withGivenAddresses } from './apply-network.ts';
 import { refuseUnseen } from './apply-recover.ts';
 import { detachRetired } from './apply-retired.ts';
+import { refuseWithSnapshots, removeSnapshotsOf } from './apply-snapshot.ts';
 import { born, type Draft, touched } from './draft.ts';
 import { checkEpoch } from './epoch.ts';
 import { refuse, shown } from './refused.ts';
@@ -183,6 +184,7 @@ export function applyMigrationBegin(draft: Draft, command: Of<'migration-begin'>
   }
   if (node.uuid === before.owner.node)
     refuse('invalid', `instance ${before.name} is already on node ${node.name}`);
+  if (isLocal(before.disk_template)) refuseWithSnapshots(draft, before, 'move its local disks');
   checkCopies(draft, before, node);
   const begun: Migration = {
     job: command.job,
@@ -226,6 +228,7 @@ export function applyInstanceRename(draft: Draft, command: Of<'instance-rename'>
 export function applyInstanceRemove(draft: Draft, command: Of<'instance-remove'>): null {
   const instance = draft.instance(command.uuid);
   checkEpoch(instance, command.if_epoch);
+  removeSnapshotsOf(draft, instance);
   for (const disk of instance.disks) draft.delete('disks', disk);
   // Only where its node is lost are there any left: the log keeps track of their files.
   for (const { uuid } of instance.retired?.disks ?? []) detachRetired(draft, instance, uuid, command.time);

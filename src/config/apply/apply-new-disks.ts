@@ -10,6 +10,7 @@ import { checkLevel } from '../levels.ts';
 import type { Evidence, Instance, Owner } from '../model.ts';
 import { checkNewDisks, giveTo, ownerNode } from './apply-instance.ts';
 import { refuseUnseen } from './apply-recover.ts';
+import { followNewDisks, refuseWithSnapshots } from './apply-snapshot.ts';
 import { type Draft, touched } from './draft.ts';
 import { checkEpoch } from './epoch.ts';
 import { refuse } from './refused.ts';
@@ -33,6 +34,8 @@ export function applyInstanceDisks(
     refuseUnseen(draft, before.owner.node, owner.evidence);
     checkLost(draft, before, owner.evidence);
   }
+  if (owner === undefined) refuseWithSnapshots(draft, before, 'be converted');
+  else followNewDisks(draft, before, disks);
   for (const uuid of before.disks) draft.delete('disks', uuid);
   for (const disk of disks)
     draft.put('disks', disk.uuid, { ...disk, serial_no: 1, ctime: time, mtime: time });
@@ -40,9 +43,10 @@ export function applyInstanceDisks(
     draft.put('instances', before.uuid, touched(after, time));
     return before.owner;
   }
+  const { overwritten_by: _of_the_lost_disks, ...remade } = after;
   return giveTo(
     draft,
-    after,
+    remade,
     ownerNode(draft, owner.node, owner.boot, before),
     { time, evidence: owner.evidence },
     null,

@@ -13,6 +13,7 @@ import { recordHealth } from './apply-failovers.ts';
 import { copiesOn } from './apply-mirror.ts';
 import { refuseUnreached } from './apply-network.ts';
 import { forgetUnseen } from './apply-recover.ts';
+import { forgetSnapshotCopies } from './apply-snapshot.ts';
 import { type Draft, touched } from './draft.ts';
 import { refuse } from './refused.ts';
 
@@ -84,6 +85,7 @@ export function applyNodeRemove(draft: Draft, command: Of<'node-remove'>): null 
     refuse('in-use', `node ${node.name} cannot be removed: it is the last one; use skein cluster destroy`);
   }
   if (node.master_candidate) refuseIfLastCandidate(draft, node);
+  forgetSnapshotCopies(draft, node);
   forgetUnseen(draft, node.uuid);
   draft.delete('nodes', node.uuid);
   return null;

@@ -7,6 +7,7 @@ import type { Command } from '../commands.ts';
 import { isReplicated, isShared } from '../disk-templates.ts';
 import { limits } from '../limits.ts';
 import type { Instance } from '../model.ts';
+import { refuseWithSnapshots } from './apply-snapshot.ts';
 import { type Draft, touched } from './draft.ts';
 import { checkEpoch } from './epoch.ts';
 import { refuse } from './refused.ts';
@@ -25,6 +26,12 @@ export function applyDevicesRetire(
     command.disks.find(({ uuid }) => !instance.disks.includes(uuid))?.uuid ??
     command.nics.find((uuid) => !instance.nics.some((nic) => nic.uuid === uuid));
   if (foreign !== undefined) refuse('not-found', `instance ${name} has no disk or NIC ${foreign}`);
+  refuseWithSnapshots(
+    draft,
+    instance,
+    'lose a disk',
+    command.disks.map(({ uuid }) => uuid),
+  );
   const disks = [...(retired?.disks ?? []), ...command.disks];
   const nics = [...(retired?.nics ?? []), ...instance.nics.filter(({ uuid }) => command.nics.includes(uuid))];
   if (disks.length + nics.length > limits.retired_devices)

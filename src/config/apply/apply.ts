@@ -95,6 +95,12 @@ import { applyInstanceOverwrite } from './apply-overwrite.ts';
 import { applyFilterRemove, applyFilterSet, applyQueueDrain } from './apply-queue.ts';
 import { applyClusterRecover, applyNodeSeen, applyNodeWord } from './apply-recover.ts';
 import { applyDevicesRelease, applyDevicesRetire } from './apply-retired.ts';
+import {
+  applySnapshotAdd,
+  applySnapshotCopy,
+  applySnapshotReady,
+  applySnapshotRemove,
+} from './apply-snapshot.ts';
 import { applyStepBegin, applyStepEnd } from './apply-step.ts';
 import { applyTags } from './apply-tags.ts';
 import { applyTokenAdd, applyTokenRevoke } from './apply-token.ts';
@@ -236,6 +242,14 @@ function dispatch(
       return applyInstanceSet(draft, command);
     case 'instance-disks':
       return applyInstanceDisks(draft, command);
+    case 'snapshot-add':
+      return applySnapshotAdd(draft, command);
+    case 'snapshot-ready':
+      return applySnapshotReady(draft, command);
+    case 'snapshot-copy':
+      return applySnapshotCopy(draft, command);
+    case 'snapshot-remove':
+      return applySnapshotRemove(draft, command);
     case 'instance-overwrite':
       return applyInstanceOverwrite(draft, command);
     case 'instance-rename':

@@ -41,6 +41,7 @@ export const table_names: readonly TableName[] = [
   'api_tokens',
   'users',
   'sessions',
+  'snapshots',
   'images',
   'backup_targets',
   'backup_status',
@@ -50,6 +51,7 @@ export const table_names: readonly TableName[] = [
 
 /** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
 export const later_tables: ReadonlySet<TableName> = new Set([
+  'snapshots',
   'failovers',
   'filters',
   'networks',

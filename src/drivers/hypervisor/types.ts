@@ -468,6 +468,11 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
    * @returns false if the guest may still write: QEMU resumes it when a migration fails at its end, and a TPM finishes its command
    */
   pause(name: string, timeout_ms: number): Promise<boolean>;
+  /**
+   * Runs `act` while the guest is paused and its writes are flushed. The guest continues after `limit_ms` at the latest.
+   * Rejects unless it was paused all the time. If the agent dies meanwhile, the next agent resumes the guest under a lease.
+   */
+  whilePaused?(name: string, limit_ms: number, act: () => Promise<void>): Promise<void>;
   /** @param onWarning receives, instead of the agent's log, what could not be set up for a migrated guest */
   resume(name: string, onWarning?: (text: string) => void): Promise<void>;
   /** Every guest of this driver that really exists on this host. */

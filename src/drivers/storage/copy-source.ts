@@ -3,6 +3,7 @@
 import { constants } from 'node:fs';
 import { filesFor, type OpenFile } from './storage-files.ts';
 import type { DiskAccess } from './types.ts';
+import { openLocalExport } from './uri/nbd-source.ts';
 import { openUri } from './uri/open-uri.ts';
 
 export async function withSource<T>(
@@ -15,7 +16,8 @@ export async function withSource<T>(
     const flags = constants.O_RDONLY | (source.kind === 'file' ? constants.O_NOFOLLOW : 0);
     return filesFor(source.path).withFile(source.path, flags, use);
   }
-  const volume = await openUri(source.uri, { writable: false, signal });
+  const volume =
+    (await openLocalExport(source.uri, signal)) ?? (await openUri(source.uri, { writable: false, signal }));
   try {
     return await use({
       read: (length, offset) =>

@@ -35,6 +35,11 @@ export function filesOrVolumes(
     fit: async (disks, round) =>
       (await (disks[0] && of(disks[0]).fit?.(disks, round))) ?? disks.map(({ size }) => size),
     tag: async (disk) => await of(disk).tag?.(disk),
+    snapshots: {
+      isPossible: async (pair) => (await of(pair.disk).snapshots?.isPossible(pair)) ?? false,
+      create: (pair) => of(pair.disk).snapshots!.create(pair),
+      finish: async (pair) => await of(pair.disk).snapshots!.finish?.(pair),
+    },
   };
   return withFencedWrites(driver, withVolume);
 }

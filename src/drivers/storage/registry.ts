@@ -1,6 +1,6 @@
 /** The storage driver of each disk template. The type requires a line here for every row of the template table. */
 
-import { poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
+import { isLocal, poolLocation, type TemplateName, template_names } from '../../config/disk-templates.ts';
 import { createAdoptedDeviceDriver } from './blockdev/adopted-devices.ts';
 import { createDisklessDriver } from './diskless.ts';
 import { createDrbdDriver } from './drbd/drbd.ts';
@@ -46,6 +46,8 @@ function logicalVolumes(template: TemplateName, host: StorageHost): StorageDrive
     () => ({
       params: host.diskParams(template),
       exclusive: host.nodeParams?.()['exclusive_storage'] === true,
+      // The snapshots of a replicated disk must outlive a replica that is replaced.
+      thick_snapshots: isLocal(template),
     }),
   );
 }

@@ -182,12 +182,27 @@ export interface VolumeClients {
   evict(disk: DiskSpec, confirm: () => Promise<void>): Promise<void>;
 }
 
+/** A disk, and the volume that is named for one of its snapshots. */
+export interface SnapshotPair {
+  readonly disk: DiskSpec;
+  readonly snapshot: DiskSpec;
+}
+
+/** The storage's own snapshots. Unless {@link in_disk} is present, a snapshot is read and removed like any other volume. */
 export interface Snapshots {
-  create(disk: DiskSpec, name: string): Promise<void>;
-  list(disk: DiskSpec): Promise<readonly string[]>;
-  /** The volume must not be open. */
-  rollback(disk: DiskSpec, name: string): Promise<void>;
-  remove(disk: DiskSpec, name: string): Promise<void>;
+  /** Whether {@link create} works for this disk. If not, the caller copies the disk. */
+  isPossible(pair: SnapshotPair): Promise<boolean>;
+  /** Takes the snapshot atomically and quickly, because the guest may be paused. The snapshot must not exist yet. */
+  create(pair: SnapshotPair): Promise<void>;
+  /** Makes the snapshot durable and gives it its name, after the guest has continued. */
+  finish?(pair: SnapshotPair): Promise<void>;
+  /** For storage whose snapshots are part of the disk's volume. */
+  readonly in_disk?: {
+    info(pair: SnapshotPair): Promise<Pick<VolumeInfo, 'exists' | 'path'>>;
+    /** For reading only. */
+    access(pair: SnapshotPair): DiskAccess;
+    remove(pair: SnapshotPair): Promise<void>;
+  };
 }
 
 /** Controls a process that writes disks. */

@@ -16,6 +16,9 @@ import { DriverError } from '../../drivers/types.ts';
 import type { VerbName } from '../../ops/node-verbs.ts';
 import type { Progress, StepKey } from '../../ops/types.ts';
 import type { StepCall } from '../mesh/methods.ts';
+import { cloneDisks, restoreSnapshot } from '../snapshots/restore.ts';
+import { chooseMethod, takeSnapshot } from '../snapshots/take.ts';
+import { copySnapshot, findSnapshot } from '../snapshots/transfer.ts';
 import { adoptVolume, giveVolumeBack, inspectVolume } from './adoption.ts';
 import { describeBackup, removeBackup, restoreBackup, writeBackup } from './backup.ts';
 import { awaitCertificate, checkCertificate } from './certificate.ts';
@@ -90,6 +93,12 @@ const actions: Actions = {
   'disk.extend': extendVolume,
   'disk.reopen': reopenDisks,
   'disk.copy': copyDisk,
+  'snapshot.method': chooseMethod,
+  'snapshot.take': takeSnapshot,
+  'snapshot.find': findSnapshot,
+  'snapshot.copy': copySnapshot,
+  'snapshot.restore': restoreSnapshot,
+  'instance.clone': cloneDisks,
   'backup.write': writeBackup,
   'backup.describe': describeBackup,
   'backup.restore': restoreBackup,
@@ -168,6 +177,9 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
   'disk.make',
   'disk.mirror',
   'disk.copy',
+  'snapshot.take',
+  'snapshot.restore',
+  'instance.clone',
   'backup.restore',
   'transfer.send',
   'transfer.receive',
@@ -183,6 +195,9 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
 const writers: ReadonlySet<VerbName> = new Set([
   'disk.extend',
   'disk.copy',
+  'snapshot.take',
+  'snapshot.restore',
+  'instance.clone',
   'backup.restore',
   'transfer.send',
   'transfer.receive',

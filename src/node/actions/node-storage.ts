@@ -76,7 +76,11 @@ export interface DirectoriesReport extends Pick<NodeVerifyReport, 'orphan_files'
 
 export async function lookAtDirectories(world: ActionWorld): Promise<DirectoriesReport> {
   const { state, measures } = world;
-  const known_paths = new Set(state.list('disks').map((disk) => volumePath(disk.dev_type, disk.logical_id)));
+  const known_paths = new Set(
+    [...state.list('disks'), ...state.list('snapshots').flatMap(({ volumes }) => volumes)].map((volume) =>
+      volumePath(volume.dev_type, volume.logical_id),
+    ),
+  );
   const orphan_files: string[] = [];
   const free_mib: Record<string, number> = {};
   const storage: Record<string, StorageReport> = {};

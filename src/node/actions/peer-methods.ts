@@ -6,6 +6,7 @@ import type { Host } from '../host/host.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
 import { serveHashes } from '../mirror/compare.ts';
 import { serveFollow } from '../mirror/follow.ts';
+import { serveSnapshotReads } from '../snapshots/transfer.ts';
 import { serveBackupReads } from './backup-read.ts';
 import { serveCommands } from './command-server.ts';
 import { serveDiskReads } from './disk-copy.ts';
@@ -53,6 +54,7 @@ export function serveNodeMethods({
   serveDryStarts(node);
   serveHashes(node);
   serveDiskReads(node);
+  serveSnapshotReads(node);
   serveBackupReads(node);
   serveImageReads(node);
   serveFollow(node);

@@ -58,7 +58,7 @@ export const fitDisks: Actions['disk.fit'] = async (world, { disks }) => {
 
 /** In the cluster's group, as in Ganeti, every unknown volume counts. Another group may be mostly the host's own. */
 function orphansIn({ state }: ActionWorld, { groups }: LvmReport, cluster_group: string): readonly string[] {
-  const ownerOf = volumeOwners(state.list('disks'));
+  const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
   const isReserved = reservedBy(state.get('cluster', 'cluster')?.reserved_lvs);
   return groups.flatMap(({ name: group, volumes }) =>
     volumes

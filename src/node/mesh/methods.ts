@@ -66,8 +66,9 @@ export interface PeerMethods {
   'node.verify': { params: None; result: NodeVerifyReport };
   'storage.providers': { params: None; result: readonly ProviderReport[] };
   'storage.has-marker': { params: { name: string }; result: boolean };
-  /** Both return null if the range matches the caller's hash. */
+  /** These return null if the range matches the caller's hash. */
   'disk.read': { params: ReadAsk; result: Uint8Array | null };
+  'snapshot.read': { params: ReadAsk & { snapshot: string; index: number }; result: Uint8Array | null };
   'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
   /** A range of a cached image, by its UUID. */
   'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };

@@ -18,6 +18,7 @@ import { os_fields, osRows } from './os-fields.ts';
 import { disk_fields, export_fields, exportRows, tag_fields, tagRows } from './other-fields.ts';
 import { provider_fields, providerRows } from './provider-fields.ts';
 import { createResource, type Resource } from './resource.ts';
+import { snapshot_fields, snapshotRows } from './snapshot-fields.ts';
 import type { QueryKind } from './types.ts';
 
 const most_namesakes = 10;
@@ -112,6 +113,13 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     fields: network_fields,
     rows: ({ state }) => state.list('networks').map((network) => networkRow(state, network)),
     names: ({ name, uuid }) => [name, uuid],
+  }),
+  snapshot: createResource({
+    what: 'snapshot',
+    fields: snapshot_fields,
+    rows: ({ state }) => snapshotRows(state),
+    ordered: true,
+    names: ({ instance_name, name, uuid }) => [`${instance_name}/${name}`, uuid],
   }),
   image: createResource({
     what: 'image',

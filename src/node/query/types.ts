@@ -23,6 +23,7 @@ export const query_kinds = [
   'os',
   // Not Ganeti's.
   'disk',
+  'snapshot',
   'image',
   'tag',
 ] as const;

@@ -51,6 +51,11 @@ async function query(who: Bearer, params: Params<'query2'>, pass: Pass): Promise
       if (allowed.length === 0) throw lacks(who, what, 'read', 'any of them');
       return only('name', (name) => isAmong(String(name), allowed));
     }
+    case 'snapshot': {
+      const allowed = namesAllowed(who.token.rights, 'instance', 'read');
+      if (allowed.length === 0) throw lacks(who, 'instance', 'read', 'any of them');
+      return only('instance', (name) => isAmong(String(name), allowed));
+    }
     case 'cluster':
     case 'os':
     case 'image':

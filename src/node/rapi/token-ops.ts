@@ -185,7 +185,7 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   if (op.OP_ID === 'OP_INSTANCE_REINSTALL') pinned(who, kind, 'power', op[key]);
   // Or it would come under other rights of this token.
   if ('new_name' in op) {
-    pinned(who, kind, 'remove', op[key]);
+    if (op.OP_ID !== 'OP_INSTANCE_CLONE') pinned(who, kind, 'remove', op[key]);
     needName(who, kind, 'create', op['new_name']);
   }
   if (op.OP_ID === 'OP_INSTANCE_SET_PARAMS' && 'disks' in op)

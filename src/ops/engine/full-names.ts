@@ -50,7 +50,7 @@ function comingNames(ops: readonly OpInput[]): ReadonlySet<unknown> {
   return new Set(
     ops.flatMap(({ OP_ID, instance_name, new_name }) => {
       if (OP_ID === 'OP_INSTANCE_CREATE') return [instance_name];
-      return OP_ID === 'OP_INSTANCE_RENAME' ? [new_name] : [];
+      return OP_ID === 'OP_INSTANCE_RENAME' || OP_ID === 'OP_INSTANCE_CLONE' ? [new_name] : [];
     }),
   );
 }

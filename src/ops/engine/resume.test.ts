@@ -15,6 +15,7 @@ import {
   type ProposalFate,
 } from '../testing/fake-world.ts';
 import { ended, lead, settle } from '../testing/harness.ts';
+import { snapshot_scenarios } from '../testing/snapshot-scenarios.ts';
 import { takeover_scenarios } from '../testing/takeover-scenarios.ts';
 import { type JobEngine, NodeCallError } from '../types.ts';
 import type { RunContext } from './op-context.ts';
@@ -101,6 +102,7 @@ const sendAway: OpInput = {
 const scenarios: readonly Scenario[] = [
   ...drbd_scenarios,
   ...takeover_scenarios,
+  ...snapshot_scenarios,
   {
     name: 'create',
     op: create,

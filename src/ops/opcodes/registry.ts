@@ -85,6 +85,10 @@ import { nodeUndrain } from './node/node-undrain.ts';
 import { nodeQueryVolumes } from './node/node-volumes.ts';
 import { oobCommand } from './node/oob-command.ts';
 import { restrictedCommand } from './node/restricted-command.ts';
+import { instanceClone } from './snapshot/instance-clone.ts';
+import { snapshotCreate } from './snapshot/snapshot-create.ts';
+import { snapshotRemove } from './snapshot/snapshot-remove.ts';
+import { snapshotRollback } from './snapshot/snapshot-rollback.ts';
 import { clusterVerify, clusterVerifyConfig, clusterVerifyGroup } from './verify/cluster-verify.ts';
 import { clusterVerifyDisks, groupVerifyDisks } from './verify/verify-disks.ts';
 
@@ -129,6 +133,10 @@ const all: readonly Opcode<unknown>[] = [
   imageRemove,
   instanceConsole,
   instanceEject,
+  instanceClone,
+  snapshotCreate,
+  snapshotRollback,
+  snapshotRemove,
   instanceMultiAlloc,
   instanceRecreateDisks,
   instanceMove,

@@ -19,6 +19,7 @@ import type { MigrationLimits } from '../../drivers/hypervisor/types.ts';
 import type { InstanceBackup, NodeVerbs, VerbName } from '../node-verbs.ts';
 import { createPlacementQueue, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts, type StepKey } from '../types.ts';
+import { actOnSnapshot, removeStaleSnapshots, snapshotVolumesOn } from './fake-snapshots.ts';
 import { pretendedReport } from './pretended-plan.ts';
 
 /** What happens to one proposal: applied and answered; lost; applied but the answer lost; as if in another's term. */
@@ -143,6 +144,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
   /** Hosts that are up remove by themselves what the log calls of no use. */
   function removeStaleCopies(): void {
     for (const node of nodes.keys()) {
+      if (!evidence.has(node)) removeStaleSnapshots(state, nodes, node);
       for (const { uuid } of state.find('disks', `stale ${node}`)) {
         if (evidence.has(node)) continue;
         nodes.get(node)?.disks.delete(uuid);
@@ -530,6 +532,13 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         });
         return null;
       }
+      case 'snapshot.method':
+      case 'snapshot.take':
+      case 'snapshot.find':
+      case 'snapshot.copy':
+      case 'snapshot.restore':
+      case 'instance.clone':
+        return actOnSnapshot(state, nodes, node, verb, args);
       case 'node.restricted':
         return { output: `${String(args.command)} on ${uuid}\n` };
       case 'node.hooks': {
@@ -932,7 +941,9 @@ export function leftovers(world: FakeWorld): readonly string[] {
     }
     for (const copy of node.copies.keys()) found.push(`a copy of ${copy} waits on ${uuid}`);
     for (const guest of node.sent.keys()) found.push(`${guest} stands still on ${uuid}`);
-    for (const disk of node.disks) if (!disks.has(disk)) found.push(`disk ${disk} is left on ${uuid}`);
+    const volumes = snapshotVolumesOn(state, uuid);
+    for (const disk of node.disks)
+      if (!disks.has(disk) && !volumes.includes(disk)) found.push(`disk ${disk} is left on ${uuid}`);
   }
   const present = new Set(
     [...world.nodes.values()].flatMap((node) => [...node.disks, ...node.foreign_volumes]),

@@ -37,10 +37,14 @@ const disk = (name: string, size: number): DiskSpec => {
 
 /** @param layout what `lvs` shows of a new volume: its type and its number of stripes */
 function holdsFor(params: Params, layout: string): void {
-  storageContract('plain', async (t) => {
-    t.after(removeDisks);
-    return { cluster, driver: driverWith(params) };
-  });
+  storageContract(
+    'plain',
+    async (t) => {
+      t.after(removeDisks);
+      return { cluster, driver: driverWith(params) };
+    },
+    { has_snapshots: true },
+  );
 
   test(`a volume is ${layout}, and shows no earlier data after it has grown`, async (t) => {
     t.after(removeDisks);

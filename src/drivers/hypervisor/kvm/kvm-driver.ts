@@ -223,6 +223,7 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
         await exportTpmDisk(client, files);
         await finishArrival(migrating, client, files, warn);
       }),
+    whilePaused: (name, limit_ms, act) => status.whilePausedBetweenTurns(name, limit_ms, act),
     retryWrites: (name) => status.retryWrites(name),
     async list() {
       const processes = await guests.all();

@@ -24,6 +24,10 @@ interface Observed {
   may_run?: boolean;
   /** {@link GuestStatus.whilePaused} has paused the guest and has not resumed it. */
   own_pause?: boolean;
+  /** The guest has run since {@link GuestStatus.whilePausedBetweenTurns} last began. */
+  resumed?: boolean;
+  /** Its own pause is over, but the monitor did not answer then. */
+  resume_owed?: boolean;
   console_checked_ms?: number;
 }
 
@@ -47,7 +51,7 @@ export class GuestStatus {
   }
 
   noteRunning(name: string): void {
-    this.#note(name, { may_run: true });
+    this.#note(name, { may_run: true, resumed: true });
   }
 
   forget(name: string): void {
@@ -62,6 +66,7 @@ export class GuestStatus {
   async #query(client: QmpClient, name: string, guest: GuestSpec | undefined): Promise<string> {
     const timeout_ms = this.#query_timeout_ms;
     const disks = guest?.disks ?? [];
+    if (this.#observed.get(name)?.resume_owed) await this.endOwnPause(name, client);
     const status = await queryStatus(client, timeout_ms);
     if (status === 'running') this.noteRunning(name);
     this.#note(name, { full_disks: status === io_error ? await fullDisks(client, disks) : undefined });
@@ -157,12 +162,46 @@ export class GuestStatus {
     }
   }
 
+  /** Like {@link whilePaused}, but it leaves the monitor free during `act`, so that fencing never waits for the storage. */
+  async whilePausedBetweenTurns(name: string, limit_ms: number, act: () => Promise<void>): Promise<void> {
+    let ended: Promise<boolean> | undefined;
+    /** Resolves to whether the guest was still paused. */
+    const end = (): Promise<boolean> => {
+      ended ??= this.#guests.monitor(name, async (client) => {
+        const lasted =
+          this.#observed.get(name)?.resumed !== true &&
+          (await queryStatus(client, command_timeout_ms)) !== 'running';
+        await this.endOwnPause(name, client);
+        return lasted;
+      });
+      return ended;
+    };
+    const timer = setTimeout(() => end().catch(() => undefined), limit_ms);
+    try {
+      await this.#guests.monitor(name, async (client) => {
+        this.#note(name, { resumed: false, resume_owed: false });
+        if ((await queryStatus(client, limit_ms)) !== 'running') return;
+        this.#note(name, { own_pause: true });
+        await client.execute('stop', undefined, limit_ms);
+      });
+      await act();
+      if (ended === undefined && (await end())) return;
+      throw new DriverError(
+        'timeout',
+        `${name} had to continue before the storage was done (the limit is ${limit_ms / 1000} s)`,
+      );
+    } finally {
+      clearTimeout(timer);
+      await end().catch(() => this.#note(name, { resume_owed: true }));
+    }
+  }
+
   /** Call it in the guest's turn. It also resumes a guest whose monitor did not answer at the end of {@link whilePaused}. */
   async endOwnPause(name: string, client: QmpClient): Promise<void> {
     if (this.#observed.get(name)?.own_pause !== true) return;
     if ((await queryStatus(client, command_timeout_ms)) === 'paused')
       await client.execute('cont', undefined, command_timeout_ms);
-    this.#note(name, { own_pause: false });
+    this.#note(name, { own_pause: false, resume_owed: false });
   }
 
   /** @param onRunning runs in the same turn, once the guest is running */

@@ -192,6 +192,18 @@ export function createExternalStorageDriver(host: StorageHost): StorageDriver {
         return accessOf(volume, device);
       }),
 
+    snapshots: {
+      isPossible: ({ disk }) =>
+        withVolume(disk, async ({ provider }) => provider.scripts.includes('snapshot')),
+      create: ({ disk, snapshot }) =>
+        withVolume(disk, async (volume) => {
+          await volume.run('snapshot', {
+            VOL_SNAPSHOT_NAME: String(snapshot.logical_id[1]),
+            VOL_SNAPSHOT_SIZE: String(snapshot.size),
+          });
+        }),
+    },
+
     async deactivate(disk) {
       if ((await records.get(String(disk.logical_id[1]), 'attached')) === null) return;
       await withVolume(disk, async (volume) => {

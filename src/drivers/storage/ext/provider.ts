@@ -10,7 +10,7 @@ import { type FileStats, filesFor, filesIn } from '../storage-files.ts';
 import type { ProviderReport } from '../types.ts';
 
 const required_scripts = ['create', 'remove', 'grow', 'attach', 'detach', 'setinfo', 'verify'] as const;
-const optional_scripts = ['open', 'close', 'space'] as const;
+const optional_scripts = ['open', 'close', 'space', 'snapshot'] as const;
 
 export type Script = (typeof required_scripts)[number] | (typeof optional_scripts)[number];
 

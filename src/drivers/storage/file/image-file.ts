@@ -9,6 +9,7 @@ import { createVolumeIo, type WithVolume, withFencedWrites } from '../volume-io.
 import { copyBytes, makeEmpty, takeOver } from './image-content.ts';
 import { checkFreeSpace, createImage, removeImage } from './image-lifecycle.ts';
 import { codeOf, type ImagePath, imagePath, imageSize } from './image-path.ts';
+import { createReflinkSnapshots } from './reflinks.ts';
 
 export interface ImageFileOptions {
   /** The directories that may contain disks. It is called each time, because the configuration can change. */
@@ -73,6 +74,7 @@ export function createImageFileDriver(
     remove: async (disk) => removeImage(pathOf(disk)),
     activate: async (disk) => ({ kind: 'file', path: pathOf(disk).path }),
     deactivate: () => Promise.resolve(),
+    snapshots: createReflinkSnapshots(pathOf),
   };
   return isLocal(template) ? driver : withFencedWrites(driver, withImage);
 }

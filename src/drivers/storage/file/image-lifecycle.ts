@@ -14,7 +14,8 @@ import {
 const mib = 1 << 20;
 const max_size_mib = 64 << 20;
 
-const temporaryPath = ({ directory, path }: ImagePath): string => join(directory, `.${basename(path)}.new`);
+export const temporaryPath = ({ directory, path }: ImagePath): string =>
+  join(directory, `.${basename(path)}.new`);
 
 export async function checkFreeSpace(where: ImagePath, size_bytes: number): Promise<void> {
   const directory = dirname(where.directory);

@@ -9,9 +9,9 @@ import type { Params } from '../../../config/model.ts';
 import { createTurns } from '../../process/turns.ts';
 import { DriverError } from '../../types.ts';
 import { copyToDevice, withBlockDevice, zeroRange } from '../block-device.ts';
-import type { DiskSpec, StorageDriver } from '../types.ts';
+import type { DiskSpec, SnapshotPair, StorageDriver } from '../types.ts';
 import { createVolumeIo } from '../volume-io.ts';
-import { afterLayout, type Layout, planLayout, type Wish } from './layout.ts';
+import { afterLayout, allocatableMib, type Layout, planLayout, type Wish } from './layout.ts';
 import { createLvm } from './lvm-command.ts';
 import type { LvmReport, VolumeGroup } from './types.ts';
 import { findingsIn, owner_tag, type Placing, unreadable, usageIn } from './usage.ts';
@@ -22,6 +22,8 @@ import { removeMissing, setAllocatable } from './volume-manager.ts';
 export interface NodeDefaults {
   readonly params: Params;
   readonly exclusive: boolean;
+  /** Thick volumes may get LVM snapshots, which are removed with their origin. */
+  readonly thick_snapshots?: boolean;
 }
 
 interface VolumeName {
@@ -36,6 +38,7 @@ interface Volume {
   readonly growing: boolean;
   readonly active: boolean;
   readonly thin: boolean;
+  readonly has_thick_snapshot: boolean;
   readonly tags: readonly string[];
 }
 
@@ -111,7 +114,7 @@ export function createLogicalVolumeDriver(
         const tag = tags.find((each) => each.startsWith(growing_tag));
         const usable_mib = tag === undefined ? size_mib : Number(tag.slice(growing_tag.length));
         const state = { growing: tag !== undefined, active: lv_attr[4] === 'a', thin: lv_attr[0] === 'V' };
-        return [lv_name, { size_mib, usable_mib, tags, ...state }];
+        return [lv_name, { size_mib, usable_mib, tags, has_thick_snapshot: lv_attr[0] === 'o', ...state }];
       }),
     );
   }
@@ -197,6 +200,42 @@ export function createLogicalVolumeDriver(
     await lvm.change('lvchange', ...former, '--addtag', wanted, idOf(nameOf(disk)));
   }
 
+  async function canSnapshot({ disk, snapshot }: SnapshotPair): Promise<boolean> {
+    const { group, name } = nameOf(disk);
+    const origin = (await volumesOf(group)).get(name);
+    if (origin === undefined || !origin.active || origin.growing || origin.size_mib < snapshot.size)
+      return false;
+    if (origin.thin) return true;
+    const { exclusive, thick_snapshots = false } = defaults();
+    if (exclusive || !thick_snapshots) return false;
+    const found = await readVolumeGroup(lvm, group);
+    // The table of changed chunks needs less than 1 % more.
+    return allocatableMib(found, false) >= origin.size_mib * 1.01 + found.extent_mib;
+  }
+
+  /** A thick snapshot gets space for every chunk of its origin, because LVM discards one that overflows. */
+  function createSnapshot({ disk, snapshot }: SnapshotPair): Promise<void> {
+    return changing(snapshot, async ({ name }) => {
+      const origin = nameOf(disk);
+      const thin = (await volumesOf(origin.group)).get(origin.name)?.thin;
+      const kind = thin ? ['--setactivationskip', 'n'] : ['--extents', '100%ORIGIN'];
+      const named = ['--yes', '--snapshot', '--name', name, '--addtag', ownerTag(snapshot)];
+      await changingSpace(lvm.change('lvcreate', ...named, ...kind, idOf(origin)));
+    });
+  }
+
+  /** LVM resizes the origin of a thick snapshot only while it is inactive, and the snapshot could then overflow. */
+  async function refuseGrowthOfOrigin(disk: DiskSpec): Promise<void> {
+    const volume = nameOf(disk);
+    const found = (await volumesOf(volume.group)).get(volume.name);
+    if (found?.has_thick_snapshot && found.size_mib < disk.size)
+      throw new DriverError(
+        'unsupported',
+        `${pathOf(volume)} cannot grow while it has LVM snapshots`,
+        'remove the snapshots first',
+      );
+  }
+
   return {
     ...createVolumeIo(withBlockDevice((disk) => pathOf(nameOf(disk)))),
 
@@ -242,6 +281,7 @@ export function createLogicalVolumeDriver(
       for (const disk of disks) {
         const { group: name } = nameOf(disk);
         const group = groups.get(name) ?? (await readVolumeGroup(lvm, name));
+        if (group.volumes.some((each) => each.name === nameOf(disk).name)) await refuseGrowthOfOrigin(disk);
         const layout = planLayout(group, wishOf(disk, defaults(), round));
         groups.set(name, afterLayout(group, layout));
         sizes.push(layout.size_mib);
@@ -282,6 +322,8 @@ export function createLogicalVolumeDriver(
     deactivate: () => Promise.resolve(),
 
     tag: (disk) => changing(disk, async (volume) => retag(disk, await makeUsable(volume))),
+
+    snapshots: { isPossible: canSnapshot, create: createSnapshot },
 
     volume_manager: {
       read,

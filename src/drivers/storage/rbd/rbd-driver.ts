@@ -10,6 +10,7 @@ import { copyToUri, createUriIo, withFencedUriWrites } from '../uri/uri-io.ts';
 import { runCeph } from './ceph-command.ts';
 import { createImageClients } from './image-clients.ts';
 import { type CephPool, type Image, imageOf, imageSpec, imageUri, poolIn } from './image-name.ts';
+import { createImageSnapshots } from './image-snapshots.ts';
 import { createImage, growImage, removeImage, sizeOf, temporaryOf } from './images.ts';
 import { isOwnClient, mapImage, unmapImage } from './kernel-mapping.ts';
 import { usageOf } from './pool-usage.ts';
@@ -112,6 +113,8 @@ export function createRbdDriver(host: StorageHost): StorageDriver {
       // A stop must not wait for Ceph. A record that stays costs only one needless blocklist entry.
       inTurn(disk, clients.forgetClosed).catch(() => undefined);
     },
+
+    snapshots: createImageSnapshots(imageFor),
 
     clients: {
       record,

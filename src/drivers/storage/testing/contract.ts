@@ -5,6 +5,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { describe, type TestContext, test } from 'node:test';
 import { isLocal, poolLocation, type TemplateName, templateOf } from '../../../config/disk-templates.ts';
 import type { Cluster, Params } from '../../../config/model.ts';
+import { withSource } from '../copy-source.ts';
 import { accessPath, type DiskSpec, type StorageDriver } from '../types.ts';
 
 export interface ContractRig {
@@ -20,6 +21,7 @@ const copying = { may_share: false, signal: new AbortController().signal, progre
 
 /**
  * @param has_data false for a driver that keeps only sizes, as the simulator's does
+ * @param has_snapshots the storage of the test can take its own snapshots
  * @param volumes the template whose kind of volume the disks have
  */
 export function storageContract(
@@ -27,8 +29,9 @@ export function storageContract(
   setUp: (t: TestContext) => Promise<ContractRig>,
   {
     has_data = true,
+    has_snapshots = false,
     volumes = template,
-  }: { readonly has_data?: boolean; readonly volumes?: TemplateName } = {},
+  }: { readonly has_snapshots?: boolean; readonly has_data?: boolean; readonly volumes?: TemplateName } = {},
 ): void {
   function promise(
     name: string,
@@ -121,6 +124,31 @@ export function storageContract(
       await driver.activate(disk, 'exclusive');
       assert.ok((await driver.read(disk, mib, mib)).every((byte) => byte === 0));
     });
+
+    if (has_snapshots)
+      promise('its own snapshots keep their data while the disk changes', async (driver, disk, snapshot) => {
+        const [before, after] = [randomBytes(mib), randomBytes(mib)];
+        const { snapshots } = driver;
+        const pair = { disk, snapshot };
+        await driver.create(disk);
+        await driver.activate(disk, 'exclusive');
+        assert.ok(snapshots !== undefined && (await snapshots.isPossible(pair)));
+        await driver.write(disk, mib, before);
+        await driver.sync(disk);
+        await snapshots.create(pair);
+        await driver.write(disk, mib, after);
+        await driver.sync(disk);
+        await snapshots.finish?.(pair);
+        const { in_disk } = snapshots;
+        const exists = async () => (await (in_disk?.info(pair) ?? driver.info(snapshot))).exists;
+        assert.equal(await exists(), true);
+        const source = in_disk?.access(pair) ?? (await driver.activate(snapshot, 'exclusive'));
+        assert.ok(before.equals(await withSource(source, copying.signal, (from) => from.read(mib, mib))));
+        for (const _attempt of [1, 2]) await (in_disk?.remove(pair) ?? driver.remove(snapshot));
+        assert.equal(await exists(), false);
+        assert.ok(after.equals(await driver.read(disk, mib, mib)));
+        await driver.remove(disk);
+      });
 
     promise('its writers can be fenced if another host can take the disk over', async (driver) => {
       assert.equal(driver.fenced !== undefined, !isLocal(template));

@@ -4,7 +4,8 @@ import { DriverError } from '../../types.ts';
 
 type Options = Readonly<Record<string, unknown>>;
 
-const rbd_uri = /^rbd:([^/:@\\]+)\/(?:([^/:@\\]+)\/)?([^/:@\\]+)((?::(?:id|conf)=[^:\\]+)*)$/;
+const rbd_uri =
+  /^rbd:([^/:@\\]+)\/(?:([^/:@\\]+)\/)?([^/:@\\]+)(?:@(skein-[\w-]+))?((?::(?:id|conf)=[^:\\]+)*)$/;
 const gluster_uri = /^gluster(?:\+tcp)?:\/\/(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d+))?\/([^/?]+)\/([^?]+)$/;
 const gluster_port = '24007';
 
@@ -26,7 +27,7 @@ export function uriBlockOptions(uri: string): Options {
 }
 
 function rbdOptions(uri: string): Options | null {
-  const [, pool, namespace, image, rest] = rbd_uri.exec(uri) ?? [];
+  const [, pool, namespace, image, snapshot, rest] = rbd_uri.exec(uri) ?? [];
   if (rest === undefined) return null;
   const user = /:id=([^:]+)/.exec(rest)?.[1];
   const conf = /:conf=([^:]+)/.exec(rest)?.[1];
@@ -35,6 +36,7 @@ function rbdOptions(uri: string): Options | null {
     pool,
     ...(namespace && { namespace }),
     image,
+    ...(snapshot && { snapshot }),
     ...(user && { user }),
     ...(conf && { conf }),
   };

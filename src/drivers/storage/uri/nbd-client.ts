@@ -1,4 +1,4 @@
-/** The part of the NBD protocol that is needed to read and write the only export of a local qemu-nbd. */
+/** The part of the NBD protocol that is needed to read and write an export of a local qemu-nbd or QEMU. */
 
 import type { Socket } from 'node:net';
 import { getSystemErrorMessage } from 'node:util';
@@ -42,7 +42,7 @@ function readerOf(socket: Socket): (length: number) => Promise<Buffer> {
 }
 
 /** It has no time limits. To end a call that hangs, destroy the socket. */
-export async function nbdClient(socket: Socket): Promise<NbdClient> {
+export async function nbdClient(socket: Socket, export_name = ''): Promise<NbdClient> {
   const receive = readerOf(socket);
   const turns = createTurns();
   await receive(18);
@@ -50,7 +50,8 @@ export async function nbdClient(socket: Socket): Promise<NbdClient> {
   hello.writeUInt32BE(fixed_newstyle_without_zeroes, 0);
   hello.write('IHAVEOPT', 4);
   hello.writeUInt32BE(option_export_name, 12);
-  socket.write(hello);
+  hello.writeUInt32BE(Buffer.byteLength(export_name), 16);
+  socket.write(Buffer.concat([hello, Buffer.from(export_name)]));
   const size_bytes = Number((await receive(10)).readBigUInt64BE(0));
 
   const request = (offset: number, length: number, data?: Uint8Array): Promise<Buffer> =>

@@ -14,6 +14,7 @@ import type {
   NodeGroup,
   Owner,
 } from '../../../config/model.ts';
+import { snapshotsOf } from '../../../config/snapshots.ts';
 import { volumeSpec } from '../../../config/volume.ts';
 import type { DiskSpec } from '../../../drivers/storage/types.ts';
 import { shellWord } from '../../../text/escape.ts';
@@ -209,6 +210,8 @@ export interface InstanceFacts {
     /** Nodes that have another copy of it. Absent: none. */
     readonly others?: readonly string[];
   }[];
+  /** The uuids of its snapshots. Absent if it has none. */
+  readonly snapshots?: readonly string[];
   /** As in {@link Instance}. */
   readonly retired?: {
     readonly disks: readonly { readonly template: string; readonly spec: DiskSpec; readonly keep: boolean }[];
@@ -237,6 +240,7 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
       `instance ${instance.name} belongs to the unknown node ${instance.owner.node}`,
       'internal_error',
     );
+  const snapshots = snapshotsOf(state, instance.uuid).map(({ uuid }) => uuid);
   return {
     uuid: instance.uuid,
     name: instance.name,
@@ -251,6 +255,7 @@ export function factsOfAny(state: StateView, ref: string): InstanceFacts {
     ...(instance.forthcoming && { forthcoming: true }),
     ...(instance.released === undefined ? {} : { released: instance.released.text }),
     disks: instance.disks.map((uuid, index) => diskOf(state, instance, uuid, index)),
+    ...(snapshots.length > 0 && { snapshots }),
     ...(instance.retired && {
       retired: {
         ...instance.retired,

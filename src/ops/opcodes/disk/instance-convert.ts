@@ -34,6 +34,7 @@ import {
   needNode,
 } from '../common/lookup.ts';
 import { checkHvConflicts } from '../common/param-check.ts';
+import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { announceRemoval, removeFormer } from './former-disks.ts';
 import { checkLiveConversion, convertLive } from './live-convert.ts';
 import { makeNewDisks, type NewDisk, placed, planNewDisks, requestsLike } from './new-disks.ts';
@@ -109,6 +110,7 @@ async function makePlan(ctx: RunContext, given: Conversion): Promise<Plan> {
     throw wrongInput(
       `instance ${facts.name} has disk template ${facts.disk_template}, so it has no disks to convert`,
     );
+  refuseSnapshots(state, facts, 'be converted');
   if (facts.admin_state === 'up') checkLiveConversion(state, facts, disk_template);
   const enabled = clusterOf(state).enabled_disk_templates;
   if (!enabled.includes(disk_template))

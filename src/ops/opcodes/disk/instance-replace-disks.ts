@@ -24,6 +24,7 @@ import {
 } from '../common/lookup.ts';
 import { policyOfMove } from '../move/instance-failover.ts';
 import { isReserved, moveReservation } from '../move/reservation-move.ts';
+import { carrySnapshots, snapshotsToCarry } from '../snapshot/snapshot-copies.ts';
 import { lastingProblem } from './disk-problems.ts';
 import { replacePrimary } from './replace-primary.ts';
 
@@ -109,8 +110,13 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     if (given.mode === 'replace_auto') {
       const found = await ctx.learn('instance', () => {
         const instance = needInstance(ctx.state, given.instance);
-        return hasFailedVolume(ctx, instance) ? { failed: true } : instance.uuid;
+        if (hasFailedVolume(ctx, instance)) return { failed: true };
+        return snapshotsToCarry(ctx.state, instance) ?? instance.uuid;
       });
+      if (typeof found !== 'string' && 'facts' in found) {
+        await carrySnapshots(ctx, found.facts, found.second);
+        return null;
+      }
       if (typeof found !== 'string')
         return instanceReplaceDisks.run(ctx, { ...given, mode: 'replace_on_secondary' });
       await ctx.log('nothing to replace: out-of-sync replicas resync automatically');
@@ -158,6 +164,7 @@ export const instanceReplaceDisks: Opcode<ReplaceParams> = {
     await ctx.log(
       `the secondary replica of instance ${facts.name} is now on node ${to.name}; it can be used for failover when it is in sync (skein instance list -o name,mirror)`,
     );
+    await carrySnapshots(ctx, facts, to.uuid);
     return null;
   },
 };

@@ -65,7 +65,7 @@ export async function planAndCheck(
 
 /** '': none is written. As in Ganeti, `no_install` is about scripts only, and an import has its data already. */
 function imageFor({ instance, disks }: Plan, given: CreateParams): string {
-  if (given.source !== null || given.sender !== null) return '';
+  if (given.source !== null || given.sender !== null || given.is_clone) return '';
   const image = osImageIn(instance.osparams);
   if (image === '' || disks.length > 0) return image;
   throw wrongInput(`instance ${instance.name} has no disk to write the OS image to`);

@@ -119,6 +119,8 @@ export interface CreateParams extends NameChecks, HelperTimeouts {
   readonly skein_no_nics: boolean;
   /** For each disk, the name of an image in the catalog that is written to it once, or ''. */
   readonly skein_disk_images?: readonly string[] | null;
+  /** Its disks get the data of another instance. */
+  readonly is_clone?: true;
   readonly install: boolean;
   /** The OS must exist even where there is no disk to install it on. */
   readonly check_os: boolean;

@@ -178,6 +178,7 @@ function ownHvParams(
   given: CreateParams,
 ): Params {
   const asked = checkHvParams(hypervisor, given.hvparams);
+  if (given.is_clone) return asked;
   if (given.source !== null || given.sender !== null || given.disks.some(({ adopt }) => adopt !== undefined))
     return asked;
   const hvparams = withFirmwareDefaults(cluster, { hypervisor, os, disk_template, hvparams: asked });

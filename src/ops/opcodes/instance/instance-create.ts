@@ -85,86 +85,93 @@ export const instanceCreate: Opcode<CreateParams> = {
   // An installation takes minutes, and has nothing to do with the nodes that were not chosen.
   locksLeft: ({ commit, name }, state) =>
     !commit && findInstance(state, name)?.name === name ? diskLocks(state, name) : null,
-  async run(ctx: RunContext, asked) {
-    const found = asked.source === null ? null : await findBackup(ctx, asked.source);
-    const given =
-      found === null
-        ? await withAdoptedSizes(ctx, asked)
-        : await ctx.learn('as-it-was', () => withBackupDefaults(ctx, asked, found));
-    const { plan, by_helper } = await planAndCheck(ctx, given, found);
-    const { instance, disks } = plan;
-    const node = instance.primary_node;
-    const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
-    if (open_screen) await ctx.log(open_screen, 'warning');
-    const trunk = trunkWarning(ctx.state, instance, instance.nics);
-    if (trunk) await ctx.log(trunk, 'warning');
-    const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
-    await checkSecond(ctx, plan);
-    const { sender } = given;
-    const offer =
-      sender === null || given.forthcoming ? null : await expectDisks(ctx, instance, disks, sender);
-
-    const time = ctx.wall();
-    const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
-    const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: 1 } as const;
-    if (plan.reserved) await ctx.commit('add', [remove, add], [remove, { ...add, ...plan.reserved }]);
-    else await ctx.commit('add', [add], [remove]);
-    if (given.forthcoming) return [plan.node_name];
-    for (const [index, disk] of disks.entries()) {
-      const { uuid } = disk;
-      const spec = volumeSpec(disk, instance.name, index);
-      const adopt = given.disks[index]?.adopt;
-      if (adopt !== undefined) {
-        await adoptVolume(ctx, node, { template: instance.disk_template, spec }, adopt);
-        continue;
-      }
-      const undo = { verb: 'disk.remove', args: { template: instance.disk_template, disk: spec } } as const;
-      await ctx.step(`create-disk-${index}`, node, 'disk.create', { disk: uuid }, { undo });
-      const second = disk.mirror?.nodes[1];
-      if (second !== undefined)
-        await ctx.step(`create-second-${index}`, second, 'disk.create', { disk: uuid }, { undo });
-    }
-    if (found !== null) await restore(ctx, plan, found, given.compress);
-    if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
-    await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
-    for (const [at, disk] of placed(instance.name, disks).entries())
-      await writeOsImage(ctx, node, {
-        instance: instance.uuid,
-        image: given.skein_disk_images?.[at] ?? '',
-        disk,
-      });
-    if (plan.image !== '' && helper === null)
-      await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
-    if (helper !== null) await installByHelper(ctx, instance, helper, given);
-    // As in Ganeti: most `create` scripts would put a new file system over the image.
-    else if (plan.image === '' && runsScripts(plan, given)) {
-      const osparams = osParamTexts(instance.osparams);
-      const sealed = sealedOsParams(given.osparams_secret);
-      const forced = given.force_variant ? ({ force_variant: true } as const) : {};
-      const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed, ...forced };
-      await ctx.step('install', node, 'os.create', args);
-    }
-    // Or a later commit would start a second guest of this uuid under epoch 1.
-    if (given.commit) ctx.pointOfNoReturn();
-    if (given.start) {
-      await ctx.commit('admin-up', [setAdminState(ctx, instance.uuid, 'up', 'admin')]);
-      await ctx.step(
-        'start',
-        node,
-        'instance.start',
-        { instance: instance.uuid, epoch: 1, hvparams: {}, paused: false },
-        {
-          undo: {
-            verb: 'instance.cleanup',
-            args: { instance: instance.uuid, name: instance.name, hypervisor: instance.hypervisor },
-          },
-        },
-      );
-    }
-    if (given.wait_for_sync) await waitForSync(ctx, instance);
-    return [plan.node_name];
-  },
+  run: (ctx: RunContext, asked) => createInstance(ctx, asked),
 };
+
+/** Returns the name of the primary node, in a list. @param fill writes the new disks of a clone */
+export async function createInstance(
+  ctx: RunContext,
+  asked: CreateParams,
+  fill?: (plan: Plan) => Promise<void>,
+): Promise<readonly string[]> {
+  const found = asked.source === null ? null : await findBackup(ctx, asked.source);
+  const given =
+    found === null
+      ? await withAdoptedSizes(ctx, asked)
+      : await ctx.learn('as-it-was', () => withBackupDefaults(ctx, asked, found));
+  const { plan, by_helper } = await planAndCheck(ctx, given, found);
+  const { instance, disks } = plan;
+  const node = instance.primary_node;
+  const open_screen = openScreenWarning(fillHvParams(clusterOf(ctx.state), instance));
+  if (open_screen) await ctx.log(open_screen, 'warning');
+  const trunk = trunkWarning(ctx.state, instance, instance.nics);
+  if (trunk) await ctx.log(trunk, 'warning');
+  const helper = by_helper ? await ctx.learn('helper', () => planHelper(ctx, plan)) : null;
+  await checkSecond(ctx, plan);
+  const { sender } = given;
+  const offer = sender === null || given.forthcoming ? null : await expectDisks(ctx, instance, disks, sender);
+
+  const time = ctx.wall();
+  const add = { type: 'instance-add', time, instance, disks, boot: plan.boot } as const;
+  const remove = { type: 'instance-remove', time, uuid: instance.uuid, if_epoch: 1 } as const;
+  if (plan.reserved) await ctx.commit('add', [remove, add], [remove, { ...add, ...plan.reserved }]);
+  else await ctx.commit('add', [add], [remove]);
+  if (given.forthcoming) return [plan.node_name];
+  for (const [index, disk] of disks.entries()) {
+    const { uuid } = disk;
+    const spec = volumeSpec(disk, instance.name, index);
+    const adopt = given.disks[index]?.adopt;
+    if (adopt !== undefined) {
+      await adoptVolume(ctx, node, { template: instance.disk_template, spec }, adopt);
+      continue;
+    }
+    const undo = { verb: 'disk.remove', args: { template: instance.disk_template, disk: spec } } as const;
+    await ctx.step(`create-disk-${index}`, node, 'disk.create', { disk: uuid }, { undo });
+    const second = disk.mirror?.nodes[1];
+    if (second !== undefined)
+      await ctx.step(`create-second-${index}`, second, 'disk.create', { disk: uuid }, { undo });
+  }
+  await fill?.(plan);
+  if (found !== null) await restore(ctx, plan, found, given.compress);
+  if (sender !== null && offer !== null) await takeDisks(ctx, instance, disks, sender, offer);
+  await writeOsImage(ctx, node, { instance: instance.uuid, image: plan.image });
+  for (const [at, disk] of placed(instance.name, disks).entries())
+    await writeOsImage(ctx, node, {
+      instance: instance.uuid,
+      image: given.skein_disk_images?.[at] ?? '',
+      disk,
+    });
+  if (plan.image !== '' && helper === null)
+    await warnOfUnreadParams(ctx, instance.osparams, given.osparams_private, given.osparams_secret);
+  if (helper !== null) await installByHelper(ctx, instance, helper, given);
+  // As in Ganeti: most `create` scripts would put a new file system over the image.
+  else if (plan.image === '' && runsScripts(plan, given)) {
+    const osparams = osParamTexts(instance.osparams);
+    const sealed = sealedOsParams(given.osparams_secret);
+    const forced = given.force_variant ? ({ force_variant: true } as const) : {};
+    const args = { instance: instance.uuid, reinstall: false, osparams, ...sealed, ...forced };
+    await ctx.step('install', node, 'os.create', args);
+  }
+  // Or a later commit would start a second guest of this uuid under epoch 1.
+  if (given.commit) ctx.pointOfNoReturn();
+  if (given.start) {
+    await ctx.commit('admin-up', [setAdminState(ctx, instance.uuid, 'up', 'admin')]);
+    await ctx.step(
+      'start',
+      node,
+      'instance.start',
+      { instance: instance.uuid, epoch: 1, hvparams: {}, paused: false },
+      {
+        undo: {
+          verb: 'instance.cleanup',
+          args: { instance: instance.uuid, name: instance.name, hypervisor: instance.hypervisor },
+        },
+      },
+    );
+  }
+  if (given.wait_for_sync) await waitForSync(ctx, instance);
+  return [plan.node_name];
+}
 
 /** Settings that the request leaves out come from the backup. */
 function withBackupDefaults(ctx: RunContext, asked: CreateParams, { backup }: FoundBackup): CreateParams {

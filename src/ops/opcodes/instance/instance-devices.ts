@@ -36,6 +36,7 @@ import { carriedParams, changeOwnParams, needLevelForParams } from '../disk/own-
 import { inDiskOrder, missingStateDisks, needsStateDisk, stateDiskChanges } from '../disk/state-disks.ts';
 import { diskHomeOf } from '../disk/sub-directory.ts';
 import { fitNewDisks } from '../disk/whole-volumes.ts';
+import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { changeDevices, type DeviceChange, deviceChanges } from './device-changes.ts';
 import { keepsDevices, type Plugging, plug, unplug } from './device-plug.ts';
 import {
@@ -144,6 +145,12 @@ export function planDevices(
   const gained = (disks?.after ?? []).filter(({ uuid }) => !instance.disks.includes(uuid));
   const made = gained.filter(({ uuid }) => !attach.some((each) => each.uuid === uuid));
   const lost = disks === null ? [] : facts.disks.filter(({ spec }) => !kept.has(spec.uuid));
+  refuseSnapshots(
+    ctx.state,
+    facts,
+    'lose a disk',
+    lost.map(({ spec }) => spec.uuid),
+  );
   // It cannot be unplugged, and a running guest has it open even if it is not in use.
   if (stateDisks(had).some(({ uuid }) => disks !== null && !kept.has(uuid))) refuseUnlessDown(facts);
   const isDetached = (disk: string): boolean => disks?.detach.some(({ uuid }) => uuid === disk) === true;

@@ -18,6 +18,7 @@ import {
   needNode,
   refOf,
 } from '../common/lookup.ts';
+import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { commitAdminState } from './instance-steps.ts';
 import { releaseRetired } from './retired-devices.ts';
 
@@ -42,6 +43,7 @@ function needReleasable(state: StateView, facts: InstanceFacts, if_node: string 
   const refuse = (why: string): never => {
     throw new OpError('OpPrereqError', `instance ${facts.name} cannot be released: ${why}`, 'wrong_state');
   };
+  refuseSnapshots(state, facts, 'be released');
   if (!isTakenInPlace(facts.disk_template))
     refuse(`its disk template is ${facts.disk_template}: expected ${listTemplates(isTakenInPlace)}`);
   if (if_node !== null && if_node !== facts.owner.node) refuse(`it has moved to node ${facts.node_name}`);

@@ -4,12 +4,14 @@
  */
 
 import { isReachableEverywhere } from '../../../config/ha/protected.ts';
+import { counted } from '../../../text/quantities.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv } from '../../hooks/declare-hooks.ts';
 import { flag, integer, optional, parser } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
 import { factsOfAny, type InstanceFacts, instance_ref, instanceLocks, refOf } from '../common/lookup.ts';
+import { removeSnapshots } from '../snapshot/snapshot-remove.ts';
 import { commitAdminState } from './instance-steps.ts';
 import { releaseRetired } from './retired-devices.ts';
 
@@ -118,6 +120,11 @@ async function removeEverything(
         { tolerate_lost: true },
       ),
     );
+  const { snapshots } = facts;
+  if (snapshots !== undefined) {
+    await ctx.log(`removing ${counted(snapshots.length, 'snapshot')} of instance ${name}`);
+    await removeSnapshots(ctx, snapshots);
+  }
   if (facts.disks.some(({ others = [] }) => others.length > 0))
     await attempt('a secondary replica', () => removeSecondCopies(ctx, facts));
   for (const disk of facts.disks)

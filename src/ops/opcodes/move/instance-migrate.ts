@@ -45,6 +45,7 @@ import {
 import { neverCopied } from '../disk/secondary-replica.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest } from '../instance/instance-steps.ts';
+import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { fetchMemory } from './fetch-memory.ts';
 import { instanceFailover, policyOfMove } from './instance-failover.ts';
 import { cleanUp } from './migration-cleanup.ts';
@@ -251,6 +252,7 @@ async function planMigration(
       'wrong_state',
     );
   }
+  if (with_disks) refuseSnapshots(state, facts, 'move its local disks');
   const { node: target, warning } = with_disks
     ? await pickTargetWithDisks(ctx, instance, given.target, passed)
     : await pickTarget(ctx, instance, given.target, false, passed);

@@ -28,6 +28,7 @@ import {
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { startGuest, stopGuest } from '../instance/instance-steps.ts';
 import { awaitDown } from '../instance/need-down.ts';
+import { refuseSnapshots } from '../snapshot/snapshot-lookup.ts';
 import { policyOfMove } from './instance-failover.ts';
 import { isReserved, moveReservation } from './reservation-move.ts';
 import { cannotTake, needsOn, problemsOn } from './target-check.ts';
@@ -117,6 +118,7 @@ async function makePlan(ctx: RunContext, given: MoveParams): Promise<Plan> {
       `node ${node_name} of instance ${instance_name} is marked offline, so its disks cannot be read`,
       'wrong_state',
     );
+  refuseSnapshots(ctx.state, facts, 'move its local disks');
   const instance = needInstance(ctx.state, facts.uuid);
   const { node: target, warning } = await pickTargetWithDisks(ctx, instance, given.target);
   return {

@@ -17,7 +17,7 @@ const parse = parser({ output_fields: listOf(name, 100), nodes: optional(listOf(
 
 /** The name of the instance that has a volume; undefined if none has. */
 export function instanceOfVolume(state: StateView): (group: string, name: string) => string | undefined {
-  const ownerOf = volumeOwners(state.list('disks'));
+  const ownerOf = volumeOwners(state.list('disks'), state.list('snapshots'));
   return (group, volume) => state.get('instances', ownerOf(group, volume)?.instance ?? '')?.name;
 }
 

@@ -17,6 +17,7 @@ import { diskProblems } from '../disk/disk-problems.ts';
 import type { Finding } from './finding.ts';
 import { verifyAccelerator } from './verify-accelerator.ts';
 import { verifyCpus } from './verify-cpus.ts';
+import { verifySnapshots } from './verify-snapshots.ts';
 import { verifyMirrors, verifyStorage } from './verify-storage.ts';
 import { verifyVolumeGroups } from './verify-volume-groups.ts';
 
@@ -198,6 +199,7 @@ export function verifyDisks(
         (text): Finding => ['ERROR', 'EINSTANCEFAULTYDISK', 'instance', instance.name, text],
       ),
       ...verifyMirrors(state, instance, live(instance.owner.node), now_s),
+      ...verifySnapshots(state, instance),
     ]);
 }
 

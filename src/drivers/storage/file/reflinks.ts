@@ -1,0 +1,59 @@
+/** Snapshots of image files by reflinks, which XFS, Btrfs and some NFS servers have. The two files share blocks until one changes. */
+
+import { constants } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { runCommand } from '../../process/run-command.ts';
+import { DriverError } from '../../types.ts';
+import type { DiskSpec, Snapshots } from '../types.ts';
+import { temporaryPath } from './image-lifecycle.ts';
+import { type ImagePath, imageSize } from './image-path.ts';
+
+const timeout_ms = 300_000;
+const new_file = constants.O_CREAT | constants.O_EXCL | constants.O_WRONLY | constants.O_NOFOLLOW;
+
+/** The kernel locks the source, so the copy is from one instant. */
+async function reflink(from: string, to: string): Promise<void> {
+  await runCommand(['cp', '--reflink=always', '--no-dereference', '--no-target-directory', '--', from, to], {
+    timeout_ms,
+  });
+}
+
+/** The type of the file system does not tell, because reflinks can be switched off. */
+async function hasReflinks({ directory, files }: ImagePath): Promise<boolean> {
+  const [from, to] = [join(directory, '.reflink-test'), join(directory, '.reflink-test-copy')];
+  const clear = () => Promise.all([from, to].map((path) => files.rm(path, { force: true })));
+  try {
+    await clear();
+    await files.withFile(from, new_file, (file) => file.write(Buffer.alloc(4096, 1), 0));
+    return await reflink(from, to).then(
+      () => true,
+      () => false,
+    );
+  } finally {
+    await clear();
+  }
+}
+
+export function createReflinkSnapshots(pathOf: (disk: DiskSpec) => ImagePath): Snapshots {
+  const sync = ({ files }: ImagePath, path: string) =>
+    files.withFile(path, constants.O_RDONLY | constants.O_NOFOLLOW, (file) => file.sync());
+  return {
+    async isPossible({ disk, snapshot }) {
+      const where = pathOf(disk);
+      const size_bytes = await imageSize(where);
+      if (size_bytes === null) throw new DriverError('not-found', `"${where.path}" does not exist`);
+      // A file that has yet to grow is copied, which adds the missing zeros.
+      if (size_bytes < snapshot.size * 2 ** 20 || !(await hasReflinks(where))) return false;
+      // The reflink would otherwise write the cached data while the guest waits.
+      await sync(where, where.path);
+      return true;
+    },
+    create: ({ disk, snapshot }) => reflink(pathOf(disk).path, temporaryPath(pathOf(snapshot))),
+    async finish({ snapshot }) {
+      const where = pathOf(snapshot);
+      await sync(where, temporaryPath(where));
+      await where.files.rename(temporaryPath(where), where.path);
+      await where.files.syncDirectory(dirname(where.path));
+    },
+  };
+}

@@ -1,0 +1,108 @@
+/** Copies the volumes of a snapshot from another node. Ranges that are equal already, such as holes, are not sent. */
+
+import type { StateView } from '../../config/api.ts';
+import type { Snapshot } from '../../config/model.ts';
+import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
+import { isReachable, nodeName } from '../../ops/opcodes/snapshot/snapshot-lookup.ts';
+import { copying } from '../actions/disk.ts';
+import { catchUpToJudge, copyDiskHere, readRange } from '../actions/disk-copy.ts';
+import type { ActionContext, Actions, ActionWorld } from '../actions/types.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+import { hostVolumes, missingVolume, snapshotOf, type VolumeDeps, writeOrRemove } from './volumes.ts';
+
+const read_method = 'snapshot.read';
+const bytes_per_mib = 1 << 20;
+
+/**
+ * A context whose next report of progress fails the step if the primary node of the snapshot's instance goes down. The job
+ * holds that instance's lock, and its failover must not wait for a long copy between other nodes.
+ */
+export function yieldingToFailover(
+  { state }: ActionWorld,
+  { instance }: Snapshot,
+  ctx: ActionContext,
+): ActionContext {
+  const node = state.get('instances', instance)?.owner.node ?? '';
+  if (!isReachable(state, node)) return ctx;
+  return {
+    signal: ctx.signal,
+    progress(progress) {
+      if (!isReachable(state, node))
+        throw new Error(`the primary node ${nodeName(state, node)} went down, and the failover comes first`);
+      ctx.progress(progress);
+    },
+  };
+}
+
+/** Makes `target`, which is active and has the volume's size, equal to the volume at `index` on the node `from`. */
+export async function fetchVolume(
+  world: ActionWorld,
+  { snapshot, from, index }: { readonly snapshot: string; readonly from: string; readonly index: number },
+  storage: StorageDriver,
+  target: DiskSpec,
+  ctx: ActionContext,
+): Promise<void> {
+  const name = nodeName(world.state, from);
+  await copyDiskHere(storage, target, {
+    ...copying(world, ctx, `copying disk ${index} of the snapshot from ${name}`, target.size * bytes_per_mib),
+    ask(range) {
+      ctx.signal.throwIfAborted();
+      // The job holds the instance's lock, which a failover needs.
+      if (!isReachable(world.state, from)) throw new Error(`node ${name} is down`);
+      return world.ask(from, read_method, { ...range, snapshot, index });
+    },
+  });
+}
+
+export const copySnapshot: Actions['snapshot.copy'] = (world, args, ctx) => {
+  const snapshot = snapshotOf(world, args.snapshot);
+  const yielding = yieldingToFailover(world, snapshot, ctx);
+  return writeOrRemove(world, snapshot, ctx.signal, async () => {
+    for (const [index, { storage, snapshot: volume }] of hostVolumes(world, snapshot).entries()) {
+      await storage.create(volume);
+      await storage.activate(volume, 'exclusive');
+      await fetchVolume(world, { ...args, index }, storage, volume, yielding);
+    }
+    return null;
+  });
+};
+
+export const findSnapshot: Actions['snapshot.find'] = async (world, args) => {
+  const snapshot = snapshotOf(world, args.snapshot);
+  for (const volume of hostVolumes(world, snapshot)) {
+    const missing = await missingVolume(snapshot, volume);
+    if (missing !== null) return { missing };
+  }
+  return { missing: null };
+};
+
+/** Answers only a node that has an open step which reads the snapshot from here. */
+export function serveSnapshotReads(
+  deps: VolumeDeps & {
+    readonly state: StateView;
+    readonly mesh: Pick<Mesh, 'handle'>;
+    readonly node_uuid: string;
+    catchUp(): Promise<void>;
+  },
+): void {
+  const { state, mesh, node_uuid } = deps;
+  mesh.handle(read_method, async (member, { snapshot, index, ...range }) => {
+    const isAsked = (): boolean =>
+      state.list('steps').some(({ verb, status, args, node }) => {
+        if (status !== 'open' || (verb !== 'snapshot.copy' && verb !== 'snapshot.restore')) return false;
+        const step = args as { readonly snapshot: string; readonly from: string };
+        return (
+          step.snapshot === snapshot && step.from === node_uuid && state.get('nodes', node)?.member === member
+        );
+      });
+    if (!isAsked()) await catchUpToJudge(deps.catchUp);
+    const volume = isAsked() ? hostVolumes(deps, snapshotOf(deps, snapshot))[index] : undefined;
+    if (volume === undefined)
+      throw new Error(`member ${member} is not copying snapshot ${snapshot} from here`);
+    return readRange(volume.storage, volume.snapshot, range).catch(async () => {
+      // A logical volume may be inactive after a reboot. Activating it for every range would be slow.
+      await volume.storage.activate(volume.snapshot, 'exclusive');
+      return readRange(volume.storage, volume.snapshot, range);
+    });
+  });
+}

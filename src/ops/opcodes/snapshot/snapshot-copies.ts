@@ -1,0 +1,109 @@
+/** Keeps the snapshots of replicated disks on both of their nodes, and waits for nodes to delete theirs. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { Command } from '../../../config/commands.ts';
+import type { Instance } from '../../../config/model.ts';
+import type { CopyStatus } from '../../../config/snapshot-schemas.ts';
+import { nodesWith, snapshotsOf } from '../../../config/snapshots.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpError } from '../../types.ts';
+import { type InstanceFacts, instanceFacts } from '../common/lookup.ts';
+import { findSource, isReachable, nodeName } from './snapshot-lookup.ts';
+
+const removal_timeout_ms = 300_000;
+
+export function setCopy(ctx: RunContext, uuid: string, node: string, status: CopyStatus): Command {
+  return { type: 'snapshot-copy', time: ctx.wall(), uuid, node, status };
+}
+
+/** Returns false if `to` was lost meanwhile. An incomplete copy is marked for deletion. */
+export async function copySnapshot(
+  ctx: RunContext,
+  uuid: string,
+  from: string,
+  to: string,
+): Promise<boolean> {
+  const discard = () => [setCopy(ctx, uuid, to, 'stale')];
+  await ctx.commit('snapshot-copy-begin', [setCopy(ctx, uuid, to, 'partial')]);
+  try {
+    await ctx.step(
+      'snapshot-copy',
+      to,
+      'snapshot.copy',
+      { snapshot: uuid, from },
+      {
+        commit: () => [setCopy(ctx, uuid, to, 'complete')],
+      },
+    );
+    return true;
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    await ctx.commit('snapshot-copy-failed', discard());
+    if (await ctx.learn('snapshot-node', () => isReachable(ctx.state, to) && ctx.ports.evidence(to) === null))
+      throw error;
+    return false;
+  }
+}
+
+/** Waits until the reachable nodes have deleted their stale copies. Returns the names of the nodes that still have one. */
+export function awaitDeletion(ctx: RunContext, snapshots: readonly string[]): Promise<readonly string[]> {
+  const left = (): readonly string[] =>
+    snapshots.flatMap((uuid) => nodesWith(ctx.state.get('snapshots', uuid) ?? { copies: {} }, 'stale'));
+  return ctx.learn('snapshots-deleted', async () => {
+    const instance = ctx.state.get('instances', ctx.state.get('snapshots', snapshots[0]!)?.instance ?? '');
+    // The job holds the instance's lock, which a failover needs.
+    const needsFailover = () =>
+      instance?.admin_state === 'up' && !isReachable(ctx.state, instance.owner.node);
+    const isOver = () => needsFailover() || !left().some((node) => isReachable(ctx.state, node));
+    await ctx.until(isOver, removal_timeout_ms, 'the nodes to delete the volumes of snapshots');
+    return [...new Set(left())].map((node) => nodeName(ctx.state, node));
+  });
+}
+
+async function copyIfMissing(ctx: RunContext, uuid: string, to: string): Promise<void> {
+  const down = () =>
+    new OpError('OpExecError', `node ${nodeName(ctx.state, to)} is down`, 'environment_error');
+  await awaitDeletion(ctx, [uuid]);
+  if (!(await ctx.learn('snapshot-target', () => isReachable(ctx.state, to)))) throw down();
+  const from = await findSource(ctx, uuid, to);
+  if (from === to || (await copySnapshot(ctx, uuid, from, to))) return;
+  throw down();
+}
+
+/** Marks the copies on other nodes as stale, now that the primary node and `second` have theirs. */
+function dropOthers(ctx: RunContext, uuid: string, kept: readonly string[]): readonly Command[] {
+  const nodes = Object.keys(ctx.state.get('snapshots', uuid)?.copies ?? {});
+  return nodes.filter((node) => !kept.includes(node)).map((node) => setCopy(ctx, uuid, node, 'stale'));
+}
+
+/**
+ * Brings all snapshots to both nodes of an instance whose secondary node is new. A failure is only a warning, because
+ * the disks need their replica in any case, and the old copy then stays.
+ */
+export async function carrySnapshots(ctx: RunContext, facts: InstanceFacts, second: string): Promise<void> {
+  if (facts.snapshots === undefined) return;
+  const nodes = [facts.owner.node, second];
+  const all = await ctx.learn('snapshots', () =>
+    snapshotsOf(ctx.state, facts.uuid).map(({ uuid, name }) => ({ uuid, name })),
+  );
+  for (const { uuid, name } of all) {
+    try {
+      for (const node of nodes) await copyIfMissing(ctx, uuid, node);
+      await ctx.commitNow('snapshot-drop', () => dropOthers(ctx, uuid, nodes));
+    } catch (error) {
+      if (!(error instanceof OpError)) throw error;
+      const again = `to try again: skein instance replace-disks --auto ${facts.name}`;
+      await ctx.log(`snapshot ${name} was not copied to both nodes: ${error.message}; ${again}`, 'warning');
+    }
+  }
+}
+
+/** The arguments for {@link carrySnapshots} if the instance has a secondary node and snapshots; otherwise null. */
+export function snapshotsToCarry(
+  state: StateView,
+  { uuid, owner, disks }: Instance,
+): { readonly facts: InstanceFacts; readonly second: string } | null {
+  const second = state.get('disks', disks[0] ?? '')?.mirror?.nodes.find((node) => node !== owner.node);
+  if (second === undefined || snapshotsOf(state, uuid).length === 0) return null;
+  return { facts: instanceFacts(state, uuid), second };
+}

@@ -1,0 +1,43 @@
+/** Snapshots of logical volumes, as an administrator uses them. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { add, commandsOn } from './support/lvm-host.ts';
+import { whyNoUmlHosts, withUmlHosts } from './support/uml-hosts.ts';
+
+test('LVM snapshots of a running guest roll back', { skip: await whyNoUmlHosts() }, async (t) => {
+  const host = (await withUmlHosts(t, 1))[0]!;
+  const { sh, skein, fails, output } = commandsOn(host);
+  await sh(
+    `vgcreate xenvg ${host.disks[0]}; lvcreate --type thin-pool --errorwhenfull y -L 64m -n pool xenvg`,
+  );
+  await skein(`cluster init c1 --primary-ip ${host.address} --vg-name xenvg --enabled-disk-templates plain`);
+
+  for (const [kind, params] of [
+    ['thick', ''],
+    ['thin', ',thin-pool=pool'],
+  ])
+    await t.test(`on ${kind} volumes`, async () => {
+      await skein(`${add} --disk 0:size=8m${params} --disk 1:size=8m${params} --no-install a`);
+      const devices = (await skein('instance list --no-headers -o disk.paths a')).replace(',', ' ');
+      const fill = () =>
+        sh(`for d in ${devices}; do dd if=/dev/urandom of=$d bs=1M seek=1 count=7 oflag=direct; done`);
+      const checksum = () => sh(`for d in ${devices}; do dd if=$d bs=1M count=8 iflag=direct; done | md5sum`);
+      await fill();
+      const sum = await checksum();
+      await skein('instance start a');
+      await skein('snapshot create a first');
+      assert.match(await skein('snapshot list --no-headers -o method,consistency'), /^native +crash$/);
+      t.diagnostic(`${kind}: paused for ${await skein('snapshot list --no-headers -o paused_ms')} ms`);
+      assert.equal(await skein('instance list --no-headers -o status a'), 'running');
+      assert.doesNotMatch(await output('cluster verify'), /\.snap/);
+      await skein('instance stop --timeout 0 a');
+      await fill();
+      if (kind === 'thick')
+        await fails('instance grow-disk --ignore-ipolicy a 0 4m', /remove the snapshots first/);
+      else await skein('instance grow-disk --ignore-ipolicy a 0 4m');
+      await skein('snapshot rollback -f a first');
+      assert.equal(await checksum(), sum);
+      await skein('instance remove -f a');
+      assert.equal(await sh('lvs --noheadings -o lv_name xenvg'), 'pool');
+    });
+});
