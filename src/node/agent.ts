@@ -8,6 +8,8 @@ import { type ApiHandler, startApiServer } from './api/api-server.ts';
 import { hostCheckMethod } from './api/host-methods.ts';
 import { logMethod } from './api/log-methods.ts';
 import { membershipMethods, withoutCluster } from './api/membership-methods.ts';
+import { createFactCollector } from './health/collect-facts.ts';
+import { healthMethods } from './health/health-methods.ts';
 import { keepSsconf, removeSsconf } from './hooks/ssconf-files.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Env } from './host/env.ts';
@@ -120,7 +122,14 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       },
     });
     monitor = startMonitor(member);
-    methods = new Map([...host_methods, ...memberMethods(member), ...monitor.methods]);
+    member.mesh.handle('rapi.certificate', async () => rapi?.certificate() ?? null);
+    const facts = createFactCollector(member);
+    methods = new Map([
+      ...host_methods,
+      ...memberMethods(member),
+      ...monitor.methods,
+      ...healthMethods(member, facts),
+    ]);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
     if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version);

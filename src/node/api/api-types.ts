@@ -15,6 +15,7 @@ import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
 import type { ClusterReport } from '../../placement/capacity/cluster-report.ts';
 import type { MaintenancePlan } from '../../placement/maintenance/maintenance-plan.ts';
 import type { PlacementCluster } from '../../placement/model/cluster.ts';
+import type { Health, Readable } from '../health/health-types.ts';
 import type { History, Usage } from '../monitor/usage-types.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
 import type { MemberStanding } from '../voters/standing.ts';
@@ -62,6 +63,8 @@ export interface ApiMethods {
   'usage.history': { params: { kind: 'node' | 'instance'; name: string; seconds: number }; result: History };
   /** This agent alone, without quorum. */
   status: { params: Record<string, never>; result: AgentStatus };
+  /** Needs no leader. Without `readable`, it covers all nodes and instances. */
+  health: { params: { readable?: Readable }; result: Health };
   /** Creates a cluster of one on a host that is in none. */
   'cluster.init': { params: ClusterInitParams; result: { uuid: string; primary_ip?: string } };
   /** Joins this host to the cluster that made the token. Resolves when it is a member and has caught up. */

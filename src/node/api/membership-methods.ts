@@ -184,6 +184,7 @@ const cluster_methods = [
   'instance.dry-start',
   'instance.why',
   'cluster.capacity',
+  'health',
   'raft.status',
   'raft.transfer',
   'test.propose',

@@ -13,7 +13,7 @@ import type { GuestDetails, MigrationEndpoint } from '../../drivers/hypervisor/t
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
-import type { NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
+import type { CertificateReport, NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { RaftStatus } from '../api/api-types.ts';
 import type { LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
@@ -116,6 +116,8 @@ export interface PeerMethods {
   'rapi.authority': { params: None; result: PemPair | null };
   /** Asks the leader to create or renew the CA. */
   'rapi.tend': { params: None; result: null };
+  /** The certificate that the node serves; null if it serves none. */
+  'rapi.certificate': { params: None; result: CertificateReport | null };
 }
 
 export type PeerMethod = keyof PeerMethods;

@@ -5,6 +5,7 @@ import { explanation_resources } from './explanations.ts';
 import { failure_resources } from './failures.ts';
 import { filter_resources } from './filters.ts';
 import { group_resources, network_resources } from './groups-networks.ts';
+import { health_resource } from './health.ts';
 import { HttpError } from './http-error.ts';
 import { instance_resources } from './instances.ts';
 import { job_resources } from './jobs.ts';
@@ -31,6 +32,7 @@ export const resources: readonly Resource[] = [
   ...usage_resources,
   ...session_resources,
   ...own_resources,
+  health_resource,
   submit_job,
   ...explanation_resources,
   ...plan_resources,

@@ -129,6 +129,11 @@ export function tokenGuard(bearer: () => Bearer): Guard {
       case 'events':
         needEverything(who, 'events');
         break;
+      case 'health': {
+        needAll(who, 'cluster', 'read', 'the health of the cluster');
+        const names = (kind: 'node' | 'instance') => namesAllowed(who.token.rights, kind, 'read');
+        return pass({ readable: { node: names('node'), instance: names('instance') } });
+      }
       case 'query.fields':
         break;
       default:

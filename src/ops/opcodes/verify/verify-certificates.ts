@@ -8,7 +8,11 @@ import type { NodeReport } from './verify-checks.ts';
 const warning_days = 30;
 const error_days = 7;
 
-function judge(certificate: CertificateReport, wall_s: number): readonly [Finding[0], string] | null {
+/** Null if nothing is wrong with it. */
+export function verifyCertificate(
+  certificate: CertificateReport,
+  wall_s: number,
+): readonly [Finding[0], string] | null {
   if (certificate.state === 'none') return null;
   const what = 'path' in certificate ? certificate.path : 'the remote API certificate';
   if (certificate.state === 'unusable')
@@ -23,7 +27,7 @@ function judge(certificate: CertificateReport, wall_s: number): readonly [Findin
 /** One finding at most for each node that answered. */
 export function verifyCertificates(reports: readonly NodeReport[], wall_s: number): readonly Finding[] {
   return reports.flatMap(({ name, report }): Finding[] => {
-    const wrong = report?.certificate && judge(report.certificate, wall_s);
+    const wrong = report?.certificate && verifyCertificate(report.certificate, wall_s);
     return wrong ? [[wrong[0], 'ECLUSTERCERT', 'node', name, wrong[1]]] : [];
   });
 }

@@ -1,0 +1,26 @@
+/** The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use it. Pure. */
+import { clusterProblems } from './cluster-problems.ts';
+import type { Facts, Finding } from './facts.ts';
+import type { Problem } from './health-types.ts';
+import { instanceProblems } from './instance-problems.ts';
+import { nodeProblems } from './node-problems.ts';
+import { storageProblems } from './storage-problems.ts';
+
+const finders = [clusterProblems, nodeProblems, instanceProblems, storageProblems];
+
+const rank = ({ severity }: Finding): number => (severity === 'critical' ? 0 : 1);
+const scope = ({ subject }: Finding): number => ['cluster', 'node', 'instance'].indexOf(subject.type);
+
+/** The worst come first. Among equals, causes (the cluster, then nodes) come before their effects, and then the oldest. */
+export function findProblems(facts: Facts): readonly Finding[] {
+  const began = ({ since }: Finding): number => since ?? facts.wall_s;
+  return finders
+    .flatMap((find) => find(facts))
+    .sort((a, b) => rank(a) - rank(b) || scope(a) - scope(b) || began(a) - began(b));
+}
+
+/** @param with_detail whether the reader may learn about every node and instance */
+export function toProblem(finding: Finding, with_detail: boolean): Problem {
+  const { detail, alert_after_s: _, ...problem } = finding;
+  return with_detail && detail !== '' ? { ...problem, text: `${problem.text} ${detail}` } : problem;
+}

@@ -1,0 +1,82 @@
+/** The answer of `GET /skein/v1/health`. This file has no imports, so that the web interface and the CLI can use its types. */
+
+export type Severity = 'warning' | 'critical';
+
+export type ProblemKind =
+  | 'quorum-lost'
+  | 'failover-held'
+  | 'node-lost'
+  | 'node-fenced'
+  | 'node-unreachable'
+  | 'node-degraded'
+  | 'instance-failover'
+  | 'instance-crashed'
+  | 'instance-down'
+  | 'instance-disk-full'
+  | 'replica-out-of-sync'
+  | 'pool-nearly-full'
+  | 'storage-failing'
+  | 'redundancy-lost'
+  | 'backup-failed'
+  | 'backup-overdue'
+  | 'certificate-expiring';
+
+export interface Subject {
+  readonly type: 'cluster' | 'node' | 'instance';
+  readonly name: string;
+}
+
+export interface Problem {
+  /** It stays the same while the problem lasts, even if its kind or severity changes. */
+  readonly id: string;
+  readonly kind: ProblemKind;
+  readonly severity: Severity;
+  readonly subject: Subject;
+  readonly text: string;
+  /** What to do, as a sentence. */
+  readonly next: string;
+  readonly command: string | null;
+  /** Unix seconds; null if it is not known. */
+  readonly since: number | null;
+}
+
+export interface Amount {
+  readonly used: number;
+  readonly total: number;
+}
+
+export interface Health {
+  readonly cluster: string;
+  /** The node that answered. */
+  readonly node: string;
+  readonly time: number;
+  readonly status: 'ok' | Severity;
+  /** Null if a leader confirmed the answer. Otherwise it is the age of the local replica. */
+  readonly stale_s: number | null;
+  readonly quorum: {
+    readonly ok: boolean;
+    readonly leader: string | null;
+    readonly needed: number;
+    readonly voters: readonly { readonly name: string; readonly reachable: boolean }[];
+  };
+  /** The worst first, then the oldest. */
+  readonly problems: readonly Problem[];
+  readonly problems_omitted: number;
+  readonly nodes: Readonly<Record<'total' | 'online' | 'drained' | 'offline' | 'unreachable', number>>;
+  /** `stopped` instances are meant to be, and `down` ones should run. */
+  readonly instances: Readonly<Record<'total' | 'running' | 'stopped' | 'down' | 'unknown', number>>;
+  /** Of the reachable nodes; null if none has reported. */
+  readonly capacity: Readonly<Record<'memory_mib' | 'vcpus' | 'storage_mib', Amount>> | null;
+  readonly redundancy: {
+    /** Whether the cluster survives the loss of any one host; null if that is not known, or there is only one. */
+    readonly survives: boolean | null;
+    readonly failing: readonly string[];
+    readonly time: number | null;
+  };
+}
+
+/** Name patterns of the nodes and instances that a caller may read. */
+export interface Readable {
+  readonly node: readonly string[];
+  readonly instance: readonly string[];
+}

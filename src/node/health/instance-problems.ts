@@ -1,0 +1,124 @@
+/** Instances that are down or paused on a full disk, and those that were restarted or failed over lately. Pure. */
+import { waitsForHost } from '../../config/ha/waits-for-host.ts';
+import type { Instance, Job } from '../../config/model.ts';
+import { isRepair } from '../../ops/engine/running-jobs.ts';
+import { isLost } from '../../ops/opcodes/common/lookup.ts';
+import {
+  type Facts,
+  type Finding,
+  instanceState,
+  reportOf,
+  sentence,
+  shouldRun,
+  timeScale,
+} from './facts.ts';
+import { maintenance_s } from './node-problems.ts';
+
+/** A crash or a failover counts as a problem for this long. It exceeds the longest pause between two restarts. */
+const recent_s = 10 * 60;
+
+export const aboutInstance = ({ name }: Instance) =>
+  ({ subject: { type: 'instance', name }, command: `skein instance why ${name}` }) as const;
+
+const instanceOf = ({ state }: Facts, job: Job): Instance | undefined =>
+  state.find('instances', `name ${job.ops[0]?.input['instance_name']}`)[0];
+
+function down(
+  facts: Facts,
+  instance: Instance,
+  under_repair: ReadonlySet<string | undefined>,
+): Finding | null {
+  const node = facts.state.get('nodes', instance.owner.node);
+  if (node === undefined || instanceState(facts, instance) !== 'down') return null;
+  const is_repaired = under_repair.has(instance.uuid);
+  // An administrator's job, such as a reboot, stops the guest on purpose.
+  if (facts.busy.has(instance.uuid) && !is_repaired && !isLost(node)) return null;
+  const planned = waitsForHost(instance, node);
+  // One that nothing will restart belongs in the same message as its node.
+  const unplanned_s = isLost(node) && !is_repaired ? 5 : 60;
+  return {
+    ...aboutInstance(instance),
+    id: `instance-down/${instance.name}`,
+    kind: 'instance-down',
+    severity: planned ? 'warning' : 'critical',
+    text: `Instance ${instance.name} should be running but is not.`,
+    detail: `Its node ${node.name} is ${isLost(node) ? 'down' : 'up'}.`,
+    next: is_repaired ? 'Wait for the repair job that is starting it.' : 'Find out why it was not restarted.',
+    since: isLost(node) ? node.health_since : null,
+    alert_after_s: planned ? maintenance_s : unplanned_s,
+  };
+}
+
+function fullDisks(facts: Facts): readonly Finding[] {
+  const guests = facts.state.list('nodes').flatMap((node) => reportOf(facts, node)?.guests ?? []);
+  return guests.flatMap(({ uuid, full_disks = [] }): Finding[] => {
+    const instance = full_disks.length === 0 ? undefined : facts.state.get('instances', uuid);
+    if (instance === undefined) return [];
+    return [
+      {
+        ...aboutInstance(instance),
+        id: `instance-disk-full/${instance.name}`,
+        kind: 'instance-disk-full',
+        severity: 'critical',
+        text: `Instance ${instance.name} is paused because the storage of its disk ${full_disks[0]} is full.`,
+        detail: '',
+        next: 'Free some space. The guest then continues by itself.',
+        since: null,
+        alert_after_s: 10,
+      },
+    ];
+  });
+}
+
+function repaired(facts: Facts, job: Job): Finding | null {
+  const instance = instanceOf(facts, job);
+  const opcode = job.ops[0]?.input.OP_ID;
+  if (instance === undefined || instance.ctime > job.received_timestamp) return null;
+  const common = {
+    ...aboutInstance(instance),
+    severity: 'warning',
+    since: job.received_timestamp,
+    alert_after_s: 0,
+  } as const;
+  if (opcode === 'OP_INSTANCE_STARTUP')
+    return {
+      ...common,
+      id: `instance-crashed/${instance.name}`,
+      kind: 'instance-crashed',
+      text: `Instance ${instance.name} stopped unexpectedly and was restarted.`,
+      detail: '',
+      next: 'Look for the cause in the logs of the guest and of its node.',
+    };
+  if (opcode !== 'OP_INSTANCE_FAILOVER' && opcode !== 'OP_INSTANCE_REMAKE') return null;
+  const what = opcode === 'OP_INSTANCE_REMAKE' ? 'reinstalled on empty disks' : 'restarted by a failover';
+  const node = facts.state.get('nodes', instance.owner.node)?.name;
+  return {
+    ...common,
+    id: `instance-failover/${instance.name}`,
+    kind: 'instance-failover',
+    text: `Instance ${instance.name} was ${what}.`,
+    detail: `It is now on ${node}. ${sentence('Reason', job.reason[0]?.[1] ?? '')}`.trim(),
+    next: 'Check that its services have come back.',
+  };
+}
+
+/** The jobs are replicated, so a new leader finds the same repairs. The newest one of an instance counts. */
+function recentRepairs(facts: Facts): readonly Finding[] {
+  const since_s = facts.wall_s - recent_s * timeScale(facts.cluster);
+  const findings = facts.state
+    .list('jobs')
+    .filter((job) => job.status === 'success' && (job.end_timestamp ?? 0) > since_s && isRepair(job))
+    .flatMap((job) => repaired(facts, job) ?? []);
+  return [...new Map(findings.map((finding) => [finding.id, finding])).values()];
+}
+
+export function instanceProblems(facts: Facts): readonly Finding[] {
+  const repairs = facts.state.find('jobs', 'open').filter(isRepair);
+  const under_repair = new Set(repairs.map((job) => instanceOf(facts, job)?.uuid));
+  const wanted = facts.state.list('instances').filter(shouldRun);
+  return [
+    ...wanted.flatMap((instance) => down(facts, instance, under_repair) ?? []),
+    ...fullDisks(facts),
+    ...recentRepairs(facts),
+  ];
+}
