@@ -72,6 +72,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/config/os-parameters.ts'),
       typesOf('src/config/'),
       disk_templates,
+      all('src/config/reason-trail.ts'),
       all('src/config/template-aliases.ts'),
       all('sim/history/'),
     ],

@@ -3,6 +3,7 @@
  * guest's host cut off; and a timeline of it all with the measured times. Leaves the lab up. `--down` removes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { availableParallelism, loadavg } from 'node:os';
 import { createInterface } from 'node:readline';
@@ -11,6 +12,7 @@ import { labDown } from '../cli/lab/down.ts';
 import { labCut, labPowerOff } from '../cli/lab/faults.ts';
 import { hostArgv } from '../cli/lab/host.ts';
 import { type Lab, type LabNode, labUp } from '../cli/lab/lab.ts';
+import { labWeb } from '../cli/lab/web.ts';
 import { opError } from '../cli/output/job-text.ts';
 import { connectApi } from '../src/node/api/api-client.ts';
 import type { AgentStatus } from '../src/node/api/api-types.ts';
@@ -236,6 +238,17 @@ async function loseHost(lab: Lab, host: LabNode): Promise<void> {
   if (change) aside(`why: ${change.evidence.kind}: ${change.evidence.text}`);
 }
 
+/** Adds an administrator with a random password, and returns the lines that tell how to log in. */
+async function offerLogin(lab: Lab, node: LabNode): Promise<string> {
+  const password = randomBytes(9).toString('base64url');
+  await node.call('user.add', { name: 'admin', password, rights: ['admin'] });
+  const urls = await labWeb(lab);
+  return `Web interface: ${urls['master'] ?? urls[node.name]}/ui/
+  Log in as admin with the password ${password}
+  The browser warns about the certificate, because the lab has its own CA.
+  npx skein lab web prints the address of each node.`;
+}
+
 async function main(): Promise<void> {
   if (values.down) {
     await labDown({ dir, log: (line) => process.stdout.write(`${line}\n`) });
@@ -294,6 +307,7 @@ async function main(): Promise<void> {
   });
   say(`${leader.name}'s agent is back, started by its keeper`);
   await loseHost(lab, host);
+  const login = await offerLogin(lab, from);
 
   process.stdout.write('\nTimeline\n');
   for (const { at_ms, text } of timeline) process.stdout.write(`${seconds(at_ms).padStart(8)}  ${text}\n`);
@@ -308,6 +322,8 @@ The lab is up. Try next:
   ${heal.padEnd(38)}  the lost host comes back and cleans up
   npx skein watch                         events as they happen
   npm start -- --down                     removes every trace
+
+${login}
 `);
 }
 

@@ -115,6 +115,16 @@ async function watch(session: Session, id: number, announce: boolean): Promise<E
   return reportEnd(session, job, session.globals.json === true);
 }
 
+/** Puts the submitter after the job's ID and status. */
+function withSubmitter(lines: Row, { submitter }: Row): Row {
+  return {
+    'Job ID': lines['Job ID'],
+    Status: lines['Status'],
+    'Submitted by': submitter || 'the cluster',
+    ...lines,
+  };
+}
+
 export const register: Register = (program, wrap) => {
   const job = program.command('job').description('list, inspect and cancel jobs');
   addListOptions(
@@ -132,7 +142,14 @@ export const register: Register = (program, wrap) => {
     .option('--archived', 'include the jobs in this node’s archive')
     .action(
       wrap((session, args: string[], options: JobListOptions) =>
-        printList(session, 'job', args, options, statusFilter(options)),
+        printList(
+          session,
+          'job',
+          args,
+          options,
+          statusFilter(options),
+          session.globals.ganeti ? [] : ['submitter'],
+        ),
       ),
     );
   addListFields(job, wrap, 'job');
@@ -147,7 +164,7 @@ export const register: Register = (program, wrap) => {
         // Loaded when needed: every command would pay for it.
         const { described } = await import('../ganeti/describe.ts');
         await printInfo(session, 'job', names, false, options.stale === true, (row) =>
-          dumpLines(described.job(row)),
+          dumpLines(session.globals.ganeti ? described.job(row) : withSubmitter(described.job(row), row)),
         );
       }),
     );

@@ -9,6 +9,7 @@ import { type Agent, AgentError, type EndedJob } from '../htools/agent.ts';
 import { opError } from '../output/job-text.ts';
 import { followJob, JobView } from '../output/job-view.ts';
 import { CliError } from './exit-status.ts';
+import { localUserReason } from './local-user.ts';
 import { Session } from './session.ts';
 import { processTerminal } from './terminal.ts';
 
@@ -31,7 +32,7 @@ export function agentOf(session: Session): Agent {
           jobs: jobs.map(({ ops, priority, reason }) => ({
             ops,
             priority,
-            reason: [['hbal', reason, time_ns] as const],
+            reason: [['hbal', reason, time_ns] as const, localUserReason(terminal)],
           })),
         });
         return answer.jobs;

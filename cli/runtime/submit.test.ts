@@ -251,8 +251,9 @@ test('--submit, --print-jobid, --priority, --reason; --dry-run says so in every 
   const sent = await run('instance', 'start', 'web1', '--submit', '--priority', 'low', '--reason', 'because');
   assert.deepEqual([sent.status, sent.out], [0, '40\n']);
   assert.ok(!agent.requests.some(({ method }) => method === 'job.watch'));
-  const [job] = (agent.requests[0]?.params.jobs ?? []) as [{ priority: number; reason: unknown }];
+  const [job] = (agent.requests[0]?.params.jobs ?? []) as [{ priority: number; reason: unknown[][] }];
   assert.equal(job.priority, 10);
+  assert.equal(job.reason.pop()?.[0], 'skein:local');
   assert.deepEqual(job.reason, [
     ['gnt:user', 'because', 1_700_000_000_000_000_000],
     ['gnt:client:skein', 'instance startup', 1_700_000_000_000_000_000],

@@ -9,6 +9,7 @@ import type { JobLines } from '../ganeti/job-lines.ts';
 import { jobsWithOwnTemplates } from '../options/own-templates.ts';
 import { reportEnd, watchJob } from '../output/job-view.ts';
 import { type ExitStatus, exit_status, usageError } from './exit-status.ts';
+import { localUserReason } from './local-user.ts';
 import type { Session } from './session.ts';
 
 export interface SubmitOptions {
@@ -73,7 +74,10 @@ export async function submitJobs(
   const { terminal } = session;
   const [program, ...command] = session.called;
   const time_ns = terminal.now_ms() * 1_000_000;
-  const reason: [string, string, number][] = [[`gnt:client:${program}`, command.join(' '), time_ns]];
+  const reason: [string, string, number][] = [
+    [`gnt:client:${program}`, command.join(' '), time_ns],
+    localUserReason(terminal),
+  ];
   if (options.reason !== undefined) reason.unshift(['gnt:user', options.reason, time_ns]);
   const own_jobs = await jobsWithOwnTemplates(session, jobs);
   const answer = await session.callAgain('submit', {

@@ -22,3 +22,22 @@ export const token_source = 'skein:token';
 /** The same for a user of the cluster, and for a user of the users file. */
 export const user_source = 'skein:user';
 export const file_user_source = 'skein:file';
+/** The source of the line that names the Unix user who ran a command on a node. */
+export const local_source = 'skein:local';
+
+/** Whether the job came from a token or a user, whose rights may be limited to some names. */
+export function hasLimitedSubmitter(reason: ReasonTrail): boolean {
+  return reason.some(([source]) => source === token_source || source === user_source);
+}
+
+/**
+ * Who submitted a job, such as `user alice`, `token ci`, `file bob` or `local root`; empty if the cluster did. The first
+ * such line counts, because the reasons that an opcode brings along come later.
+ */
+export function submitterOf(reason: ReasonTrail): string {
+  const sources = [token_source, user_source, file_user_source, local_source];
+  const [source, text] = reason.find(([from]) => sources.includes(from)) ?? [];
+  if (source === undefined || text === undefined) return '';
+  // The name of a token or a user is followed by its UUID.
+  return `${source.slice('skein:'.length)} ${source === local_source ? text : text.split(' ')[0]}`;
+}

@@ -2,6 +2,7 @@
  * `skein instance console`: joins the terminal to a guest's serial console, wherever it runs. ^] (or ~. at the start
  * of a line) leaves; the terminal is put back however it ends.
  */
+
 import { isIP } from 'node:net';
 import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
@@ -9,6 +10,7 @@ import type { ConsoleData } from '../../../src/node/api/api-types.ts';
 import { shellWord } from '../../../src/text/escape.ts';
 import { addExamples } from '../../runtime/examples.ts';
 import { CliError, type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
+import { localUserReason } from '../../runtime/local-user.ts';
 import type { Wrap } from '../../runtime/register.ts';
 import { Session } from '../../runtime/session.ts';
 
@@ -57,7 +59,10 @@ async function wake({ terminal, globals }: Session, name: string): Promise<void>
   const session = new Session(terminal, globals);
   try {
     const ops = [{ OP_ID: 'OP_INSTANCE_STARTUP', instance_name: name, no_remember: true }];
-    const { jobs } = await session.callAgain('submit', { request_id: crypto.randomUUID(), jobs: [{ ops }] });
+    const { jobs } = await session.callAgain('submit', {
+      request_id: crypto.randomUUID(),
+      jobs: [{ ops, reason: [localUserReason(session.terminal)] }],
+    });
     terminal.err(`${name} was started paused; job ${jobs[0]} resumes it.\r\n`);
   } finally {
     await session.disconnect();

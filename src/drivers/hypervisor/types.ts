@@ -167,6 +167,14 @@ export interface GuestInfo {
   readonly held?: boolean;
 }
 
+export interface SpiceEndpoint {
+  /** Empty if it listens on all addresses of its host. */
+  readonly host: string;
+  readonly port: number;
+  /** The CA certificate in PEM if the port uses TLS; otherwise null. */
+  readonly ca: string | null;
+}
+
 export interface ConsoleInfo {
   /** `unix`: a byte stream on a Unix socket of this host. `starting`: not known yet; ask again. */
   readonly kind: 'unix' | 'none' | 'starting';
@@ -511,6 +519,10 @@ export interface HypervisorDriver extends Partial<HypervisorFeatures> {
   limitNics?(name: string, rates: ReadonlyMap<string, NicSpec['rates']>): Promise<void>;
   /** Empties the first CD-ROM drive of a running guest. */
   eject?(name: string): Promise<void>;
+  /** A VNC server without a password, for the agent to relay. */
+  screen?(name: string): ConsoleInfo;
+  /** Returns null if the guest has no SPICE server. */
+  spice?(name: string): Promise<SpiceEndpoint | null>;
   /** The end of a guest's serial console output on this host, also after it has stopped. */
   consoleLog?(name: string, most_bytes: number): Promise<Uint8Array>;
   /** It does not wait for any guest. */

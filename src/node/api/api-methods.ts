@@ -6,6 +6,7 @@
 import type { Member } from '../member-types.ts';
 import { queryMethods } from '../query/methods.ts';
 import type { ApiHandler } from './api-server.ts';
+import { consoleMethods } from './console-methods.ts';
 import { testMethods } from './debug-methods.ts';
 import { haMethods } from './ha-methods.ts';
 import { instanceMethods } from './instance-methods.ts';
@@ -25,6 +26,7 @@ const subjects = [
   jobMethods,
   tokenMethods,
   userMethods,
+  consoleMethods,
   haMethods,
   instanceMethods,
   raftMethods,

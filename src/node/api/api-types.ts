@@ -232,6 +232,7 @@ export interface ApiMethods {
     result: { uuid: string };
   };
   'filter.delete': { params: { uuid: string }; result: null };
+  'instance.consoles': { params: { instance: string }; result: InstanceConsoles };
   /** `rights` may contain the names of presets. */
   'user.add': { params: { name: string; password: string; rights: readonly string[] }; result: null };
   /** `totp` is an offered secret with a code that belongs to it, or null to disable TOTP. */
@@ -457,4 +458,14 @@ export interface TotpOffer {
   readonly uri: string;
   /** The rows of a QR code of the URI, without a border. True is dark. */
   readonly qr: readonly (readonly boolean[])[];
+}
+
+export interface InstanceConsoles {
+  readonly name: string;
+  readonly uuid: string;
+  readonly running: boolean;
+  /** Why a console cannot be opened, and what to set. Null if it can. */
+  readonly missing: Readonly<Record<'serial' | 'vnc' | 'spice', string | null>>;
+  /** `ca` is null unless the port uses TLS. */
+  readonly spice: { readonly host: string; readonly port: number; readonly ca: string | null } | null;
 }

@@ -87,7 +87,8 @@ export function instanceMethods(member: Member): ReadonlyMap<string, ApiHandler>
   return methods;
 }
 
-async function withOwner(member: Member, name: string): Promise<{ instance: Instance; node: Node }> {
+/** Finds an instance by its name or UUID, with its primary node. */
+export async function withOwner(member: Member, name: string): Promise<{ instance: Instance; node: Node }> {
   const { state } = member;
   await readState(member, false);
   const instance = findNamedInstance(state, name);

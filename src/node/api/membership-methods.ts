@@ -180,6 +180,7 @@ const cluster_methods = [
   'ha.lift-brake',
   'events',
   'instance.console',
+  'instance.consoles',
   'instance.console-log',
   'instance.dry-start',
   'instance.why',

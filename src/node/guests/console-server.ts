@@ -6,7 +6,14 @@ import type { StateView } from '../../config/api.ts';
 import { type Drivers, hypervisorOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
-import { checkLocalConsole, localConsoleLog, openLocalConsole, pipeStreams } from './console.ts';
+import {
+  checkLocalConsole,
+  localConsoleLog,
+  openLocalConsole,
+  openLocalScreen,
+  pipeStreams,
+} from './console.ts';
+import { surveyLocalConsoles } from './console-survey.ts';
 
 export interface ConsoleServerDeps {
   readonly env: Pick<Env, 'after'>;
@@ -27,6 +34,20 @@ export function serveConsoles({ env, state, drivers, mesh }: ConsoleServerDeps):
     const instance = named(params);
     if (!instance) throw new Error('the instance is not in the configuration of its node');
     return await localConsoleLog(hypervisorOf(drivers, instance.hypervisor), instance.name);
+  });
+  mesh.handle('console.survey', async (_from, params) => {
+    const instance = named(params);
+    return instance
+      ? surveyLocalConsoles(env, hypervisorOf(drivers, instance.hypervisor), instance.name)
+      : null;
+  });
+  mesh.handleStream('screen', (_from, hello, stream) => {
+    const instance = named(hello);
+    if (!instance) return stream.close();
+    openLocalScreen(hypervisorOf(drivers, instance.hypervisor), instance.name).then(
+      (local) => pipeStreams(local, stream),
+      () => stream.close(),
+    );
   });
   mesh.handleStream('console', (_from, hello, stream) => {
     const instance = named(hello);

@@ -1,5 +1,5 @@
 /**
- * A guest's serial console as a byte stream, from the unix socket that its hypervisor serves on this host.
+ * A guest's serial or graphical console as a byte stream, from the unix socket that its hypervisor serves on this host.
  */
 import { connect } from 'node:net';
 import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
@@ -8,6 +8,7 @@ import { within } from '../host/within.ts';
 import type { FlowStream } from '../mesh/flow.ts';
 import type { ConsoleCheck } from '../mesh/methods.ts';
 import { socketStream } from '../mesh/socket-stream.ts';
+import { SharedStreams } from './shared-stream.ts';
 
 export { pipeStreams } from '../mesh/flow.ts';
 
@@ -57,7 +58,9 @@ export async function localConsoleLog(
   return Buffer.from(await driver.consoleLog(instance, max_log_bytes)).toString('base64');
 }
 
-/** The console's unix socket on this host, connected. */
+const serial_ports = new SharedStreams();
+
+/** The console's unix socket on this host, connected. All who open it see the same output, and each of them can type. */
 export function openLocalConsole(
   driver: Pick<HypervisorDriver, 'console'>,
   instance: string,
@@ -65,8 +68,22 @@ export function openLocalConsole(
   const info = driver.console(instance);
   if (info.kind !== 'unix')
     return Promise.reject(new Error(info.message || `${instance} has no serial console`));
+  return serial_ports.open(info.path, () => connectTo(info.path, instance));
+}
+
+/** A new connection to the guest's VNC server on this host. */
+export function openLocalScreen(
+  driver: Pick<HypervisorDriver, 'screen'>,
+  instance: string,
+): Promise<FlowStream> {
+  const info = driver.screen?.(instance);
+  if (info?.kind === 'unix') return connectTo(info.path, instance);
+  return Promise.reject(new Error(info?.message ?? `${instance} has no graphical console`));
+}
+
+function connectTo(path: string, instance: string): Promise<FlowStream> {
   return new Promise((resolve, reject) => {
-    const socket = connect(info.path);
+    const socket = connect(path);
     const failed = (error: Error) =>
       reject(new Error(`the console of ${instance} does not answer (${error.message})`));
     socket.setTimeout(connect_timeout_ms, () => socket.destroy(new Error('timeout')));

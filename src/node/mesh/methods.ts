@@ -9,7 +9,7 @@ import type { Command } from '../../config/commands.ts';
 import type { Job } from '../../config/model.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
-import type { GuestDetails, MigrationEndpoint } from '../../drivers/hypervisor/types.ts';
+import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drivers/hypervisor/types.ts';
 import type { MirrorPeer } from '../../drivers/mirror/types.ts';
 import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
@@ -83,6 +83,8 @@ export interface PeerMethods {
   'instance.dry-start': { params: OfInstance; result: DryStart };
   /** An older release returns null. */
   'console.check': { params: OfInstance; result: ConsoleCheck | null };
+  /** Returns null if the guest is not running on that node. */
+  'console.survey': { params: OfInstance; result: ConsoleSurvey | null };
   /** Returns base64. */
   'console.log': { params: OfInstance; result: string };
   'guest.details': { params: None; result: readonly GuestDetails[] };
@@ -186,6 +188,13 @@ export interface DryStart {
   readonly problem: string | null;
   /** What could not be checked, as sentences. */
   readonly unchecked: readonly string[];
+}
+
+export interface ConsoleSurvey {
+  /** Why the guest lacks that console, and what to set. Null if it has it. */
+  readonly no_serial: string | null;
+  readonly no_vnc: string | null;
+  readonly spice: SpiceEndpoint | null;
 }
 
 export interface ConsoleCheck {

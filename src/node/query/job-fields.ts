@@ -1,6 +1,6 @@
 /** Fields of jobs, and of the locks that they hold. */
 import type { Job, JobOp, OpInput } from '../../config/model.ts';
-import { opcodeReasons } from '../../config/reason-trail.ts';
+import { opcodeReasons, submitterOf } from '../../config/reason-trail.ts';
 import { withoutSecrets } from '../../config/secrets.ts';
 import { opSummary } from '../api/events.ts';
 import { type Field, field } from './field.ts';
@@ -134,6 +134,13 @@ export const job_fields: readonly Field<JobRow>[] = [
   field('hold', 'Hold', 'text', 'Reason why the job is paused', ({ hold }) => hold ?? null),
   field('locks', 'Locks', 'other', 'Locks that the job holds while it runs', ({ locks }) => locks),
   field('reason', 'Reason', 'other', 'Reason trail: who submitted the job, and why', ({ reason }) => reason),
+  field(
+    'submitter',
+    'Submitter',
+    'text',
+    'Who submitted the job: user, token, file or local, and a name; empty if the cluster did',
+    ({ reason }) => submitterOf(reason),
+  ),
   field(
     'request_id',
     'RequestID',

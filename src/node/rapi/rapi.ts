@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { CertificateReport } from '../../ops/node-verbs.ts';
 import type { RapiOptions } from '../agent-options.ts';
 import type { ApiHandler } from '../api/api-server.ts';
+import { type ConsoleKind, openConsoleStream } from '../api/console-methods.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
 import { accountDeps } from '../users/account-deps.ts';
@@ -44,6 +45,7 @@ export function runRapi(
     users: users_file.users,
     sessions: new Sessions(accountDeps(member, users_file)),
     onApplied: member.onApplied,
+    openConsole: (uuid: string, kind: ConsoleKind) => openConsoleStream(member, uuid, kind),
     state: () => readState(member, false).then(() => member.state),
     require_authentication,
   };

@@ -1,6 +1,7 @@
 /** The whole table, and how a request finds its row. */
 
 import { cluster_resources } from './cluster.ts';
+import { console_resources } from './console-routes.ts';
 import { explanation_resources } from './explanations.ts';
 import { failure_resources } from './failures.ts';
 import { filter_resources } from './filters.ts';
@@ -31,6 +32,7 @@ export const resources: readonly Resource[] = [
   ...filter_resources,
   ...usage_resources,
   ...session_resources,
+  ...console_resources,
   ...own_resources,
   health_resource,
   submit_job,

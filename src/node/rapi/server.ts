@@ -3,6 +3,7 @@ import { createServer as createPlainServer, type RequestListener, type Server } 
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { sendJson } from './answer.ts';
+import { type ConsoleDeps, serveConsoleSockets, wantsConsole } from './console-socket.ts';
 import { errorBody, HttpError } from './http-error.ts';
 import type { PemPair } from './make-certificate.ts';
 import { type ServeDeps, serve } from './serve.ts';
@@ -20,6 +21,8 @@ const limits = {
   requestTimeout: 30_000,
   connectionsCheckingInterval: 5_000,
   maxHeaderSize: 16 * 1024,
+  /** Any other request with an Upgrade header is served as if it had none. */
+  shouldUpgradeCallback: wantsConsole,
 };
 /** A connection on which nothing moves for so long is closed: more than any answer takes. */
 const idle_timeout_ms = 60_000;
@@ -51,7 +54,7 @@ function limitClients(server: Server | TlsServer): void {
 export async function startRapiServer(
   where: { readonly host: string; readonly port: number },
   certificate: PemPair | null,
-  deps: ServeDeps,
+  deps: ConsoleDeps & ServeDeps,
 ): Promise<RapiServer> {
   let requests = 0;
   const listener: RequestListener = (request, response) => {
@@ -81,6 +84,8 @@ export async function startRapiServer(
   server.maxConnections = max_connections;
   server.maxHeadersCount = max_headers;
   limitClients(server);
+  const consoles = serveConsoleSockets(deps);
+  server.on('upgrade', consoles.upgrade);
   server.timeout = idle_timeout_ms;
   server.on('tlsClientError', (error: Error) =>
     deps.env.log('debug', 'remote API TLS handshake failed', { error: error.message }),
@@ -100,6 +105,7 @@ export async function startRapiServer(
       new Promise((resolve) => {
         server.close(() => resolve());
         server.closeAllConnections();
+        consoles.close();
       }),
   };
 }

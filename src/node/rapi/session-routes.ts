@@ -140,13 +140,17 @@ export const session_resources: readonly Resource[] = [
     ),
     stale_ok: true,
   },
-  route(`DELETE ${session_path}`, 'Logs out', { body: no_body }, async ({ access }) => {
-    const login = access.caller?.login;
-    if (!login) throw new HttpError(403, 'Forbidden: the request has no session');
-    await sessionsOf(access).logOut(login.secret);
-    access.setHeader('set-cookie', sessionCookie(null));
-    return null;
-  }),
+  {
+    ...route(`DELETE ${session_path}`, 'Logs out', { body: no_body }, async ({ access }) => {
+      const login = access.caller?.login;
+      if (!login) throw new HttpError(403, 'Forbidden: the request has no session');
+      // The browser forgets the session even if there is no leader to end it.
+      access.setHeader('set-cookie', sessionCookie(null));
+      await sessionsOf(access).logOut(login);
+      return null;
+    }),
+    stale_ok: true,
+  },
   route(
     `PUT ${session_path}/password`,
     'Changes the password of the caller, and ends all of their sessions',

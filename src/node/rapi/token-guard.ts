@@ -97,6 +97,10 @@ export function tokenGuard(bearer: () => Bearer): Guard {
           needAll(who, 'cluster', 'read', 'the cluster');
         else needEverything(who, 'that query');
         break;
+      case 'instance.consoles':
+        return pass({
+          instance: pinned(who, 'instance', 'read', (params as Params<typeof method>).instance),
+        });
       case 'job.watch':
       case 'job.cancel':
         needJob(who, method === 'job.watch' ? 'read' : 'cancel', (params as Params<typeof method>).job);

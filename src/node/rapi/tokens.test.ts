@@ -133,7 +133,7 @@ test('metrics are a text, of what the token may read', async (t) => {
 
 test('no resource serves a token whose rights are about something else', async (t) => {
   const { grant } = await start(t);
-  const [none, all] = [grant('none', 'network:use:x'), grant('all', '*:*')];
+  const [none, all] = [grant('none', 'network:use:x'), grant('all', '*:*', 'instance:console')];
   await all.status('PUT /2/redistribute-config');
   const bodies: Record<string, unknown> = {
     '/2/instances': { __version__: 1, name: 'a' },

@@ -70,8 +70,9 @@ export class Sessions {
     return { login: { secret, session, pending: stale_ms !== null, ...found }, stale_ms };
   }
 
-  async logOut(secret: string): Promise<void> {
-    const id = idOf(secret);
+  async logOut({ session: { id }, pending }: Login): Promise<void> {
+    this.#pending.delete(id);
+    if (pending) return;
     await this.deps.propose({ type: 'session-remove', time: this.deps.env.wall_s(), id });
   }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { OpInput } from '../../config/model.ts';
-import { token_source } from '../../config/reason-trail.ts';
+import { token_source, user_source } from '../../config/reason-trail.ts';
 import { readNic } from '../opcodes/instance/instance-spec.ts';
 import { withLookedUpNames } from './looked-up-names.ts';
 
@@ -36,4 +36,5 @@ test('a name stays that is not checked, not found, an alias, or a token’s', as
   assert.deepEqual(await taken(ops), ops);
   assert.throws(() => readNic({ ip: 'auto' }, 0), /ip=auto .*--name-check/);
   assert.deepEqual(await taken([create], token_source), [{ ...made, instance_name: 'web' }]);
+  assert.deepEqual(await taken([create], user_source), [{ ...made, instance_name: 'web' }]);
 });

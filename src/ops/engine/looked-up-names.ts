@@ -3,7 +3,7 @@
  * taken in, because the name is what it locks. Whatever is wrong with a name is for the job to say (opcodes/name-check.ts).
  */
 import type { OpInput } from '../../config/model.ts';
-import { token_source } from '../../config/reason-trail.ts';
+import { hasLimitedSubmitter } from '../../config/reason-trail.ts';
 import { checkInstanceName, normalizeName } from '../../config/validate.ts';
 import { isOwnName } from '../opcodes/common/name-check.ts';
 import { isObject } from '../params.ts';
@@ -54,8 +54,8 @@ export async function withLookedUpNames(
 
   const done: SubmittedJob[] = [];
   for (const job of jobs) {
-    // The rights of a token were judged by the name as it was given.
-    const keeps_name = job.reason.some(([source]) => source === token_source);
+    // The rights of a token or a user were judged by the name as it was given.
+    const keeps_name = hasLimitedSubmitter(job.reason);
     const ops: OpInput[] = [];
     for (const op of job.ops) ops.push(await opOf(op, keeps_name));
     done.push({ ...job, ops });

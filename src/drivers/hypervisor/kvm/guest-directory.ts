@@ -20,6 +20,8 @@ export interface GuestFiles {
   /** A third monitor, only for statistics. Guests that an older release has started lack it. */
   readonly stats_qmp: string;
   readonly serial: string;
+  /** VNC for the web interface. Guests without a graphics card, and those that an older release has started, lack it. */
+  readonly screen: string;
   readonly guest_agent: string;
   /** Of VNC or SPICE, as QEMU takes it. */
   readonly password: string;
@@ -85,6 +87,7 @@ export function guestFiles(run_dir: string, name: string): GuestFiles {
     reset_log: join(directory, 'reset.log'),
     stats_qmp: join(directory, 'stats.sock'),
     serial: join(directory, 'serial.sock'),
+    screen: join(directory, 'screen.sock'),
     guest_agent: join(directory, 'qga.sock'),
     password: join(directory, 'password'),
     jail: join(directory, 'jail'),
@@ -147,7 +150,7 @@ export async function removeSockets(files: GuestFiles): Promise<void> {
   // It also has a working copy of the TPM's keys.
   await rm(tpmFiles(files.directory).directory, { recursive: true, force: true });
   await Promise.all(
-    [files.qmp, files.reset_qmp, files.stats_qmp, files.serial, files.guest_agent].map((path) =>
+    [files.qmp, files.reset_qmp, files.stats_qmp, files.serial, files.screen, files.guest_agent].map((path) =>
       rm(path, { force: true }),
     ),
   );

@@ -21,8 +21,8 @@ import { variableTemplate } from './firmware/ovmf.ts';
 import { exportTpmDisk } from './firmware/tpm.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import { isStartedPaused, readConsoleLog } from './guest-console.ts';
-import { needGuestRecord } from './guest-directory.ts';
-import { command_timeout_ms } from './guest-monitor.ts';
+import { type GuestFiles, needGuestRecord } from './guest-directory.ts';
+import { command_timeout_ms, withMonitor } from './guest-monitor.ts';
 import { GuestProcesses, guestName } from './guest-processes.ts';
 import { ejectCdrom } from './hardware/eject.ts';
 import type { Networks } from './hardware/guest-nics.ts';
@@ -30,7 +30,7 @@ import { withHardware } from './hardware/hardware-revision.ts';
 import { KvmHotplug } from './hardware/hotplug.ts';
 import { changeNicLimits } from './hardware/nic-limits.ts';
 import { KvmResize } from './hardware/resize.ts';
-import { screenAddress } from './hardware/screen.ts';
+import { screenAddress, screenPort, spiceEndpoint } from './hardware/screen.ts';
 import { type CpuModels, createCpuModels } from './host/cpu-support.ts';
 import { cpuOf, createPlatformCheck } from './host/platform.ts';
 import { createQemuChoice, type QemuChoice } from './host/qemu-choice.ts';
@@ -140,6 +140,11 @@ function hostChecks(options: KvmDriverOptions, choice: QemuChoice, models: CpuMo
       return await dryStart(choice, await models.decide(guest));
     },
   };
+}
+
+function screenOf({ screen }: GuestFiles, name: string): ConsoleInfo {
+  if (existsSync(screen)) return { kind: 'unix', path: screen, message: '' };
+  return { kind: 'none', path: '', message: `instance ${name} has no graphical console on this host` };
 }
 
 function consoleOf(guests: GuestProcesses, starter: GuestStarter, name: string): ConsoleInfo {
@@ -269,6 +274,16 @@ export function createKvmDriver(options: KvmDriverOptions): KvmDriver {
     limitNics: (name, rates) =>
       guests.turns.take(name, () => changeNicLimits(networks, guests.files(name), rates)),
     console: (name) => consoleOf(guests, starter, name),
+    screen: (name) => screenOf(guests.files(name), name),
+    async spice(name) {
+      const files = guests.files(name);
+      const { hvparams } = (await needGuestRecord(files)).guest;
+      if (!hvparams['spice_bind']) return null;
+      const port = await withMonitor(files, command_timeout_ms, (client) =>
+        screenPort(client, hvparams, command_timeout_ms),
+      );
+      return port === null ? null : spiceEndpoint(hvparams, port, spice_dir);
+    },
     consoleLog: (name, most_bytes) => readConsoleLog(guests.files(name), most_bytes),
     eject: (name) => guests.monitor(name, ejectCdrom),
     isStartedPaused: (name) => guests.monitor(name, isStartedPaused),

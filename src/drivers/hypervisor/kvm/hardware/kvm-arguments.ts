@@ -155,10 +155,15 @@ function kernel({ guest }: KvmArguments): readonly string[] {
   return ['-kernel', path, ...(initrd === '' ? [] : ['-initrd', initrd]), '-append', words.join(' ')];
 }
 
-function display(params: Params): readonly string[] {
+/** The model of the graphics card. Empty means QEMU's default. */
+export function graphicsCard(params: Params): string {
   // In revision 2 the default is QEMU's, which gives way to a display device in kvm_extra.
   const without_spice = likeGaneti(params) ? '' : params['vnc_bind_address'] ? 'std' : 'none';
-  const vga = str(params, 'vga', params['spice_bind'] ? 'qxl' : without_spice);
+  return str(params, 'vga', params['spice_bind'] ? 'qxl' : without_spice);
+}
+
+function display(params: Params): readonly string[] {
+  const vga = graphicsCard(params);
   const keymap = str(params, 'keymap');
   return ['-display', 'none', ...(vga === '' ? [] : ['-vga', vga]), ...(keymap === '' ? [] : ['-k', keymap])];
 }

@@ -1,6 +1,6 @@
 /** A guest's screen by VNC or SPICE: where it listens on this host, and who is let in. */
 import { once } from 'node:events';
-import { rm, symlink, writeFile } from 'node:fs/promises';
+import { readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -8,12 +8,13 @@ import { decodeFile, filledLines, TextError } from '../../../../text/decode.ts';
 import { input_limits } from '../../../../text/input-limits.ts';
 import { filesFor } from '../../../storage/storage-files.ts';
 import { DriverError } from '../../../types.ts';
-import type { GuestSpec } from '../../types.ts';
+import type { GuestSpec, SpiceEndpoint } from '../../types.ts';
 import type { GuestFiles } from '../guest-directory.ts';
 import { dh_params } from '../migration/dh-params.ts';
 import type { QmpClient } from '../qmp.ts';
 import { dropsPrivileges } from '../sandbox/identity.ts';
 import { escaped, flag, str } from './guest-devices.ts';
+import { graphicsCard } from './kvm-arguments.ts';
 
 type Params = GuestSpec['hvparams'];
 
@@ -109,6 +110,16 @@ async function password(path: string, files: GuestFiles): Promise<readonly strin
   return ['-object', `secret,id=screenpw,file=${escaped(files.password)}`];
 }
 
+/**
+ * A second VNC server, on a socket that only the agent uses. A guest cannot see it and it has no state to migrate, so a
+ * guest can move between hosts that add it and hosts that do not. It comes last, because `query-vnc` reports the first.
+ */
+function relayedVnc({ hvparams, helper }: GuestSpec, files: GuestFiles): readonly string[] {
+  // QEMU refuses VNC next to a display that uses OpenGL.
+  if (helper || graphicsCard(hvparams) === 'none' || /\bgl=on\b/.test(str(hvparams, 'kvm_extra'))) return [];
+  return ['-vnc', `unix:${escaped(files.screen)},id=relayed,share=force-shared`];
+}
+
 /** Writes what QEMU is to read for it, and answers its arguments. @param spice_dir has `spice.pem` and `spice-ca.pem` */
 export async function prepareScreen(
   guest: GuestSpec,
@@ -118,11 +129,12 @@ export async function prepareScreen(
   const { hvparams } = guest;
   await rm(files.password, { force: true });
   const address = screenAddress(hvparams);
-  if (address === '') return [];
+  if (address === '') return relayedVnc(guest, files);
   const by_spice = Boolean(hvparams['spice_bind']);
   return [
     ...(await password(str(hvparams, by_spice ? 'spice_password_file' : 'vnc_password_file'), files)),
     ...(by_spice ? ['-spice', await spice(hvparams, address, spice_dir)] : await vnc(guest, address, files)),
+    ...relayedVnc(guest, files),
   ];
 }
 
@@ -136,4 +148,13 @@ export async function screenPort(
   const command = params['spice_bind'] ? 'query-spice' : 'query-vnc';
   const said = (await client.execute(command, undefined, timeout_ms)) as Record<string, unknown>;
   return Number(said['tls-port'] ?? said['port'] ?? said['service']) || null;
+}
+
+/** Where a SPICE client reaches a guest that has `spice_bind`. */
+export async function spiceEndpoint(params: Params, port: number, spice_dir: string): Promise<SpiceEndpoint> {
+  const address = screenAddress(params);
+  const ca = flag(params, 'spice_use_tls', false)
+    ? await readFile(join(spice_dir, 'spice-ca.pem'), 'utf8')
+    : null;
+  return { host: address === '0.0.0.0' || address === '::' ? '' : address, port, ca };
 }
