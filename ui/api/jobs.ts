@@ -10,6 +10,12 @@ type LogLine = readonly [serial: number, time: readonly [number, number], type: 
 export interface Job {
   readonly id: number;
   readonly status: string;
+  /** Why a rolling reboot is paused. */
+  readonly hold?: string;
+  readonly reason: readonly (readonly [source: string, text: string, time_ns: number])[];
+  readonly received_timestamp: number;
+  readonly start_timestamp: number | null;
+  readonly end_timestamp: number | null;
   readonly ops: readonly {
     readonly input: Op;
     readonly status: string;

@@ -1,6 +1,10 @@
 /** Keeps the address bar and the current page in step. Plain links below `/ui/` change the page without a reload. */
 import { signal } from '@preact/signals';
 
+export interface PageProps {
+  readonly params: Readonly<Record<string, string>>;
+}
+
 const base = '/ui';
 const currentPath = () => location.pathname.slice(base.length) || '/';
 

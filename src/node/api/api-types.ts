@@ -19,7 +19,7 @@ import type { Health, Readable } from '../health/health-types.ts';
 import type { History, Usage } from '../monitor/usage-types.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
 import type { MemberStanding } from '../voters/standing.ts';
-import type { FailoverReport, StoragePoolRow, WhatIf } from './plan-types.ts';
+import type { FailoverReport, StorageReport, WhatIf } from './plan-types.ts';
 
 export type { ConsoleData } from '../../ops/opcodes/instance/console-data.ts';
 export type { Cell, FieldDefinition, FieldKind, QueryKind } from '../query/types.ts';
@@ -120,7 +120,7 @@ export interface ApiMethods {
   'ha.what-if': { params: { node: string }; result: WhatIf };
   /** Recent node failures, newest first. */
   'ha.history': { params: Record<string, never>; result: { failovers: readonly FailoverReport[] } };
-  'storage.pools': { params: Record<string, never>; result: { pools: readonly StoragePoolRow[] } };
+  'storage.pools': { params: Record<string, never>; result: StorageReport };
   /** For at most a day. */
   'ha.disarm': { params: { for_s: number }; result: null };
   /** Armed already: fine. */

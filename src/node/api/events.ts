@@ -101,7 +101,15 @@ function describeCopies(
 }
 
 /** Parameters that tell what an opcode is about, the first that it has. */
-const subjects = ['instance_name', 'node_name', 'network_name', 'group_name', 'name', 'duration'] as const;
+const subjects = [
+  'instance_name',
+  'image_name',
+  'node_name',
+  'network_name',
+  'group_name',
+  'name',
+  'duration',
+] as const;
 
 /** `INSTANCE_CREATE(web1)`, as Ganeti writes it. */
 export function opSummary(input: OpInput): string {

@@ -35,7 +35,7 @@ export interface Plan {
   readonly refused: string | null;
   /** A rough estimate; null if there is none. */
   readonly duration_s: number | null;
-  /** The opcode that carries the plan out. It plans again when it starts. */
+  /** The opcode that carries the plan out. That of a rolling reboot plans each batch again. */
   readonly op: { readonly OP_ID: string; readonly [parameter: string]: unknown };
 }
 
@@ -78,4 +78,21 @@ export interface TimelineEntry {
 export interface FailoverReport extends Failover {
   /** The record in words, oldest first. */
   readonly timeline: readonly TimelineEntry[];
+}
+
+export interface BackupTargetRow {
+  readonly name: string;
+  readonly kind: string;
+  readonly location: string;
+  /** The node of a local directory. */
+  readonly node: string | null;
+  /** How many instances have been backed up to it, or tried to be, and for how many the latest attempt failed. */
+  readonly instances: number;
+  readonly failing: number;
+  readonly last_success: number | null;
+}
+
+export interface StorageReport {
+  readonly pools: readonly StoragePoolRow[];
+  readonly backup_targets: readonly BackupTargetRow[];
 }

@@ -25,7 +25,7 @@ import type { Member } from '../member-types.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { needNode, read_timeout_ms } from './member-calls.ts';
 import { methodTable, no_params } from './method-table.ts';
-import { storagePools } from './storage-pools.ts';
+import { backupTargetRows, storagePools } from './storage-pools.ts';
 
 const capacity_schema = z.object({ disk_template: z.string().optional(), lost: z.string().optional() });
 const maintenance_schema = z.object({
@@ -129,6 +129,7 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
 
   on('storage.pools', no_params, async () => ({
     pools: storagePools(clusterOf(state), state.list('nodes'), member.liveNodes()),
+    backup_targets: backupTargetRows(state),
   }));
 
   return methods;

@@ -1,4 +1,6 @@
-/** The storage pools of the enabled disk templates, with the space that the nodes last reported. Pure. */
+/** The storage pools of the enabled disk templates, with the space that the nodes last reported, and the backup targets. Pure. */
+import type { StateView } from '../../config/api.ts';
+import { lastBackupFailed } from '../../config/backups.ts';
 import {
   isPoolEnabled,
   poolLocation,
@@ -8,7 +10,7 @@ import {
 } from '../../config/disk-templates.ts';
 import type { Cluster, Node } from '../../config/model.ts';
 import type { DiskSpace, LiveNode } from '../../ops/types.ts';
-import type { StoragePoolRow } from './plan-types.ts';
+import type { BackupTargetRow, StoragePoolRow } from './plan-types.ts';
 
 const unknown = { total_mib: null, free_mib: null };
 
@@ -62,4 +64,19 @@ export function storagePools(
     ...sharedPoolTemplates(cluster).flatMap((template) => sharedPools(cluster, template, reports)),
     ...hosts.flatMap((node) => localPools(cluster, node, reportOf(node))),
   ];
+}
+
+/** The credentials of a target are left out. */
+export function backupTargetRows(state: StateView): readonly BackupTargetRow[] {
+  const by_target = Map.groupBy(state.list('backup_status'), ({ target }) => target);
+  return state.list('backup_targets').map(({ name, kind, location, node }) => {
+    const statuses = by_target.get(name) ?? [];
+    const times = statuses.flatMap(({ success }) => success?.time ?? []);
+    return {
+      ...{ name, kind, location, node: node && (state.get('nodes', node)?.name ?? node) },
+      instances: statuses.length,
+      failing: statuses.filter(lastBackupFailed).length,
+      last_success: times.length > 0 ? Math.max(...times) : null,
+    };
+  });
 }

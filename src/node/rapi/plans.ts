@@ -1,4 +1,5 @@
 /** Routes that show what a drain, a rebalance or a rolling reboot would do, and that pause a rolling reboot. */
+import { max_given_moves } from '../../ops/planning/given-moves.ts';
 import type { Plan } from '../api/plan-types.ts';
 import { having, listOf, text } from './answer-schema.ts';
 import { HttpError } from './http-error.ts';
@@ -32,13 +33,18 @@ function count(query: QueryArgs, name: string): number | null {
   );
 }
 
+/** Targets that are equally good change with each report of free memory, so the job is told which ones were shown. */
+const movesOf = ({ steps }: Pick<Plan, 'steps'>) =>
+  steps.slice(0, max_given_moves).map(({ instance, node, to }) => [instance, node, to]);
+
 const drain: Resource['answer'] = async ({ query, signal }, cluster): Promise<Plan> => {
   const to = query.text('to');
   const options = { mode: 'primary-only', allow_restart: query.flag('allow_restart') } as const;
   const params = { node: query.needText('node'), ...(to && { to }), ...options };
   const { plan, refused } = await cluster.call('evacuation.plan', params, signal);
   const op = { OP_ID: 'OP_NODE_EVACUATE', node_name: plan.node.name, ...options, skein_drain: true };
-  return { ...drainSteps(plan, refused), op: { ...op, ...(to && { remote_node: to }) } };
+  const found = drainSteps(plan, refused);
+  return { ...found, op: { ...op, ...(to && { remote_node: to }), skein_moves: movesOf(found) } };
 };
 
 const balance: Resource['answer'] = async ({ query, signal }, cluster): Promise<Plan> => {
@@ -47,12 +53,9 @@ const balance: Resource['answer'] = async ({ query, signal }, cluster): Promise<
   const limits = { max_moves: count(query, 'max_moves') ?? 50, min_gain: 0.01 };
   const params = { ...limits, gain_per_gib: 0, gain_per_down_s: 0, allow_restart, ...(group && { group }) };
   const found = balanceSteps((await cluster.call('balance.plan', params, signal)).plan);
-  // The job plans again after each move, and must not make more moves than were shown.
-  const max_moves = Math.min(1_000, Math.max(1, found.steps.length));
-  return {
-    ...found,
-    op: { OP_ID: 'OP_BALANCE_RUN', max_moves, allow_restart, ...(group && { group_name: group }) },
-  };
+  const skein_moves = movesOf(found);
+  const op = { OP_ID: 'OP_BALANCE_RUN', max_moves: Math.max(1, skein_moves.length), allow_restart };
+  return { ...found, op: { ...op, ...(group && { group_name: group }), skein_moves } };
 };
 
 const maintenance: Resource['answer'] = async ({ query, signal }, cluster): Promise<Plan> => {

@@ -2,6 +2,7 @@
  * What an evacuation of a node would do, for the job and for whoever asks before: which instances leave, to where, and
  * what keeps it from beginning. Placement alone chooses the nodes.
  */
+
 import type { StateView } from '../../config/api.ts';
 import { nodesInSync, outlivesItsHost } from '../../config/ha/protected.ts';
 import type { Node } from '../../config/model.ts';
@@ -9,6 +10,7 @@ import type { EvacuationMove, EvacuationPlan } from '../../placement/allocate/ev
 import { needNode } from '../opcodes/common/lookup.ts';
 import { wrongInput } from '../params.ts';
 import { OpError } from '../types.ts';
+import type { GivenMove } from './given-moves.ts';
 import { needUsableNode } from './pick-node.ts';
 import type { PlacementQueue } from './placement-queue.ts';
 
@@ -21,6 +23,8 @@ export interface EvacuationAsk {
   /** null: placement chooses. */
   readonly to: string | null;
   readonly mode: EvacuationMode;
+  /** These instances go to these nodes or nowhere. Placement chooses for the others. */
+  readonly moves?: readonly GivenMove[];
 }
 
 export interface NodeEvacuation extends EvacuationPlan {
@@ -43,6 +47,9 @@ export async function planEvacuation(
     node: uuid,
     to: to?.uuid ?? null,
     mode,
+    ...(ask.moves && {
+      targets: new Map(ask.moves.map(([instance, , target]) => [instance, needNode(state, target).uuid])),
+    }),
   });
   const fixed = moves.flatMap((move) => {
     const reason = whyItStays(state, move);

@@ -43,6 +43,8 @@ export interface EvacuationRequest {
   readonly mode: EvacuationMode;
   /** uuids of the only instances that leave, in the order in which they are placed. Absent: all, the largest first. */
   readonly only?: readonly string[];
+  /** By the name of an instance: the uuid of the only node that will do for it. */
+  readonly targets?: ReadonlyMap<string, string>;
 }
 
 export interface EvacuationMove {
@@ -70,7 +72,7 @@ export interface EvacuationPlan {
 
 export function evacuationPlan(
   given: PlacementView,
-  { node, to, mode, only }: EvacuationRequest,
+  { node, to, mode, only, targets }: EvacuationRequest,
 ): EvacuationPlan {
   // They exist: whether a policy allows them was asked before.
   const view = { ...given, cluster: withoutPolicies(given.cluster) };
@@ -80,12 +82,13 @@ export function evacuationPlan(
   const warnings = new Map<number, string>();
 
   const leaveOne = (index: number, allowed: (primary: number) => boolean): readonly MoveStep[] | string => {
-    const { template } = cluster.instances[index]!;
-    if (mirrorKind[template] === 'internal') return takeOver(view, table, index, to, allowed);
+    const { template, name } = cluster.instances[index]!;
+    const wanted = targets?.get(name) ?? to;
+    if (mirrorKind[template] === 'internal') return takeOver(view, table, index, wanted, allowed);
     if (mirrorKind[template] !== 'external') return `Instances of type ${template} cannot be relocated`;
     const unwanted = (at: number): Refusal | null => {
       if (at === source) return { code: 'excluded', text: 'is the node being evacuated' };
-      if (to !== null && cluster.nodes[at]!.uuid !== to)
+      if (wanted !== null && cluster.nodes[at]!.uuid !== wanted)
         return { code: 'excluded', text: 'is not the requested node' };
       if (allowed(at)) return null;
       return { code: 'rules', text: 'cannot take all instances that must stay together' };

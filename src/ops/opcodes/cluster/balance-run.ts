@@ -10,10 +10,11 @@ import { OpCanceled } from '../../engine/op-result.ts';
 import { cancelWanted } from '../../maintenance/hold.ts';
 import { lastingTrouble } from '../../maintenance/trouble.ts';
 import { flag, integer, name, nullable, number, optional, parser } from '../../params.ts';
+import { type GivenMove, given_moves } from '../../planning/given-moves.ts';
 import { howItMoves, moveOp } from '../../planning/move-op.ts';
 import { summary } from '../../summary.ts';
 import { type Opcode, OpError } from '../../types.ts';
-import { clusterOf, needGroup } from '../common/lookup.ts';
+import { clusterOf, needGroup, needInstance, needNode } from '../common/lookup.ts';
 
 export const balance_id = 'OP_BALANCE_RUN';
 
@@ -24,6 +25,7 @@ const parse = parser({
   gain_per_gib: optional(number(0, 1_000), 0),
   gain_per_down_s: optional(number(0, 1_000), 0),
   allow_restart: optional(flag, false),
+  skein_moves: given_moves,
 });
 
 interface BalanceParams {
@@ -34,6 +36,8 @@ interface BalanceParams {
   readonly gain_per_down_s: number;
   /** Instances that run and cannot be migrated may be stopped and started elsewhere. */
   readonly allow_restart: boolean;
+  /** null: the job chooses each move. */
+  readonly skein_moves: readonly GivenMove[] | null;
 }
 
 export const balanceRun: Opcode<BalanceParams> = {
@@ -56,6 +60,7 @@ export const balanceRun: Opcode<BalanceParams> = {
         if (cancelWanted(ctx)) return 'canceled';
         if (trouble !== null) return { trouble };
         if (moves >= given.max_moves) return null;
+        if (given.skein_moves) return givenMove(ctx, given.skein_moves[moves], given.allow_restart);
         const request = {
           type: 'balance' as const,
           group,
@@ -90,3 +95,14 @@ export const balanceRun: Opcode<BalanceParams> = {
     }
   },
 };
+
+/** The job of the move checks that the target can take the instance. null: no move is left. */
+function givenMove({ state }: RunContext, move: GivenMove | undefined, allow_restart: boolean) {
+  if (move === undefined) return null;
+  const [name, from, to] = move;
+  const instance = needInstance(state, name);
+  if (instance.owner.node !== needNode(state, from).uuid)
+    return { trouble: `the plan is out of date, because instance ${name} is no longer on node ${from}` };
+  const op = moveOp(instance, needNode(state, to), howItMoves(clusterOf(state), instance), allow_restart);
+  return { text: `instance ${name} from ${from} to ${to}`, op };
+}

@@ -544,3 +544,25 @@ test('who waits for the whole cluster meanwhile does not keep its moves from beg
   engine.stop();
   assert.deepEqual([world.job(job).status, world.job(destroy!).status], ['success', 'error']);
 });
+
+test('a drain and a rebalance make the moves that they are given, and stop if those are out of date', async () => {
+  for (const op of [evacuate(), { OP_ID: 'OP_BALANCE_RUN' }]) {
+    for (const to of ['n2', 'n3']) {
+      const world = createFakeWorld();
+      web(world);
+      const engine = lead(world, 1);
+      const jobs = [];
+      for (const target of [to, 'n9']) {
+        const [job] = world.submit([{ ...op, skein_moves: [['web', 'n1', target]] }]);
+        await settle(world, () => ended(world, job!));
+        jobs.push(world.job(job!));
+      }
+      engine.stop();
+      assert.deepEqual(
+        [jobs[0]!.status, moves(world).map((child) => opOf(child)['target_node'])],
+        ['success', [to]],
+      );
+      assert.match(message(jobs[1]!.ops[0]!.result), op.OP_ID === 'OP_BALANCE_RUN' ? /out of date/ : /n9/);
+    }
+  }
+});

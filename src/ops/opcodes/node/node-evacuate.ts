@@ -22,6 +22,7 @@ import {
   planEvacuation,
   restartRefusal,
 } from '../../planning/evacuation.ts';
+import { type GivenMove, given_moves } from '../../planning/given-moves.ts';
 import { gaveWay, goesDown } from '../../planning/going-down.ts';
 import { rememberHome, setDrained } from '../../planning/home.ts';
 import { howItMoves, moveOp, runPlannedMove } from '../../planning/move-op.ts';
@@ -44,6 +45,7 @@ const parse = parser({
   ignore_soft_errors: { ...nullable(flag), unused: true },
   allow_restart: optional(flag, false),
   skein_drain: optional(flag, false),
+  skein_moves: given_moves,
 });
 
 interface EvacuateParams {
@@ -54,6 +56,7 @@ interface EvacuateParams {
   readonly allow_restart: boolean;
   /** The node is drained, and what leaves it goes back when that ends (node-undrain.ts). */
   readonly drain: boolean;
+  readonly moves?: readonly GivenMove[];
 }
 
 interface Plan {
@@ -69,14 +72,23 @@ export const nodeEvacuate: Opcode<EvacuateParams> = {
   rights: { kind: 'node', verb: 'move', params: ['mode', 'remote_node', 'early_release'] },
   waits_for_jobs: true,
   parse(input) {
-    const { node_name, node_uuid, remote_node, remote_node_uuid, mode, allow_restart, skein_drain } =
-      parse(input);
+    const {
+      node_name,
+      node_uuid,
+      remote_node,
+      remote_node_uuid,
+      mode,
+      allow_restart,
+      skein_drain,
+      skein_moves,
+    } = parse(input);
     return {
       node: refOf('node_name', node_name, node_uuid),
       mode,
       to: remote_node_uuid ?? remote_node,
       allow_restart,
       drain: skein_drain,
+      ...(skein_moves && { moves: skein_moves }),
     };
   },
   summary: (given) => summary(evacuate_id, given.node),

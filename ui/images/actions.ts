@@ -1,0 +1,30 @@
+/** The actions on images. Pure. */
+import type { Action } from '../actions/action.ts';
+
+/** Checksum files list the bare digits, whose number tells the algorithm. */
+function withAlgorithm(checksum: string): string {
+  if (/^[\da-f]{64}$/i.test(checksum)) return `sha256:${checksum}`;
+  return /^[\da-f]{128}$/i.test(checksum) ? `sha512:${checksum}` : checksum;
+}
+
+export function addImage(name: string, url: string, given_checksum: string): Action {
+  const checksum = withAlgorithm(given_checksum);
+  return {
+    title: 'Add an image',
+    verb: 'Download',
+    text: 'A node downloads the disk image or ISO file, and copies it to a second node.',
+    commands: [['image', 'add', ...(checksum ? ['--checksum', checksum] : []), name, url]],
+    jobs: [[{ OP_ID: 'OP_IMAGE_ADD', image_name: name, source: url, ...(checksum && { checksum }) }]],
+  };
+}
+
+export function removeImage(name: string): Action {
+  return {
+    title: `Remove ${name}`,
+    verb: 'Remove',
+    text: 'Instances that were created from the image keep their disks.',
+    loses: [`The image ${name}, on all nodes`, 'The option to reinstall instances from it'],
+    commands: [['image', 'remove', name]],
+    jobs: [[{ OP_ID: 'OP_IMAGE_REMOVE', image_name: name }]],
+  };
+}

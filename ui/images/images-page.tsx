@@ -1,0 +1,122 @@
+import { useSignal } from '@preact/signals';
+import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { query } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { may } from '../api/session.ts';
+import { Button, LinkButton } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
+import { TextField } from '../components/fields.tsx';
+import { JobProgress } from '../components/job-progress.tsx';
+import { Card, Page } from '../components/page.tsx';
+import { Empty, Loaded } from '../components/states.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { ago, mib } from '../format.ts';
+import { useJobRows } from '../jobs/job-table.tsx';
+import { jobTitle } from '../jobs/job-text.ts';
+import { href } from '../shell/router.ts';
+import { addImage, removeImage } from './actions.ts';
+
+interface Image {
+  readonly name: string;
+  readonly format: string;
+  readonly size: number;
+  readonly source: string;
+  readonly ctime: number;
+}
+
+function AddImageDialog() {
+  const [name, url, checksum] = [useSignal(''), useSignal(''), useSignal('')];
+  const is_url = /^https?:\/\/\S+$/.test(url.value.trim());
+  return (
+    <ActionDialog
+      action={addImage(name.value.trim(), url.value.trim(), checksum.value.trim())}
+      incomplete={!name.value.trim() || !is_url}
+    >
+      <TextField label="Name" value={name} placeholder="debian13" required />
+      <TextField
+        label="URL"
+        value={url}
+        placeholder="https://images.example.org/debian-13.qcow2"
+        hint="It must begin with http:// or https://."
+        required
+      />
+      <TextField
+        label="Checksum"
+        value={checksum}
+        placeholder="Optional"
+        hint="The published SHA-256 or SHA-512 sum. Without it, the download is not verified."
+      />
+    </ActionDialog>
+  );
+}
+
+function RowActions({ name }: { readonly name: string }) {
+  return (
+    <span class="row row-actions">
+      {may('instance', 'create') && (
+        <LinkButton small href={`${href('create')}?image=${encodeURIComponent(name)}`}>
+          Create an instance
+        </LinkButton>
+      )}
+      {may('cluster', 'modify') && (
+        <Button small label={`Remove ${name}`} onClick={() => confirmAction(removeImage(name))}>
+          Remove
+        </Button>
+      )}
+    </span>
+  );
+}
+
+const columns: readonly Column<Image>[] = [
+  { title: 'Name', cell: ({ name }) => <strong>{name}</strong>, sort: ({ name }) => name },
+  { title: 'Format', cell: ({ format }) => format, wide: true },
+  { title: 'Size', cell: ({ size }) => mib(size), sort: ({ size }) => size, numeric: true },
+  { title: 'Source', cell: ({ source }) => <span class="muted breakable">{source}</span>, wide: true },
+  { title: 'Added', cell: ({ ctime }) => ago(ctime), sort: ({ ctime }) => ctime, wide: true },
+  { title: '', cell: ({ name }) => <RowActions name={name} /> },
+];
+
+export function ImagesPage() {
+  const images = useResource(
+    'image rows',
+    () => query<Image>('image', ['name', 'format', 'size', 'source', 'ctime']),
+    { on: ['job'] },
+  );
+  const downloads = useJobRows().data?.filter(
+    ({ end_ts, summary }) => end_ts === null && summary[0]?.startsWith('IMAGE_ADD'),
+  );
+  const add = may('cluster', 'modify') && (
+    <Button kind="primary" icon="plus" onClick={() => openDialog(<AddImageDialog />)}>
+      Add an image
+    </Button>
+  );
+  const empty = (
+    <Empty title="There are no images">
+      Add a cloud image or an installer ISO by its URL, then create instances from it.
+    </Empty>
+  );
+  return (
+    <Page title="Images" actions={add}>
+      {/* Each one holds a connection open, and a browser allows only six. */}
+      {downloads?.slice(0, 2).map(({ id, summary }) => (
+        <Card key={id} title={jobTitle(summary)}>
+          <JobProgress id={id} />
+        </Card>
+      ))}
+      <Card flush>
+        <Loaded resource={images}>
+          {(rows) => (
+            <Table
+              label="Images"
+              rows={rows}
+              columns={columns}
+              rowKey={({ name }) => name}
+              initial_sort="Name"
+              empty={empty}
+            />
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,142 @@
+/** Shows a plan and starts it. The plan stays as it is while the user reads it, and is computed once more before it runs. */
+import { useSignal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import type { Plan, PlanStep } from '../../src/node/api/plan-types.ts';
+import { get } from '../api/client.ts';
+import { submitJobs } from '../api/jobs.ts';
+import { may } from '../api/session.ts';
+import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { Command } from '../components/command.tsx';
+import { InstanceLink } from '../components/links.tsx';
+import { Card } from '../components/page.tsx';
+import { Empty, Notice, Spinner } from '../components/states.tsx';
+import { duration, plural } from '../format.ts';
+import { href, navigate } from '../shell/router.ts';
+import { isSamePlan } from './follow.ts';
+import type { PlanRequest } from './plan-requests.ts';
+import { rememberPlan } from './shown-plans.ts';
+import { StepList } from './step-list.tsx';
+
+/** Each change of the form asks for a new plan, which is expensive in a large cluster. */
+const typing_pause_ms = 250;
+
+const interrupts = ({ kind }: PlanStep): boolean => ['failover', 'copy', 'stop'].includes(kind);
+
+function Findings({ plan: { stuck, refused, warnings, steps } }: { readonly plan: Plan }) {
+  const interrupted = [...new Set(steps.filter(interrupts).map(({ instance }) => instance))];
+  return (
+    <>
+      {refused !== null && (
+        <Notice tone="bad">
+          <strong>This plan cannot run.</strong> {stuck.length === 0 && refused}
+          {stuck.length > 0 && (
+            <ul>
+              {stuck.map(({ instance, reason }) => (
+                <li key={instance}>
+                  <InstanceLink name={instance} /> cannot be moved: {reason}
+                </li>
+              ))}
+            </ul>
+          )}
+        </Notice>
+      )}
+      {interrupted.length > 0 && (
+        <Notice tone="warn">
+          These guests will be shut down and started again: {interrupted.join(', ')}.
+        </Notice>
+      )}
+      {warnings.slice(0, 3).map((warning) => (
+        <Notice key={warning} tone="warn">
+          {warning}
+        </Notice>
+      ))}
+    </>
+  );
+}
+
+/** Give it the request's URL as its key, so that a plan is never shown beside the options of another one. */
+export function PlanReview({ request }: { readonly request: PlanRequest }) {
+  const plan = useSignal<Plan | null>(null);
+  const changed = useSignal(false);
+  const busy = useSignal(false);
+  const error = useSignal<string | null>(null);
+
+  async function attempt(work: () => Promise<void>): Promise<void> {
+    busy.value = true;
+    error.value = null;
+    changed.value = false;
+    await work().catch((reason: Error) => (error.value = reason.message));
+    busy.value = false;
+  }
+  const load = () =>
+    attempt(async () => {
+      plan.value = await get<Plan>(request.url);
+    });
+  async function run(shown: Plan): Promise<void> {
+    const current = request.exact ? shown : await get<Plan>(request.url);
+    changed.value = current.refused !== null || !isSamePlan(shown.steps, current.steps);
+    if (changed.value) {
+      plan.value = current;
+      return;
+    }
+    await submitJobs([[{ ...shown.op, ...request.parameters }]], ([job]) => {
+      rememberPlan(job!, shown.steps);
+      navigate(href('maintenance', 'jobs', job!));
+    });
+  }
+  useEffect(() => {
+    const timer = setTimeout(load, typing_pause_ms);
+    return () => clearTimeout(timer);
+  }, []);
+
+  const shown = plan.value;
+  const failure = error.value && <Notice tone="bad">{error.value}</Notice>;
+  const again = (
+    <Button small icon="refresh" disabled={busy.value} onClick={load}>
+      Plan again
+    </Button>
+  );
+  if (shown === null)
+    return (
+      <Card title="Plan" actions={failure && again}>
+        {failure || <Spinner label="Planning…" />}
+      </Card>
+    );
+  const { steps, duration_s, refused } = shown;
+  const items = steps.map((step) => ({
+    step,
+    badge: interrupts(step) && <Badge tone="warn">Downtime</Badge>,
+  }));
+  const runnable = refused === null && (steps.length > 0 || request.runs_empty);
+  return (
+    <div class="stack">
+      <Findings plan={shown} />
+      <Card
+        title={`Plan: ${plural(steps.length, 'step')}${duration_s ? `, about ${duration(duration_s)}` : ''}`}
+        actions={again}
+        flush
+      >
+        {steps.length > 0 ? (
+          <StepList items={items} />
+        ) : (
+          <Empty title={refused === null ? request.no_steps : 'No instance can be moved'} />
+        )}
+      </Card>
+      {runnable && <Command commands={[request.command(shown)]} />}
+      {changed.value && (
+        <Notice tone="bad">
+          The plan has changed since it was shown, so nothing was started. Review the new plan.
+        </Notice>
+      )}
+      {failure}
+      {runnable && may('cluster', 'modify') && (
+        <div class="row">
+          <Button kind="primary" icon="play" disabled={busy.value} onClick={() => attempt(() => run(shown))}>
+            {request.verb}
+          </Button>
+        </div>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,76 @@
+import { useSignal } from '@preact/signals';
+import type { Health, Problem } from '../../src/node/health/health-types.ts';
+import { Badge } from '../components/badge.tsx';
+import { Button, CopyButton } from '../components/button.tsx';
+import { Icon } from '../components/icon.tsx';
+import { Card } from '../components/page.tsx';
+import { ago, plural } from '../format.ts';
+import { href } from '../shell/router.ts';
+
+const tones = { ok: 'ok', warning: 'warn', critical: 'bad' } as const;
+const first_shown = 6;
+
+export function Verdict({
+  health: { status, problems, problems_omitted, cluster },
+}: {
+  readonly health: Health;
+}) {
+  const count = problems.length + problems_omitted;
+  return (
+    <div class={`verdict ${tones[status]}`} role="status">
+      <Icon name={status === 'ok' ? 'check' : 'warning'} />
+      <div>
+        <strong>
+          {count === 0
+            ? 'Everything is healthy'
+            : `${plural(count, 'problem')} ${count === 1 ? 'needs' : 'need'} attention`}
+        </strong>
+        <div>Cluster {cluster}</div>
+      </div>
+    </div>
+  );
+}
+
+function ProblemItem({
+  problem: { severity, subject, text, next, command, since },
+}: {
+  readonly problem: Problem;
+}) {
+  return (
+    <li>
+      <Badge tone={tones[severity]}>{severity === 'critical' ? 'Critical' : 'Warning'}</Badge>
+      <div>
+        <strong>{text}</strong>
+        <div class="muted">{next}</div>
+        {command && (
+          <div>
+            <code>{command}</code> <CopyButton text={command} />
+          </div>
+        )}
+      </div>
+      <div class="problem-side">
+        {subject.type !== 'cluster' && <a href={href(`${subject.type}s`, subject.name)}>{subject.name}</a>}
+        {since !== null && <span class="muted">{ago(since)}</span>}
+      </div>
+    </li>
+  );
+}
+
+export function Problems({ health: { problems, problems_omitted } }: { readonly health: Health }) {
+  const all = useSignal(false);
+  if (problems.length === 0) return null;
+  const toggle = problems.length > first_shown && (
+    <Button small onClick={() => (all.value = !all.value)}>
+      {all.value ? 'Show fewer' : `Show ${problems_omitted > 0 ? 'the first' : 'all'} ${problems.length}`}
+    </Button>
+  );
+  return (
+    <Card title="Needs attention" actions={toggle} flush>
+      <ul class="problems">
+        {problems.slice(0, all.value ? undefined : first_shown).map((problem) => (
+          <ProblemItem key={problem.id} problem={problem} />
+        ))}
+      </ul>
+    </Card>
+  );
+}

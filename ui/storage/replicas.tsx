@@ -1,0 +1,81 @@
+/** The mirrored instances whose secondary replica is missing or out of sync. */
+import { confirmAction } from '../actions/action-dialog.tsx';
+import { query } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { may } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { InstanceLink, NodeLink } from '../components/links.tsx';
+import { Card } from '../components/page.tsx';
+import { Loaded, Notice } from '../components/states.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { plural } from '../format.ts';
+import { replaceReplica } from './actions.ts';
+
+interface Row {
+  readonly name: string;
+  readonly pnode: string;
+  readonly snodes: readonly string[];
+  readonly mirror: string | null;
+}
+
+const stateText = (mirror: string): string =>
+  mirror.replace('no second copy', 'No secondary replica').replace('behind on', 'Out of sync on');
+
+const columns: readonly Column<Row>[] = [
+  { title: 'Instance', cell: ({ name }) => <InstanceLink name={name} />, sort: ({ name }) => name },
+  {
+    title: 'Primary node',
+    cell: ({ pnode }) => <NodeLink name={pnode} />,
+    sort: ({ pnode }) => pnode,
+    wide: true,
+  },
+  { title: 'State', cell: ({ mirror }) => stateText(mirror!) },
+  {
+    title: '',
+    numeric: true,
+    cell: ({ name, snodes }) =>
+      may('instance', 'move', name) && (
+        <Button
+          small
+          label={`Rebuild the replica of ${name}`}
+          onClick={() => confirmAction(replaceReplica(name, snodes[0]))}
+        >
+          Rebuild
+        </Button>
+      ),
+  },
+];
+
+export function Replicas() {
+  const load = () => query<Row>('instance', ['name', 'pnode', 'snodes', 'mirror'], ['?', 'mirror']);
+  return (
+    <Loaded resource={useResource('replicas', load, { on: ['instance', 'node'], every_ms: 5_000 })}>
+      {(mirrored) => {
+        const behind = mirrored.filter(({ mirror }) => mirror !== 'in sync');
+        if (behind.length === 0)
+          return (
+            mirrored.length > 0 && (
+              <Notice tone="ok">
+                All replicas are in sync ({plural(mirrored.length, 'mirrored instance')}).
+              </Notice>
+            )
+          );
+        return (
+          <Card title={`Replicas out of sync: ${behind.length} of ${mirrored.length}`} flush>
+            <Notice tone="warn">
+              These instances cannot fail over. A replica catches up by itself while its guest runs and both
+              nodes are up.
+            </Notice>
+            <Table
+              label="Replicas out of sync"
+              rows={behind}
+              columns={columns}
+              rowKey={({ name }) => name}
+              initial_sort="Instance"
+            />
+          </Card>
+        );
+      }}
+    </Loaded>
+  );
+}

@@ -1,0 +1,139 @@
+import type { BackupTargetRow, StoragePoolRow, StorageReport } from '../../src/node/api/plan-types.ts';
+import { get } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { Badge } from '../components/badge.tsx';
+import { NodeLink } from '../components/links.tsx';
+import { Meter } from '../components/meter.tsx';
+import { Card, Page } from '../components/page.tsx';
+import { Empty, Loaded, Notice } from '../components/states.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { ago, mib } from '../format.ts';
+import { Replicas } from './replicas.tsx';
+
+const pool_types: Readonly<Record<string, string>> = {
+  file: 'Directory',
+  sharedfile: 'Shared directory',
+  'lvm-vg': 'Volume group',
+  'lvm-thin': 'Thin pool',
+  gluster: 'Gluster volume',
+  rados: 'Ceph pool',
+};
+
+const usedRatio = ({ total_mib, free_mib }: StoragePoolRow) =>
+  total_mib && free_mib !== null ? 1 - free_mib / total_mib : null;
+
+function PoolUse({ pool }: { readonly pool: StoragePoolRow }) {
+  if (pool.problem !== null) return <Badge tone="bad">Failing</Badge>;
+  const ratio = usedRatio(pool);
+  return ratio === null ? <span class="muted">Not reported</span> : <Meter label="Used" value={ratio} />;
+}
+
+const pool_columns: readonly Column<StoragePoolRow>[] = [
+  {
+    title: 'Node',
+    cell: ({ node }) => (node === null ? 'Shared' : <NodeLink name={node} />),
+    sort: ({ node }) => node,
+  },
+  { title: 'Type', cell: ({ type }) => pool_types[type] ?? type, sort: ({ type }) => type },
+  {
+    title: 'Location',
+    cell: ({ location }) => <code class="breakable">{location}</code>,
+    wide: true,
+    width: '30%',
+  },
+  {
+    title: 'Used',
+    cell: (pool) => <PoolUse pool={pool} />,
+    sort: (pool) => usedRatio(pool) ?? -1,
+    width: '24%',
+  },
+  {
+    title: 'Free',
+    cell: ({ free_mib }) => mib(free_mib),
+    sort: ({ free_mib }) => free_mib ?? -1,
+    numeric: true,
+    wide: true,
+  },
+  {
+    title: 'Size',
+    cell: ({ total_mib }) => mib(total_mib),
+    sort: ({ total_mib }) => total_mib ?? -1,
+    numeric: true,
+    wide: true,
+  },
+];
+
+function TargetStatus({ target: { instances, failing } }: { readonly target: BackupTargetRow }) {
+  if (failing > 0) return <Badge tone="bad">{failing} failed</Badge>;
+  return instances > 0 ? <Badge tone="ok">Succeeded</Badge> : <Badge>Not used yet</Badge>;
+}
+
+const target_kinds: Readonly<Record<string, string>> = {
+  local: 'Directory',
+  shared: 'Shared directory',
+  s3: 'S3',
+};
+
+const target_columns: readonly Column<BackupTargetRow>[] = [
+  { title: 'Name', cell: ({ name }) => <strong>{name}</strong> },
+  {
+    title: 'Type',
+    cell: ({ kind, node }) => `${target_kinds[kind] ?? kind}${node === null ? '' : ` on ${node}`}`,
+  },
+  { title: 'Location', cell: ({ location }) => <code class="breakable">{location}</code>, wide: true },
+  { title: 'Latest backups', cell: (target) => <TargetStatus target={target} /> },
+  { title: 'Last success', cell: ({ last_success }) => ago(last_success), wide: true },
+  { title: 'Instances', cell: ({ instances }) => instances, numeric: true, wide: true },
+];
+
+const poolKey = ({ node, type, location }: StoragePoolRow): string => `${node} ${type} ${location}`;
+
+export function StoragePage() {
+  const storage = useResource('storage', () => get<StorageReport>('/skein/v1/storage'), {
+    on: ['node', 'job'],
+    every_ms: 10_000,
+  });
+  const no_targets = (
+    <Empty title="There are no backup targets">
+      Add one with <code>skein backup target add</code>.
+    </Empty>
+  );
+  return (
+    <Page title="Storage">
+      <Loaded resource={storage}>
+        {({ pools, backup_targets }) => (
+          <>
+            {pools
+              .filter(({ problem }) => problem !== null)
+              .slice(0, 5)
+              .map((pool) => (
+                <Notice key={poolKey(pool)} tone="bad">
+                  {pool.location}
+                  {pool.node && ` on ${pool.node}`} is failing: {pool.problem}
+                </Notice>
+              ))}
+            <Replicas />
+            <Card title="Pools" flush>
+              <Table
+                label="Pools"
+                rows={pools}
+                columns={pool_columns}
+                rowKey={poolKey}
+                empty={<Empty title="No enabled disk template uses a pool" />}
+              />
+            </Card>
+            <Card title="Backup targets" flush>
+              <Table
+                label="Backup targets"
+                rows={backup_targets}
+                columns={target_columns}
+                rowKey={({ name }) => name}
+                empty={no_targets}
+              />
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
