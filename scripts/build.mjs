@@ -86,6 +86,12 @@ const bundles = [
     format: 'esm',
     minify: true,
   },
+  {
+    entry: 'src/drivers/backup-store/transfer/main.ts',
+    out: 'backup-transfer.mjs',
+    format: 'esm',
+    minify: true,
+  },
   { entry: 'src/node/keeper/main.ts', out: 'keeper.cjs', ...cjs },
   { entry: 'src/node/skeind-check.ts', out: 'skeind-check.cjs', ...cjs },
   { entry: 'src/node/gate/main.ts', out: 'gate.cjs', ...cjs },

@@ -8,11 +8,14 @@ import { parseIndexed } from '../options/key-values.ts';
 import { addOsParameterOptions, type OsParameterOptions, osParametersOf } from '../options/os-parameters.ts';
 import { parseBackendParams } from '../options/param-types.ts';
 import { parseDuration } from '../options/sizes.ts';
-import { addListFields, addListOptions, type ListOptions, printList } from '../output/list.ts';
+import { addListFields } from '../output/list.ts';
 import { confirm } from '../runtime/confirm.ts';
 import { addExamples } from '../runtime/examples.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
+import { addJobCommands } from './backups/backup-jobs.ts';
+import { addListCommand } from './backups/backup-list.ts';
+import { addTargetCommands } from './backups/backup-target.ts';
 import { disksOf } from './instance/instance-add.ts';
 
 interface ExportOptions extends SubmitOptions {
@@ -74,6 +77,9 @@ export function importOp(name: string, options: ImportOptions): OpInput {
 }
 
 function addCommands(backup: Command, wrap: Wrap): void {
+  addJobCommands(backup, wrap);
+  addListCommand(backup, wrap);
+  addTargetCommands(backup, wrap);
   addSubmitOptions(addExamples(backup.command('export'), 'skein backup export -n n3 web1'))
     .description('back up an instance to a node; the instance is stopped during the backup')
     .argument('<instance>')
@@ -146,26 +152,12 @@ function addCommands(backup: Command, wrap: Wrap): void {
         submitJobs(session, [[importOp(name, options)]], options),
       ),
     );
-  addSubmitOptions(addExamples(backup.command('remove').alias('delete'), 'skein backup remove web1'))
-    .description('remove the backups of an instance from all nodes')
+  addSubmitOptions(addExamples(backup.command('remove'), 'skein backup remove web1'))
+    .description('remove the exports of an instance from all nodes')
     .argument('<instance>')
     .action(
       wrap((session, name: string, options: SubmitOptions) =>
         submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: name }]], options),
-      ),
-    );
-  addListOptions(addExamples(backup.command('list'), 'skein backup list'))
-    .description('list backups')
-    .option('-n, --node <node>', 'only backups on this node')
-    .action(
-      wrap((session, options: ListOptions & { readonly node?: string }) =>
-        printList(
-          session,
-          'export',
-          [],
-          options,
-          options.node === undefined ? null : ['==', 'node', options.node],
-        ),
       ),
     );
   addListFields(backup, wrap, 'export');

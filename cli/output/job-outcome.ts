@@ -45,6 +45,15 @@ const descriptions: Readonly<Record<string, Describe>> = {
   OP_DISK_REMOVE: (op) => `removed disk ${op.disk}`,
   OP_BACKUP_EXPORT: (op) => `backed up ${op.instance_name}${toNode(op.target_node)}`,
   OP_BACKUP_REMOVE: (op) => `removed the backups of ${op.instance_name}`,
+  OP_BACKUP_CREATE: (op, result) => {
+    const { kind, id } = result as { readonly kind: string; readonly id: string };
+    return `created ${kind} backup ${id} of ${op.instance_name}`;
+  },
+  OP_BACKUP_VERIFY: (op, id) => `verified ${op.boot ? 'and booted ' : ''}backup ${id} of ${op.instance_name}`,
+  OP_BACKUP_RESTORE: (op, id) => `restored ${op.new_name ?? op.instance_name} from backup ${id}`,
+  OP_BACKUP_DELETE: (op) => `deleted backups of ${op.instance_name} from target ${op.target}`,
+  OP_BACKUP_TARGET_ADD: (op) => `added backup target ${op.target}`,
+  OP_BACKUP_TARGET_REMOVE: (op) => `removed backup target ${op.target}; its files are kept`,
   OP_IMAGE_ADD: (op) => `added image ${op.image_name}`,
   OP_IMAGE_REMOVE: (op) => `removed image ${op.image_name}`,
   OP_NODE_SET_PARAMS: (op) => `modified node ${op.node_name}`,

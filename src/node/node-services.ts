@@ -92,10 +92,10 @@ export function startNodeServices(deps: NodeServicesDeps): NodeServices {
     const { index } = await leader.call('lead.propose', { command }, once);
     await replica.waitApplied(index, propose_timeout_ms);
   }
-  const ask: ActionWorld['ask'] = async (uuid, method, params) => {
+  const ask: ActionWorld['ask'] = async (uuid, method, params, timeout_ms = ask_timeout_ms) => {
     const other = state.get('nodes', uuid);
     if (!other) throw new Error(`node ${uuid} is not in the configuration`);
-    return mesh.call(other.member, method, params, { timeout_ms: ask_timeout_ms });
+    return mesh.call(other.member, method, params, { timeout_ms });
   };
   const leaseRefusal = (): string | null => lease.mayStart();
   const mayStart = (): string | null => lease.mayStart() ?? watchdog.refusal();

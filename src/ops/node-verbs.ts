@@ -10,6 +10,7 @@ import type { ImageFacts } from '../drivers/image/types.ts';
 import type { OobCommand, OobPayload } from '../drivers/power/types.ts';
 import type { LvmFinding, LvmReport } from '../drivers/storage/lvm/types.ts';
 import type { FoundVolume } from '../drivers/storage/takeover/types.ts';
+import type { BackupVerbs, SeriesRef } from './backup-verbs.ts';
 import type { SnapshotVerbs } from './opcodes/snapshot/snapshot-verbs.ts';
 
 export interface PlacedDisk {
@@ -18,7 +19,7 @@ export interface PlacedDisk {
 }
 
 /** Verbs that a node acts on for a step; arguments and results are plain data. Implemented in node/actions. */
-export interface NodeVerbs extends SnapshotVerbs {
+export interface NodeVerbs extends BackupVerbs, SnapshotVerbs {
   'disk.create': { args: { disk: string }; result: null };
   'disk.remove': {
     args: { template: string; disk: import('../drivers/storage/types.ts').DiskSpec };
@@ -115,6 +116,8 @@ export interface NodeVerbs extends SnapshotVerbs {
     args: { disk: string; from: string; name: string; image: string; image_mib?: number; compress?: boolean };
     result: { copied_bytes: number };
   };
+  /** Fails unless the backup has all of its files. An `id` of null means the newest. */
+  'backup.find': { args: SeriesRef & { id: string | null }; result: StoredBackup };
   'backup.remove': { args: { name: string }; result: { was_there: boolean } };
   /** Makes a key on the instance's node by which its disks go to another cluster; the answer is Ganeti's. */
   'transfer.prepare': { args: Record<string, never>; result: ExportOffer };
@@ -403,6 +406,14 @@ export interface ExportTarget {
   readonly x509_key_name: readonly unknown[];
   readonly destination_x509_ca: string;
   readonly disks: readonly (readonly unknown[])[];
+}
+
+/** A backup in a target. */
+export interface StoredBackup {
+  readonly id: string;
+  readonly settings: InstanceBackup;
+  /** This cluster made it, and can read its private OS parameters. */
+  readonly same_cluster: boolean;
 }
 
 /** An instance as a backup has it. */

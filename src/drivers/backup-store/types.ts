@@ -132,5 +132,11 @@ export interface BackupStoreDriver {
   /** Rejects unless each file has its size and checksum, and is a qcow2 file of a disk with this size. */
   check(from: Series, chain: readonly Layer[], size_bytes: number, task: TransferTask): Promise<void>;
   /** Checks the files as it reads them, so a failure leaves the disk partly written. The data is durable afterwards. */
-  load(from: Series, chain: readonly Layer[], disk: DiskDestination, task: TransferTask): Promise<void>;
+  load(
+    from: Series,
+    chain: readonly Layer[],
+    size_bytes: number,
+    disk: DiskDestination,
+    task: TransferTask,
+  ): Promise<void>;
 }

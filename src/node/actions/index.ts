@@ -15,6 +15,9 @@ import { cluster_key, stepKey } from '../../config/keys.ts';
 import { DriverError } from '../../drivers/types.ts';
 import type { VerbName } from '../../ops/node-verbs.ts';
 import type { Progress, StepKey } from '../../ops/types.ts';
+import { createBackup } from '../backups/create.ts';
+import { awaitBoot, findBackup, loadBackup, verifyBackup } from '../backups/restore.ts';
+import { deleteBackups, listBackups, probeTarget } from '../backups/upkeep.ts';
 import type { StepCall } from '../mesh/methods.ts';
 import { cloneDisks, restoreSnapshot } from '../snapshots/restore.ts';
 import { chooseMethod, takeSnapshot } from '../snapshots/take.ts';
@@ -103,6 +106,14 @@ const actions: Actions = {
   'backup.describe': describeBackup,
   'backup.restore': restoreBackup,
   'backup.remove': removeBackup,
+  'backup.probe': probeTarget,
+  'backup.list': listBackups,
+  'backup.find': findBackup,
+  'backup.create': createBackup,
+  'backup.verify': verifyBackup,
+  'backup.load': loadBackup,
+  'backup.await-boot': awaitBoot,
+  'backup.delete': deleteBackups,
   'takeover.dry-start': dryStartPlanned,
   'takeover.record': readGanetiRecord,
   'takeover.check': checkUnused,
@@ -181,6 +192,8 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
   'snapshot.restore',
   'instance.clone',
   'backup.restore',
+  'backup.create',
+  'backup.load',
   'transfer.send',
   'transfer.receive',
   'os.image',
@@ -199,6 +212,8 @@ const writers: ReadonlySet<VerbName> = new Set([
   'snapshot.restore',
   'instance.clone',
   'backup.restore',
+  'backup.create',
+  'backup.load',
   'transfer.send',
   'transfer.receive',
   'os.image',

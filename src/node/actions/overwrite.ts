@@ -1,5 +1,6 @@
 /** Overwrites the disks of a stopped instance as a fenced program (docs/internals/fencing.md, "Programs that write to disks"). */
 
+import type { Instance } from '../../config/model.ts';
 import { withSource } from '../../drivers/storage/copy-source.ts';
 import type { DiskAccess, DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
@@ -12,6 +13,15 @@ import { type ActionContext, type ActionWorld, instanceOf } from './types.ts';
 const bytes_per_mib = 1 << 20;
 const zeros = Buffer.alloc(chunk_bytes);
 
+/** Makes sure that no guest and no former owner can write the instance's disks, and that the secondary replicas are out of sync. */
+export async function claimDisks(world: ActionWorld, instance: Instance, signal: AbortSignal): Promise<void> {
+  if (instance.owner.node !== world.node_uuid)
+    throw new Error(`this node is not the primary node of ${instance.name}`);
+  await needNoGuest(world, instance);
+  if (hasClients(instance)) await evictClients(world, instance, signal);
+  await ownDisks(world, instance);
+}
+
 /**
  * Runs `use` when no guest and no former owner can write the instance's disks, and the secondary replicas are out of sync.
  * The disks are active meanwhile. The verb that calls it must be listed in `needs_lease` and `writers` (index.ts).
@@ -23,11 +33,7 @@ export async function withOverwrittenDisks<T>(
   use: (storage: StorageDriver, disks: readonly DiskSpec[]) => Promise<T>,
 ): Promise<T> {
   const instance = instanceOf(world, uuid);
-  if (instance.owner.node !== world.node_uuid)
-    throw new Error(`this node is not the primary node of ${instance.name}`);
-  await needNoGuest(world, instance);
-  if (hasClients(instance)) await evictClients(world, instance, ctx.signal);
-  await ownDisks(world, instance);
+  await claimDisks(world, instance, ctx.signal);
   const disks = diskSpecs(world.state, instance);
   return withFencedStorage(world, instance.disk_template, disks, ctx.signal, (storage) =>
     use(storage, disks),

@@ -1,6 +1,7 @@
 /** The peer calls that every node answers about its own host, guests and disks. */
 
 import { readOwnLog } from '../api/log-methods.ts';
+import { serveBackupDirectories } from '../backups/stores.ts';
 import { serveConsoles } from '../guests/console-server.ts';
 import type { Host } from '../host/host.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
@@ -56,6 +57,7 @@ export function serveNodeMethods({
   serveDiskReads(node);
   serveSnapshotReads(node);
   serveBackupReads(node);
+  serveBackupDirectories(node);
   serveImageReads(node);
   serveFollow(node);
   serveMigrationEndpoints(node);

@@ -3,6 +3,7 @@
  * confirms an index by a quorum round begun after the request, and the answer comes from this host's own replica once
  * it has applied it.
  */
+import { backupMethods } from '../backups/methods.ts';
 import type { Member } from '../member-types.ts';
 import { queryMethods } from '../query/methods.ts';
 import type { ApiHandler } from './api-server.ts';
@@ -20,6 +21,7 @@ import { userMethods } from './user-methods.ts';
 
 const subjects = [
   queryMethods,
+  backupMethods,
   reportMethods,
   queueMethods,
   remoteMethods,

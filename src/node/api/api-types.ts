@@ -4,9 +4,11 @@
  * The CLI is its first user; names of fields are Ganeti's where Ganeti has the thing.
  */
 
+import type { BackupTargetKind } from '../../config/backups.ts';
 import { cluster_parameters } from '../../config/cluster-parameters.ts';
 import type { Command } from '../../config/commands.ts';
 import type { ApiToken, Evidence, IPolicy, Job, JobFilter, OpInput } from '../../config/model.ts';
+import type { BackupEntry } from '../../drivers/backup-store/types.ts';
 import type { Finding, HostCheckSettings } from '../../drivers/host/host-check.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { Present } from '../../ganeti/trial.ts';
@@ -286,6 +288,22 @@ export interface ApiMethods {
   'instance.dry-start': {
     params: { instance: string };
     result: { problem: string | null; unchecked: readonly string[] };
+  };
+  /** With `targets_only` no target is read. */
+  'backup.list': {
+    params: { instance?: string; target?: string; targets_only?: boolean; stale?: boolean };
+    result: {
+      /** By instance, oldest first. */
+      backups: readonly (BackupEntry & { readonly target: string })[];
+      /** `node` is a name. `error` says why the target could not be read. */
+      targets: readonly {
+        name: string;
+        kind: BackupTargetKind;
+        location: string;
+        node: string | null;
+        error: string | null;
+      }[];
+    };
   };
   'instance.why': {
     params: { instance: string };

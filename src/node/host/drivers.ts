@@ -3,6 +3,7 @@
  */
 
 import type { BackupDriver } from '../../drivers/backup/types.ts';
+import type { BackupStoreDriver } from '../../drivers/backup-store/types.ts';
 import type { CommandDriver } from '../../drivers/commands/types.ts';
 import type { HealthDriver } from '../../drivers/health/types.ts';
 import type { HookDriver } from '../../drivers/hooks/types.ts';
@@ -32,6 +33,8 @@ export interface Drivers {
   readonly switches?: SwitchDriver;
   readonly mirror: MirrorDriver;
   readonly backup: BackupDriver;
+  /** Absent in simulations. */
+  readonly backup_stores?: BackupStoreDriver;
   readonly transfer: TransferDriver;
   readonly os: OsDriver;
   readonly master_ip: MasterIpDriver;

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import type { StateView } from '../../config/api.ts';
 import { createBackupDriver } from '../../drivers/backup/backup-driver.ts';
+import { backup_store_driver } from '../../drivers/backup-store/store-driver.ts';
 import { createCommandDriver } from '../../drivers/commands/command-driver.ts';
 import { createHealthDriver } from '../../drivers/health/health-driver.ts';
 import { createHookDriver } from '../../drivers/hooks/hook-driver.ts';
@@ -93,6 +94,7 @@ export function createDrivers(
     network,
     switches: createSwitchDriver(),
     backup: createBackupDriver(join(options.data_dir, 'export')),
+    backup_stores: backup_store_driver,
     images: createImageDriver(join(options.data_dir, 'images'), join(options.run_dir, 'cloud-init')),
     transfer: createTransferDriver(join(options.data_dir, 'transfer')),
     mirror: createMirrorDriver({

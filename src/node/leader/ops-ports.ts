@@ -32,6 +32,10 @@ export async function proposeCommand(
 const attempt_timeout_ms: Partial<Record<VerbName, number>> = {
   'image.fetch': 60 * 60 * 1000,
   'image.copy': 60 * 60 * 1000,
+  'backup.create': 60 * 60 * 1000,
+  'backup.verify': 60 * 60 * 1000,
+  'backup.load': 60 * 60 * 1000,
+  'backup.await-boot': 60 * 60 * 1000,
   'os.image': 60 * 60 * 1000,
   'os.create': 60 * 60 * 1000,
   'os.rename': 60 * 60 * 1000,

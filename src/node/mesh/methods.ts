@@ -7,6 +7,7 @@
 
 import type { Command } from '../../config/commands.ts';
 import type { Job } from '../../config/model.ts';
+import type { RemoteDirectory } from '../../drivers/backup-store/types.ts';
 import type { FilePart } from '../../drivers/commands/types.ts';
 import type { LogCursor, LogPage } from '../../drivers/host/log-file.ts';
 import type { GuestDetails, MigrationEndpoint, SpiceEndpoint } from '../../drivers/hypervisor/types.ts';
@@ -70,6 +71,7 @@ export interface PeerMethods {
   'disk.read': { params: ReadAsk; result: Uint8Array | null };
   'snapshot.read': { params: ReadAsk & { snapshot: string; index: number }; result: Uint8Array | null };
   'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
+  'backup.directory': { params: DirectoryCall; result: unknown };
   /** A range of a cached image, by its UUID. */
   'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };
   'mirror.hash': { params: HashAsk; result: readonly string[] };
@@ -132,6 +134,7 @@ export type AskNode = <M extends PeerMethod>(
   node_uuid: string,
   method: M,
   params: PeerParams<M>,
+  timeout_ms?: number,
 ) => Promise<PeerResult<M>>;
 
 export interface MeshPeer {
@@ -164,6 +167,13 @@ export interface BackupReadAsk extends ReadAsk {
   /** uuid of the image. */
   readonly image: string;
   readonly size_mib: number;
+}
+
+/** A call on the directory of a local backup target. */
+export interface DirectoryCall {
+  readonly target: string;
+  readonly call: keyof RemoteDirectory;
+  readonly args: readonly unknown[];
 }
 
 export interface HashAsk {

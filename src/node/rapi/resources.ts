@@ -1,5 +1,6 @@
 /** The whole table, and how a request finds its row. */
 
+import { backup_resources } from './backups.ts';
 import { cluster_resources } from './cluster.ts';
 import { console_resources } from './console-routes.ts';
 import { explanation_resources } from './explanations.ts';
@@ -35,6 +36,7 @@ export const resources: readonly Resource[] = [
   ...console_resources,
   ...own_resources,
   health_resource,
+  ...backup_resources,
   submit_job,
   ...explanation_resources,
   ...plan_resources,

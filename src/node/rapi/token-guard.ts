@@ -122,6 +122,12 @@ export function tokenGuard(bearer: () => Bearer): Guard {
         // The answer may name other jobs and the objects that they have locked.
         needAll(who, 'job', 'read', 'the reason why a job waits');
         break;
+      case 'backup.list': {
+        const { instance } = params as Params<typeof method>;
+        if (instance !== undefined) return pass({ instance: pinned(who, 'instance', 'read', instance) });
+        needAll(who, 'instance', 'read', 'the backups of all instances');
+        break;
+      }
       case 'instance.why':
         return pass({
           instance: pinned(who, 'instance', 'read', (params as Params<typeof method>).instance),

@@ -36,6 +36,8 @@ const looks: ReadonlySet<string> = new Set([
   'lvm.report',
   'disk.inspect',
   'backup.describe',
+  'backup.list',
+  'backup.find',
   'takeover.dry-start',
   'takeover.record',
   'takeover.check',

@@ -4,6 +4,7 @@ import type { OpInput } from '../../config/model.ts';
 import { instanceAdd } from '../../config/testing/fixtures.ts';
 import { networkCommands } from '../opcodes/instance/communication.ts';
 import { opcodes } from '../opcodes/registry.ts';
+import { backup_scenarios } from '../testing/backup-scenarios.ts';
 import { config_scenarios, type Scenario } from '../testing/config-scenarios.ts';
 import { drbd_scenarios } from '../testing/drbd-scenarios.ts';
 import {
@@ -100,6 +101,7 @@ const sendAway: OpInput = {
 
 /** One representative job of every opcode that does anything. */
 const scenarios: readonly Scenario[] = [
+  ...backup_scenarios,
   ...drbd_scenarios,
   ...takeover_scenarios,
   ...snapshot_scenarios,

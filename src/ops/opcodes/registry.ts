@@ -1,9 +1,14 @@
 /** Every opcode of this version, by its name. */
 
 import type { Opcode } from '../types.ts';
+import { backupCreate } from './backup/backup-create.ts';
+import { backupDelete } from './backup/backup-delete.ts';
 import { backupExport } from './backup/backup-export.ts';
 import { backupPrepare } from './backup/backup-prepare.ts';
 import { backupRemove } from './backup/backup-remove.ts';
+import { backupRestore } from './backup/backup-restore.ts';
+import { backupTargetAdd, backupTargetRemove } from './backup/backup-target.ts';
+import { backupVerify } from './backup/backup-verify.ts';
 import { balanceRun } from './cluster/balance-run.ts';
 import { clusterDestroy } from './cluster/cluster-destroy.ts';
 import { clusterImport } from './cluster/cluster-import.ts';
@@ -97,6 +102,12 @@ const all: readonly Opcode<unknown>[] = [
   backupExport,
   backupPrepare,
   backupRemove,
+  backupCreate,
+  backupDelete,
+  backupRestore,
+  backupVerify,
+  backupTargetAdd,
+  backupTargetRemove,
   balanceRun,
   clusterDestroy,
   clusterImport,

@@ -19,6 +19,7 @@ import type { MigrationLimits } from '../../drivers/hypervisor/types.ts';
 import type { InstanceBackup, NodeVerbs, VerbName } from '../node-verbs.ts';
 import { createPlacementQueue, direct_placement, type PlacementEngine } from '../planning/placement-queue.ts';
 import { type LiveNode, NodeCallError, type OpsPorts, type StepKey } from '../types.ts';
+import { fakeBackupAnswer } from './fake-backups.ts';
 import { actOnSnapshot, removeStaleSnapshots, snapshotVolumesOn } from './fake-snapshots.ts';
 import { pretendedReport } from './pretended-plan.ts';
 
@@ -311,6 +312,15 @@ export function createFakeWorld(node_count = 3): FakeWorld {
           throw new NodeCallError('failed', `no image ${String(args.image)}`);
         node.copied.add(String(args.disk));
         return { copied_bytes: 1 };
+      case 'backup.probe':
+      case 'backup.list':
+      case 'backup.find':
+      case 'backup.create':
+      case 'backup.verify':
+      case 'backup.load':
+      case 'backup.await-boot':
+      case 'backup.delete':
+        return fakeBackupAnswer(verb, String(args.name));
       case 'transfer.prepare':
         return { handshake: [0, 'd', 's'], x509_key_name: ['key', 'd', 's'], x509_ca: 'cert' };
       case 'transfer.listen':

@@ -174,7 +174,11 @@ export async function createInstance(
 }
 
 /** Settings that the request leaves out come from the backup. */
-function withBackupDefaults(ctx: RunContext, asked: CreateParams, { backup }: FoundBackup): CreateParams {
+export function withBackupDefaults(
+  ctx: RunContext,
+  asked: CreateParams,
+  { backup }: FoundBackup,
+): CreateParams {
   if (asked.commit) return intoReserved(ctx.state, asked, backup);
   const { os, disk_template, hypervisor } = backup;
   return {

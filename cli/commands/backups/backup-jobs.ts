@@ -1,0 +1,215 @@
+/** `skein backup create`, `verify`, `restore` and `delete`. */
+
+import type { Command } from 'commander';
+import { hasDisks, listTemplates } from '../../../src/config/disk-templates.ts';
+import { counted } from '../../../src/text/quantities.ts';
+import { parseDuration } from '../../options/sizes.ts';
+import { formatTime } from '../../output/fields.ts';
+import { confirm } from '../../runtime/confirm.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { CliError, type ExitStatus, usageError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+import type { ListedBackup } from './backup-list.ts';
+
+interface BackupOptions extends SubmitOptions {
+  readonly target?: string;
+  readonly force?: boolean;
+}
+
+interface CopyOptions extends BackupOptions {
+  readonly node?: string;
+  readonly diskTemplate?: string;
+  readonly trustSettings?: boolean;
+}
+
+const defined = (params: object): object =>
+  Object.fromEntries(Object.entries(params).filter(([, value]) => value !== undefined));
+
+async function onlyTarget(session: Session): Promise<string> {
+  const names = (await session.call('backup.list', { targets_only: true })).targets.map(({ name }) => name);
+  if (names.length === 1) return names[0]!;
+  if (names.length === 0)
+    throw new CliError('the cluster has no backup target', 'skein backup target add --help');
+  throw usageError(`the cluster has several backup targets: ${names.join(', ')}`, `--target ${names[0]}`);
+}
+
+/** The backups with these ids, or all of them. A target that cannot be read might have a newer one, so it is an error. */
+async function findBackups(
+  session: Session,
+  instance: string,
+  ids: readonly string[],
+  { target }: BackupOptions,
+): Promise<readonly ListedBackup[]> {
+  const { backups, targets } = await session.call(
+    'backup.list',
+    { instance, ...defined({ target }) },
+    { timeout_ms: 600_000 },
+  );
+  const found = backups.filter(({ id }) => ids.length === 0 || ids.includes(id));
+  const missing = ids.find((id) => !found.some((each) => each.id === id));
+  const unread = targets.find(({ error }) => error !== null);
+  if (unread !== undefined && (ids.length === 0 || missing !== undefined))
+    throw new CliError(
+      `cannot read target ${unread.name}: ${unread.error}`,
+      'repair it, or choose another one with --target',
+    );
+  if (found.length > 0 && missing === undefined) return found;
+  throw new CliError(
+    `there is no backup ${missing === undefined ? '' : `${missing} `}of ${instance}`,
+    'skein backup list',
+  );
+}
+
+/** @param id undefined: the newest */
+async function findBackup(
+  session: Session,
+  instance: string,
+  id: string | undefined,
+  options: BackupOptions,
+): Promise<ListedBackup> {
+  return (await findBackups(session, instance, id === undefined ? [] : [id], options)).at(-1)!;
+}
+
+function copyParams({ node, diskTemplate, trustSettings }: CopyOptions): object {
+  const [pnode, snode] = node?.split(':') ?? [];
+  return defined({ pnode, snode, disk_template: diskTemplate, trust_settings: trustSettings });
+}
+
+async function create(
+  session: Session,
+  names: string[],
+  options: BackupOptions & { readonly full?: boolean },
+): Promise<ExitStatus> {
+  const given = defined({ target: options.target ?? (await onlyTarget(session)), full: options.full });
+  return submitJobs(
+    session,
+    names.map((instance_name) => [{ OP_ID: 'OP_BACKUP_CREATE', instance_name, ...given }]),
+    options,
+  );
+}
+
+async function verify(
+  session: Session,
+  name: string,
+  wanted: string | undefined,
+  options: CopyOptions & { readonly boot?: boolean; readonly bootTimeout?: string },
+): Promise<ExitStatus> {
+  const { boot, bootTimeout } = options;
+  const boot_timeout = bootTimeout === undefined ? undefined : parseDuration(bootTimeout, '--boot-timeout');
+  const { instance, target, id } = await findBackup(session, name, wanted, options);
+  const op = { OP_ID: 'OP_BACKUP_VERIFY', instance_name: instance, target, id };
+  return submitJobs(
+    session,
+    [[{ ...op, ...copyParams(options), ...defined({ boot, boot_timeout }) }]],
+    options,
+  );
+}
+
+async function restore(
+  session: Session,
+  name: string,
+  wanted: string | undefined,
+  options: CopyOptions & { readonly as?: string; readonly nics: boolean; readonly ignoreIpolicy?: boolean },
+): Promise<ExitStatus> {
+  const { instance, target, id, time } = await findBackup(session, name, wanted, options);
+  const { data } = await session.cells({
+    what: 'instance',
+    fields: ['name'],
+    filter: ['==', 'name', instance],
+    names: [],
+    stale: false,
+  });
+  const new_name = options.as ?? (data.length === 0 ? instance : undefined);
+  const loss = `This will overwrite the disks of instance ${instance} with its backup of ${formatTime(time)} UTC.`;
+  await confirm(session.terminal, loss, options.force === true || new_name !== undefined);
+  const more = defined({
+    new_name,
+    no_nics: options.nics ? undefined : true,
+    ignore_ipolicy: options.ignoreIpolicy,
+  });
+  const op = { OP_ID: 'OP_BACKUP_RESTORE', instance_name: instance, target, id };
+  return submitJobs(session, [[{ ...op, ...copyParams(options), ...more }]], options);
+}
+
+async function remove(
+  session: Session,
+  name: string,
+  ids: string[],
+  options: BackupOptions & { readonly all?: boolean },
+): Promise<ExitStatus> {
+  const { all = false, target } = options;
+  // In the first release, this was another name of `backup remove`.
+  if (ids.length === 0 && !all && target === undefined)
+    return submitJobs(session, [[{ OP_ID: 'OP_BACKUP_REMOVE', instance_name: name }]], options);
+  if (all === ids.length > 0)
+    throw usageError('expected either the IDs of backups or --all', `skein backup list ${name}`);
+  const found = await findBackups(session, name, ids, options);
+  const { instance } = found[0]!;
+  await confirm(
+    session.terminal,
+    `This will delete ${counted(found.length, 'backup')} of ${instance}.`,
+    options.force === true,
+  );
+  const jobs = [...Map.groupBy(found, (backup) => backup.target)].map(([from, backups]) => [
+    { OP_ID: 'OP_BACKUP_DELETE', instance_name: instance, target: from, ids: backups.map(({ id }) => id) },
+  ]);
+  return submitJobs(session, jobs, options);
+}
+
+function addCopyOptions(command: Command): Command {
+  return addSubmitOptions(command)
+    .argument('<instance>', 'the instance that was backed up, which may have been removed')
+    .argument('[backup]', 'its ID (default: the newest)')
+    .option('--target <backup-target>', 'look only in this target')
+    .option(
+      '-n, --node <node>',
+      'node for the new instance, or PRIMARY:SECONDARY (default: chosen automatically)',
+    )
+    .option('-t, --disk-template <template>', `for the new instance: ${listTemplates(hasDisks)}`)
+    .option('--trust-settings', 'accept saved hypervisor parameters that give the guest access to its host');
+}
+
+export function addJobCommands(backup: Command, wrap: Wrap): void {
+  addSubmitOptions(addExamples(backup.command('create'), 'skein backup create web1 --target vault'))
+    .description('back up instances without stopping them; only changes are copied if possible')
+    .argument('<instances...>')
+    .option('--target <backup-target>', 'where the backup goes (needed if there are several targets)')
+    .option('--full', 'copy everything, and start a new chain')
+    .action(wrap(create));
+  addCopyOptions(
+    addExamples(backup.command('verify'), 'skein backup verify web1', 'skein backup verify web1 --boot'),
+  )
+    .description('check the checksums of a backup, and optionally that it boots')
+    .option('--boot', 'also boot a restored copy without a network, and remove it')
+    .option('--boot-timeout <time>', 'time for the copy to boot (default: 3m)')
+    .action(wrap(verify));
+  addCopyOptions(
+    addExamples(
+      backup.command('restore'),
+      {
+        note: 'Restore the newest backup in place, or re-create a removed instance',
+        line: 'skein backup restore web1',
+      },
+      {
+        note: 'Restore an older one as a new instance',
+        line: 'skein backup restore web1 20260301T021500Z-4f9a1c --as web1-old',
+      },
+    ),
+  )
+    .description('restore a backup over the disks of its stopped instance, or as a new instance')
+    .option('--as <new-name>', 'create a new, stopped instance with this name')
+    .option('--no-nics', 'give the new instance no NICs')
+    .option('--ignore-ipolicy', 'ignore the limits of the instance policy')
+    .option('-f, --force', 'do not ask for confirmation')
+    .action(wrap(restore));
+  addSubmitOptions(addExamples(backup.command('delete'), 'skein backup delete web1 20260301T021500Z-4f9a1c'))
+    .description('delete backups; the other backups of the instance stay restorable')
+    .argument('<instance>')
+    .argument('[backups...]', 'their IDs; without IDs or options, this is the same as `backup remove`')
+    .option('--all', 'delete all backups of the instance')
+    .option('--target <backup-target>', 'only in this target')
+    .option('-f, --force', 'do not ask for confirmation')
+    .action(wrap(remove));
+}

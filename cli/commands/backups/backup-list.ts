@@ -1,0 +1,111 @@
+/** `skein backup list`: the backups in the targets, followed by the exports on the nodes. */
+
+import type { Command } from 'commander';
+import { ApiCallError } from '../../../src/node/api/api-client.ts';
+import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import { oneLine } from '../../../src/text/escape.ts';
+import { formatSize, type SizeUnit } from '../../options/sizes.ts';
+import { formatTime } from '../../output/fields.ts';
+import { addListOptions, type ListOptions, parseUnit, printList } from '../../output/list.ts';
+import { type Column, formatTable } from '../../output/table.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { type ExitStatus, exit_status, usageError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import type { Session } from '../../runtime/session.ts';
+
+type Listing = ApiMethods['backup.list']['result'];
+export type ListedBackup = Listing['backups'][number];
+
+interface BackupListOptions extends ListOptions {
+  readonly node?: string;
+  readonly target?: string;
+  readonly exports?: boolean;
+}
+
+const columns = ['Instance', 'Backup', 'Target', 'Time', 'Kind', 'Size', 'Verified'].map(
+  (title): Column => ({ title, align: title === 'Size' ? 'right' : 'left' }),
+);
+
+function verdict({ problem, verified }: ListedBackup): string {
+  if (problem !== null) return 'BROKEN';
+  if (verified === null) return '-';
+  const day = formatTime(verified.time).slice(0, 10);
+  if (verified.error !== null) return `FAILED ${day}`;
+  return verified.booted ? `${day}, booted` : day;
+}
+
+function rowOf(backup: ListedBackup, unit: SizeUnit): readonly string[] {
+  const { instance, id, target, time, kind, size_bytes } = backup;
+  const size = formatSize(Math.ceil(size_bytes / (1 << 20)), unit);
+  return [instance, id, target, formatTime(time).slice(0, 16), kind, size, verdict(backup)];
+}
+
+function warn(session: Session, { backups, targets }: Listing): ExitStatus {
+  const unread = targets.flatMap(({ name, error }) =>
+    error === null ? [] : [`cannot read target ${name}: ${error}`],
+  );
+  const damaged = backups.flatMap(({ id, problem, verified }) => {
+    const why = problem ?? verified?.error ?? null;
+    return why === null ? [] : [`backup ${id}: ${why}`];
+  });
+  for (const line of [...damaged, ...unread]) session.terminal.err(`skein: ${oneLine(line)}\n`);
+  return unread.length > 0 ? exit_status.failure : exit_status.ok;
+}
+
+/** An agent of an earlier release has no targets. */
+const withoutTargets = (error: unknown): Listing => {
+  if (error instanceof ApiCallError && error.message.startsWith('unknown method'))
+    return { backups: [], targets: [] };
+  throw error;
+};
+
+async function list(
+  session: Session,
+  instance: string | undefined,
+  options: BackupListOptions,
+): Promise<ExitStatus> {
+  const { node, target, headers, separator = null, stale = false } = options;
+  const listExports = () =>
+    printList(session, 'export', [], options, node === undefined ? null : ['==', 'node', node]);
+  const is_narrowed = (instance ?? target) !== undefined;
+  if (session.globals.ganeti || options.exports || (node ?? options.output) !== undefined) {
+    if (is_narrowed)
+      throw usageError('exports cannot be listed by instance or target', 'skein backup list INSTANCE');
+    return listExports();
+  }
+  const params = {
+    stale,
+    ...(instance !== undefined && { instance }),
+    ...(target !== undefined && { target }),
+  };
+  const listing = await session.call('backup.list', params, { timeout_ms: 600_000 }).catch(withoutTargets);
+  if (listing.targets.length === 0 && !is_narrowed) return listExports();
+  const exports = is_narrowed ? [] : await session.query('export', [], stale);
+  if (session.globals.json) {
+    session.printJson([...listing.backups, ...exports]);
+    return warn(session, listing);
+  }
+  const unit = parseUnit(options.units, separator !== null);
+  session.printLines(
+    formatTable(
+      columns,
+      listing.backups.map((backup) => rowOf(backup, unit)),
+      { headers, separator },
+    ),
+  );
+  if (exports.some((row) => row.export)) {
+    if (headers) session.printLines(['']);
+    await listExports();
+  }
+  return warn(session, listing);
+}
+
+export function addListCommand(backup: Command, wrap: Wrap): void {
+  addListOptions(addExamples(backup.command('list'), 'skein backup list', 'skein backup list web1'))
+    .description('list the backups in the targets, and the exports on the nodes')
+    .argument('[instance]', 'only the backups of this instance, which may have been removed')
+    .option('--target <backup-target>', 'only the backups in this target')
+    .option('--exports', 'only exports; -o and -n imply this')
+    .option('-n, --node <node>', 'only the exports on this node')
+    .action(wrap(list));
+}

@@ -1,0 +1,130 @@
+/** `skein backup target`: the directories and S3 buckets that backups go to. */
+
+import type { Command } from 'commander';
+import type { OpInput } from '../../../src/config/model.ts';
+import { input_limits } from '../../../src/text/input-limits.ts';
+import { readTextFileSync } from '../../../src/text/read-file.ts';
+import { parseDuration } from '../../options/sizes.ts';
+import { type Column, formatTable } from '../../output/table.ts';
+import { addExamples } from '../../runtime/examples.ts';
+import { exit_status, usageError } from '../../runtime/exit-status.ts';
+import type { Wrap } from '../../runtime/register.ts';
+import { addSubmitOptions, type SubmitOptions, submitJobs } from '../../runtime/submit.ts';
+
+export interface TargetOptions {
+  readonly node?: string;
+  readonly shared?: boolean;
+  readonly accessKey?: string;
+  readonly secretKeyFile?: string;
+  readonly region?: string;
+  readonly timeout?: string;
+}
+
+function readSecretKey(path: string): string {
+  const hint = 'a file with the secret key on one line, or - for standard input';
+  let key: string;
+  try {
+    key = readTextFileSync(path === '-' ? 0 : path, input_limits.small_file).trim();
+  } catch (error) {
+    throw usageError(`--secret-key-file ${path}: ${(error as Error).message}`, hint);
+  }
+  if (/^\S+$/.test(key)) return key;
+  throw usageError(`--secret-key-file ${path}: expected only the key, without spaces`, hint);
+}
+
+function s3Params({ node, shared, accessKey, secretKeyFile, region }: TargetOptions): object {
+  if (node !== undefined || shared)
+    throw usageError('--node and --shared are for directories, not for S3', 'the same command without them');
+  if (accessKey === undefined || secretKeyFile === undefined)
+    throw usageError('an S3 target needs credentials', '--access-key KEY --secret-key-file FILE');
+  return {
+    kind: 's3',
+    access_key: accessKey,
+    s3_key_secret: readSecretKey(secretKeyFile),
+    ...(region && { region }),
+  };
+}
+
+function directoryParams({ node, shared = false, accessKey, secretKeyFile, region }: TargetOptions): object {
+  if ((accessKey ?? secretKeyFile ?? region) !== undefined)
+    throw usageError(
+      'credentials and a region are for S3, not for a directory',
+      'https://HOST/BUCKET as the location',
+    );
+  if (shared === (node !== undefined))
+    throw usageError('a directory is either on one node or shared by all', 'either --node NODE or --shared');
+  return shared ? { kind: 'shared' } : { kind: 'local', node_name: node };
+}
+
+export function targetAddOp(target: string, given: string, options: TargetOptions): OpInput {
+  return {
+    OP_ID: 'OP_BACKUP_TARGET_ADD',
+    target,
+    location: given.replace(/(?<=[^/])\/+$/, ''),
+    ...(/^\w+:\/\//.test(given) ? s3Params(options) : directoryParams(options)),
+    ...(options.timeout !== undefined && { timeout: parseDuration(options.timeout, '--timeout') }),
+  };
+}
+
+export function addTargetCommands(backup: Command, wrap: Wrap): void {
+  const parent = backup
+    .command('target')
+    .description('manage the directories and S3 buckets that store backups');
+  addSubmitOptions(
+    addExamples(
+      parent.command('add'),
+      { note: 'A directory on one node', line: 'skein backup target add vault /srv/backups --node n3' },
+      {
+        note: 'A share that every node has mounted',
+        line: 'skein backup target add nas /mnt/nas/skein --shared',
+      },
+      {
+        note: 'An S3 bucket',
+        line: 'skein backup target add offsite https://s3.example.org/backups --access-key skein --secret-key-file /root/s3.key',
+      },
+    ),
+  )
+    .description('add a backup target; backups that it already has can then be restored')
+    .argument('<new-name>')
+    .argument('<directory-or-url>', 'an absolute path, or http(s)://HOST[:PORT]/BUCKET[/PREFIX]')
+    .option('-n, --node <node>', 'the directory is on this node')
+    .option('--shared', 'the directory is the same on all nodes')
+    .option('--access-key <key>', 'S3 access key')
+    .option('--secret-key-file <file>', 'file with the S3 secret key, or - for standard input')
+    .option('--region <region>', 'S3 region (default: us-east-1)')
+    .option('--timeout <time>', 'fail a transfer that makes no progress for this long (default: 2m)')
+    .action(
+      wrap((session, name: string, location: string, options: TargetOptions & SubmitOptions) =>
+        submitJobs(session, [[targetAddOp(name, location, options)]], options),
+      ),
+    );
+  addExamples(parent.command('list'), 'skein backup target list')
+    .description('list backup targets')
+    .option('--no-headers', 'do not print column headers')
+    .option('--separator <text>', 'separate the columns with this text instead of aligning them')
+    .action(
+      wrap(
+        async (
+          session,
+          { headers, separator }: { readonly headers: boolean; readonly separator?: string },
+        ) => {
+          const { targets } = await session.call('backup.list', { targets_only: true });
+          const columns = ['Target', 'Kind', 'Node', 'Location'].map(
+            (title): Column => ({ title, align: 'left' }),
+          );
+          const rows = targets.map(({ name, kind, node, location }) => [name, kind, node ?? '-', location]);
+          if (session.globals.json) session.printJson(targets.map(({ error: _error, ...target }) => target));
+          else session.printLines(formatTable(columns, rows, { headers, separator: separator ?? null }));
+          return exit_status.ok;
+        },
+      ),
+    );
+  addSubmitOptions(addExamples(parent.command('remove').alias('delete'), 'skein backup target remove vault'))
+    .description('remove a backup target from the cluster; its files are kept')
+    .argument('<backup-target>')
+    .action(
+      wrap((session, target: string, options: SubmitOptions) =>
+        submitJobs(session, [[{ OP_ID: 'OP_BACKUP_TARGET_REMOVE', target }]], options),
+      ),
+    );
+}

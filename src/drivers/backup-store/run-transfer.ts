@@ -1,0 +1,44 @@
+/** Runs the transfer process for one file, and kills it when it stalls. */
+
+import { fileURLToPath } from 'node:url';
+import { containedArgv } from '../process/contained-argv.ts';
+import { runCommand } from '../process/run-command.ts';
+import { DriverError } from '../types.ts';
+import type { TransferJob, TransferLine } from './transfer/main.ts';
+import type { TransferTask } from './types.ts';
+
+/** Beside this file: its source as source, its bundle as bundle (scripts/build.mjs). */
+const entry = fileURLToPath(
+  new URL(import.meta.url.endsWith('.ts') ? './transfer/main.ts' : './backup-transfer.mjs', import.meta.url),
+);
+const lifetime_ms = 7 * 86_400_000;
+
+export async function runTransfer(job: TransferJob, task: TransferTask): Promise<unknown> {
+  const stall = new AbortController();
+  const argv = await containedArgv([process.execPath, '--max-semi-space-size=2', entry]);
+  const timer = setTimeout(() => stall.abort(), task.timeout_s * 1000);
+  let last: TransferLine | undefined;
+  const failure = await runCommand(argv, {
+    timeout_ms: lifetime_ms,
+    // It may contain credentials, so it is not an argument.
+    input: JSON.stringify(job),
+    signal: AbortSignal.any([task.signal, stall.signal]),
+    max_output_bytes: 4_096,
+    onLine(line, stream) {
+      if (stream !== 'stdout') return;
+      timer.refresh();
+      last = JSON.parse(line) as TransferLine;
+      if ('progress' in last) task.progress(...last.progress);
+    },
+  }).then(
+    () => null,
+    (error: Error) => error.message.replace(`"${argv.join(' ')}"`, 'the transfer process'),
+  );
+  clearTimeout(timer);
+  if (last && 'result' in last) return last.result;
+  if (last && 'error' in last) throw new DriverError('failed', last.error);
+  if (task.signal.aborted) throw new DriverError('failed', 'the transfer was canceled');
+  if (stall.signal.aborted)
+    throw new DriverError('timeout', `the transfer made no progress for ${task.timeout_s} s`);
+  throw new DriverError('failed', failure ?? 'the transfer process ended without a result');
+}

@@ -1,0 +1,107 @@
+/** A backup target in an S3 bucket. rclone speaks the protocol, and gets all of its settings from its environment. */
+
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { default_path, findProgram } from '../process/program-path.ts';
+import { runCommand } from '../process/run-command.ts';
+import { DriverError } from '../types.ts';
+import { pathParts } from './file-names.ts';
+import { rcloneSaid } from './rclone-message.ts';
+import type { BackupStore, S3Settings } from './types.ts';
+
+/** S3 allows 10,000 parts in an upload. */
+const most_parts = 9_900;
+const least_part_mib = 8;
+const listing_bytes = 32 << 20;
+
+function environmentOf(
+  { url, region, access_key, secret_key }: S3Settings,
+  timeout_s: number,
+): Record<string, string> {
+  return {
+    PATH: default_path,
+    RCLONE_CONFIG: '/dev/null',
+    RCLONE_S3_PROVIDER: 'Other',
+    RCLONE_S3_ENDPOINT: new URL(url).origin,
+    RCLONE_S3_REGION: region,
+    // Otherwise rclone could look for credentials at a cloud's metadata service.
+    RCLONE_S3_ENV_AUTH: 'false',
+    RCLONE_S3_ACCESS_KEY_ID: access_key,
+    RCLONE_S3_SECRET_ACCESS_KEY: secret_key,
+    RCLONE_S3_NO_CHECK_BUCKET: 'true',
+    RCLONE_S3_UPLOAD_CONCURRENCY: '3',
+    RCLONE_RETRIES: '1',
+    RCLONE_LOW_LEVEL_RETRIES: '4',
+    RCLONE_CONTIMEOUT: `${Math.min(15, timeout_s)}s`,
+    RCLONE_LOG_LEVEL: 'ERROR',
+  };
+}
+
+async function rcloneProgram(): Promise<string> {
+  const path = await findProgram('rclone');
+  if (path !== null) return path;
+  throw new DriverError('missing-program', 'S3 targets need the program rclone', 'apt install rclone');
+}
+
+export function createS3Store(settings: S3Settings, timeout_s: number): BackupStore {
+  const env = environmentOf(settings, timeout_s);
+  const bucket = new URL(settings.url).pathname.slice(1);
+  const remote = (...names: string[]): string => `:s3:${[bucket, ...pathParts(...names)].join('/')}`;
+
+  async function rclone(args: readonly string[], input?: string): Promise<string> {
+    const options = {
+      timeout_ms: timeout_s * 1000,
+      env,
+      input,
+      allow_failure: true,
+      max_output_bytes: listing_bytes,
+    };
+    const { code, stdout, stderr } = await runCommand([await rcloneProgram(), ...args], options).catch(
+      (error: DriverError) => {
+        if (error.code !== 'timeout') throw error;
+        throw new DriverError('timeout', `${settings.url} did not answer within ${timeout_s} s`);
+      },
+    );
+    if (code === 0) return stdout;
+    const why = /directory not found/.test(stderr) ? 'the bucket does not exist' : rcloneSaid(stderr);
+    throw new DriverError('failed', `cannot use ${settings.url}: ${why}`);
+  }
+
+  const list = async (folder: string, only: string): Promise<readonly { Name: string; Size: number }[]> =>
+    JSON.parse(await rclone(['lsjson', '--no-modtime', '--no-mimetype', only, `${remote(folder)}/`]));
+  const forFiles = (names: readonly string[], ...args: string[]) =>
+    rclone([...args, '--files-from-raw', '-'], `${pathParts(...names).join('\n')}\n`);
+
+  return {
+    folders: async () => (await list('', '--dirs-only')).map(({ Name }) => Name),
+    files: async (folder) =>
+      (await list(folder, '--files-only')).map(({ Name, Size }) => ({ name: Name, size_bytes: Size })),
+    async readTexts(folder, names) {
+      if (names.length === 0) return [];
+      // One process fetches them all.
+      const directory = await mkdtemp(join(tmpdir(), 'skein-s3-'));
+      try {
+        await forFiles(names, 'copy', '--transfers=16', `${remote(folder)}/`, directory);
+        const texts: (string | null)[] = [];
+        for (const name of names) texts.push(await readFile(join(directory, name), 'utf8').catch(() => null));
+        return texts;
+      } finally {
+        await rm(directory, { recursive: true, force: true });
+      }
+    },
+    async writeText(folder, name, text) {
+      await rclone(['rcat', remote(folder, name)], text);
+    },
+    async remove(folder, names) {
+      if (names.length > 0) await forFiles(names, 'delete', `${remote(folder)}/`);
+    },
+    withReader: async (folder, name, use) =>
+      use({ kind: 'command', argv: [await rcloneProgram(), 'cat', remote(folder, name)], env }),
+    async withWriter(folder, name, most_bytes, use) {
+      const part_mib = Math.max(least_part_mib, Math.ceil(most_bytes / most_parts / (1 << 20)));
+      const argv = [await rcloneProgram(), 'rcat', `--s3-chunk-size=${part_mib}M`, remote(folder, name)];
+      return use({ kind: 'command', argv, env });
+    },
+  };
+}

@@ -1,0 +1,67 @@
+/** Serves a disk that no guest is using over NBD, so that files, block devices and URIs are all handled alike. */
+
+import { existsSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { accessPath, type DiskAccess } from '../storage/types.ts';
+import { uriFileName } from '../storage/uri/disk-uri.ts';
+import { open_timeout_ms, startQemuTool } from '../storage/uri/open-uri.ts';
+import type { NbdExport } from './transfer/nbd-connection.ts';
+
+export interface ServeOptions {
+  readonly writable: boolean;
+  readonly signal: AbortSignal;
+  readonly admit?: ((pid: number) => Promise<void>) | undefined;
+}
+
+const poll_ms = 5;
+
+function fileNameOf(access: DiskAccess): string {
+  if (access.kind === 'uri') return uriFileName(access.uri);
+  const file = { driver: access.kind === 'file' ? 'file' : 'host_device', filename: access.path };
+  return `json:${JSON.stringify({ driver: 'raw', file })}`;
+}
+
+/** qemu-nbd has ended when this settles. `use` must have flushed what it wrote. */
+export async function withServedDisk<T>(
+  access: DiskAccess,
+  { writable, signal, admit }: ServeOptions,
+  use: (served: NbdExport) => Promise<T>,
+): Promise<T> {
+  // No write may wait in this host's page cache and land after a successor's. Nor may a read come from it if another
+  // host, or a process that bypasses the cache, has written a block device since.
+  const cache = admit !== undefined || access.kind !== 'file' ? 'none' : 'writeback';
+  const mode = writable ? '--discard=unmap' : '--read-only';
+  const file = fileNameOf(access);
+  const directory = await mkdtemp(join(tmpdir(), 'skein-backup-'));
+  const [socket, ready] = [join(directory, 'socket'), join(directory, 'ready')];
+  const argv = [
+    'qemu-nbd',
+    '--persistent',
+    mode,
+    `--cache=${cache}`,
+    '--socket',
+    socket,
+    '--pid-file',
+    ready,
+    file,
+  ];
+  const stop = new AbortController();
+  const tool = startQemuTool(accessPath(access), 'qemu-nbd', argv, {
+    signal: AbortSignal.any([signal, stop.signal]),
+    ...(admit && { admit }),
+  });
+  async function untilReady(): Promise<void> {
+    for (; !existsSync(ready); await sleep(poll_ms)) if (!tool.isRunning()) throw await tool.ended;
+  }
+  try {
+    await tool.within(open_timeout_ms, untilReady());
+    return await use({ socket, name: '' });
+  } finally {
+    stop.abort();
+    await tool.ended;
+    await rm(directory, { recursive: true, force: true });
+  }
+}

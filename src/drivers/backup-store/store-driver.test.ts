@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { createHash, randomBytes } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { backup_store_driver as driver } from './store-driver.ts';
+import type { BackupStore, Layer, TransferTask } from './types.ts';
+
+const mib = 1 << 20;
+const dir = mkdtempSync(join(tmpdir(), 'skein-store-'));
+after(() => rmSync(dir, { recursive: true, force: true }));
+
+const root = join(dir, 'target');
+mkdirSync(root);
+const store = driver.directory(root, 60);
+const series = { store, folder: 'web' };
+const task: TransferTask = { signal: new AbortController().signal, timeout_s: 60, progress: () => undefined };
+const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
+
+function diskWith(name: string, bytes: Buffer) {
+  writeFileSync(join(dir, name), bytes);
+  return { access: { kind: 'file', path: join(dir, name) }, size_bytes: bytes.length } as const;
+}
+
+/** Its zeros are allocated, as on a block device. */
+const data = Buffer.concat([randomBytes(5 * mib), Buffer.alloc(8 * mib), randomBytes(4096)], 16 * mib);
+const source = diskWith('source', data);
+
+test('a disk is saved without its zeros, and replaces all that a larger disk had', async () => {
+  const layer = await driver.save(source, series, 'full.qcow2', task);
+  const path = join(root, 'web', layer.name);
+  assert.ok(layer.size_bytes < 6 * mib);
+  assert.equal(layer.sha256, sha256(readFileSync(path)));
+  execFileSync('qemu-img', ['check', '-f', 'qcow2', path]);
+  execFileSync('qemu-img', ['compare', '-f', 'qcow2', '-F', 'raw', path, source.access.path]);
+
+  const used = diskWith('used', Buffer.alloc(20 * mib, 7));
+  await driver.load(series, [layer], data.length, { ...used, is_new: false }, task);
+  assert.ok(readFileSync(used.access.path).equals(Buffer.concat([data], 20 * mib)));
+});
+
+test('a directory of another node is written and read in pieces, and its errors are reported', async () => {
+  const relayed = { store: driver.relay(store), folder: 'far' };
+  const layer = await driver.save(source, relayed, 'a.qcow2', task);
+  await driver.check(relayed, [layer], data.length, task);
+
+  const writePiece: typeof store.writePiece = (folder, name, offset, bytes) =>
+    offset > 0 ? Promise.reject(new Error('no space left')) : store.writePiece(folder, name, offset, bytes);
+  const full = { store: driver.relay({ ...store, writePiece }), folder: 'far' };
+  await assert.rejects(driver.save(source, full, 'b.qcow2', task), /no space left/);
+});
+
+test('a target that stops answering fails the transfer', async () => {
+  const hung: BackupStore = driver.relay({ ...store, writePiece: () => new Promise(() => undefined) });
+  const saving = driver.save(source, { store: hung, folder: 'far' }, 'c.qcow2', { ...task, timeout_s: 1 });
+  await assert.rejects(saving, /made no progress for 1 s/);
+});
+
+test('damaged and forged files are refused', async () => {
+  const good = await driver.save(source, series, 'good.qcow2', task);
+  const bytes = readFileSync(join(root, 'web', good.name));
+  function check(changed: Buffer, claims: Partial<Layer> = {}): Promise<void> {
+    writeFileSync(join(root, 'web', 'bad.qcow2'), changed);
+    return driver.check(series, [{ ...good, name: 'bad.qcow2', ...claims }], data.length, task);
+  }
+  const flipped = Buffer.from(bytes);
+  flipped[2 * mib]! ^= 1;
+  await assert.rejects(check(flipped), /web\/bad.qcow2: its SHA-256 checksum is wrong/);
+  await assert.rejects(check(bytes.subarray(0, 3 * mib)), /too short/);
+
+  // It names a file of the host as its backing file, and the manifest has the matching checksum.
+  const forged = Buffer.from(bytes);
+  forged.writeBigUInt64BE(128n, 8);
+  forged.writeUInt32BE(forged.write(source.access.path, 128), 16);
+  await assert.rejects(check(forged, { sha256: sha256(forged) }), /metadata is damaged or was changed/);
+});
+
+test('names and links do not lead out of a target, and a missing directory is not an empty one', async () => {
+  await assert.rejects(store.readTexts('web', ['../../source']), /invalid name/);
+  await assert.rejects(store.files('..'), /invalid name/);
+  symlinkSync(dir, join(root, 'linked'));
+  await assert.rejects(store.remove('linked', ['source']), /is not a directory/);
+  assert.deepEqual(await store.files('unknown'), []);
+  await assert.rejects(driver.directory(join(dir, 'unmounted'), 60).files('web'), /does not exist/);
+});

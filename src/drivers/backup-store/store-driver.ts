@@ -1,0 +1,61 @@
+/** Copies disks to chains of qcow2 files in a target, and back. */
+
+import { createDirectoryStore } from './directory-store.ts';
+import { createRelayStore } from './relay-store.ts';
+import { runTransfer } from './run-transfer.ts';
+import { createS3Store } from './s3-store.ts';
+import { withServedDisk } from './serve-disk.ts';
+import type { LoadJob } from './transfer/load.ts';
+import type { NbdExport } from './transfer/nbd-connection.ts';
+import type { BackupStoreDriver, Layer, Series, TransferTask } from './types.ts';
+
+/** Reads the files from the oldest to the newest, so that later data replaces earlier data. */
+async function readChain(
+  { store, folder }: Series,
+  chain: readonly Layer[],
+  disk: Pick<LoadJob, 'size_bytes' | 'to' | 'clear_bytes'>,
+  task: TransferTask,
+): Promise<void> {
+  const total_bytes = chain.reduce((sum, { size_bytes }) => sum + size_bytes, 0);
+  let before_bytes = 0;
+  for (const [at, layer] of chain.entries()) {
+    const job = { ...disk, layer, backing: chain[at - 1]?.name ?? null, ...(at > 0 && { clear_bytes: 0 }) };
+    const progress = (done_bytes: number) => task.progress(before_bytes + done_bytes, total_bytes);
+    await store
+      .withReader(folder, layer.name, (from) =>
+        runTransfer({ load: { ...job, from } }, { ...task, progress }),
+      )
+      .catch((error: Error) => {
+        error.message = `${folder}/${layer.name}: ${error.message}`;
+        throw error;
+      });
+    before_bytes += layer.size_bytes;
+  }
+}
+
+export const backup_store_driver: BackupStoreDriver = {
+  directory: createDirectoryStore,
+  s3: createS3Store,
+  relay: createRelayStore,
+
+  async save({ access, nbd, size_bytes, changes = null }, { store, folder }, name, task) {
+    const most_bytes = size_bytes * 1.001 + (1 << 20);
+    const saveFrom = (from: NbdExport) =>
+      store.withWriter(folder, name, most_bytes, (to) =>
+        runTransfer({ save: { from, size_bytes, changes, to } }, task),
+      );
+    const saved = await (nbd
+      ? saveFrom(nbd)
+      : withServedDisk(access, { writable: false, signal: task.signal }, saveFrom));
+    return { name, ...(saved as Omit<Layer, 'name'>) };
+  },
+
+  check: (from, chain, size_bytes, task) =>
+    readChain(from, chain, { size_bytes, to: null, clear_bytes: 0 }, task),
+
+  load: (from, chain, size_bytes, disk, task) =>
+    withServedDisk(disk.access, { writable: true, signal: task.signal, admit: disk.admit }, async (to) => {
+      await disk.opened?.();
+      await readChain(from, chain, { size_bytes, to, clear_bytes: disk.is_new ? 0 : disk.size_bytes }, task);
+    }),
+};

@@ -1,0 +1,71 @@
+/** What a qcow2 file says about each 64 KiB of a disk. It takes two bits for each, which is 4 MiB for a disk of 1 TiB. */
+
+export const cluster_bytes = 1 << 16;
+
+/** `absent`: the backing file has the cluster, or else it reads as zeros. */
+export const cluster_states = { absent: 0, data: 1, zero: 2 } as const;
+export type ClusterState = (typeof cluster_states)[keyof typeof cluster_states];
+
+/** A range of the disk, in bytes. */
+export interface Extent {
+  readonly offset: number;
+  readonly length: number;
+}
+
+export class ClusterMap {
+  readonly clusters: number;
+  readonly #bits: Uint8Array;
+
+  constructor(size_bytes: number) {
+    if (size_bytes % cluster_bytes !== 0)
+      throw new Error(`the disk has ${size_bytes} bytes: expected a multiple of ${cluster_bytes}`);
+    this.clusters = size_bytes / cluster_bytes;
+    this.#bits = new Uint8Array(Math.ceil(this.clusters / 4));
+  }
+
+  get(cluster: number): ClusterState {
+    return (((this.#bits[cluster >>> 2] ?? 0) >> ((cluster & 3) * 2)) & 3) as ClusterState;
+  }
+
+  set(cluster: number, state: ClusterState): void {
+    const shift = (cluster & 3) * 2;
+    this.#bits[cluster >>> 2] = (this.#bits[cluster >>> 2]! & ~(3 << shift)) | (state << shift);
+  }
+
+  /** Marks every cluster that the extent touches. */
+  mark({ offset, length }: Extent, state: ClusterState): void {
+    const end = Math.min(this.clusters, Math.ceil((offset + length) / cluster_bytes));
+    for (let cluster = Math.floor(offset / cluster_bytes); cluster < end; cluster++) this.set(cluster, state);
+  }
+
+  count(state: ClusterState): number {
+    let found = 0;
+    for (let cluster = 0; cluster < this.clusters; cluster++) if (this.get(cluster) === state) found++;
+    return found;
+  }
+
+  /** The ranges that have this state, in order, none longer than `most_bytes`. */
+  *extents(state: ClusterState, most_bytes: number): Generator<Extent> {
+    const most = most_bytes / cluster_bytes;
+    for (let first = 0; first < this.clusters; ) {
+      let end = first;
+      while (end < this.clusters && end - first < most && this.get(end) === state) end++;
+      if (end > first) yield { offset: first * cluster_bytes, length: (end - first) * cluster_bytes };
+      first = Math.max(end, first + 1);
+    }
+  }
+
+  /** The ranges with data, grouped so that each group fits into `most_bytes`. */
+  *batches(most_bytes: number): Generator<{ readonly extents: readonly Extent[]; readonly bytes: number }> {
+    let batch = { extents: [] as Extent[], bytes: 0 };
+    for (const extent of this.extents(cluster_states.data, most_bytes)) {
+      if (batch.bytes + extent.length > most_bytes) {
+        yield batch;
+        batch = { extents: [], bytes: 0 };
+      }
+      batch.extents.push(extent);
+      batch.bytes += extent.length;
+    }
+    if (batch.bytes > 0) yield batch;
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Reads one qcow2 file of a chain, checks it, and writes what it has to a disk. The file is untrusted. No name or offset
+ * in it is followed: the manifest says what the chain is, and the file must agree.
+ */
+
+import { createHash } from 'node:crypto';
+import type { Endpoint, Layer } from '../types.ts';
+import { type ClusterMap, cluster_bytes, cluster_states } from './cluster-map.ts';
+import { openSource } from './endpoints.ts';
+import { NbdConnection, type NbdExport } from './nbd-connection.ts';
+import { Flusher, forEachBatch, inOrder } from './pipelining.ts';
+import { layoutOf, metadata, readClusterMap } from './qcow2.ts';
+import type { Report } from './save.ts';
+
+export interface LoadJob {
+  readonly from: Endpoint;
+  readonly layer: Layer;
+  readonly backing: string | null;
+  /** Of the disk that was backed up. */
+  readonly size_bytes: number;
+  /** null: the file is only checked. */
+  readonly to: NbdExport | null;
+  /** Everything below this offset for which the file has no data is zeroed. */
+  readonly clear_bytes: number;
+}
+
+const zeroing_bytes = 64 << 20;
+
+async function readMetadata(job: LoadJob, fill: (into: Buffer) => Promise<void>): Promise<ClusterMap> {
+  const found = createHash('sha256');
+  const cluster = Buffer.allocUnsafe(cluster_bytes);
+  const map = await readClusterMap(job.size_bytes, async () => {
+    await fill(cluster);
+    found.update(cluster);
+    return cluster;
+  });
+  const layout = layoutOf(map);
+  const expected = createHash('sha256');
+  for (const part of metadata(map, layout, job.backing)) expected.update(part);
+  if (!found.digest().equals(expected.digest()) || layout.end * cluster_bytes !== job.layer.size_bytes)
+    throw new Error('its qcow2 metadata is damaged or was changed');
+  return map;
+}
+
+async function writeZeroes(
+  disk: NbdConnection,
+  map: ClusterMap,
+  job: LoadJob,
+  alive: () => void,
+): Promise<void> {
+  const states = [cluster_states.zero, ...(job.clear_bytes > 0 ? [cluster_states.absent] : [])];
+  for (const state of states)
+    for (const extent of map.extents(state, zeroing_bytes)) await disk.writeZeroes(extent).then(alive);
+  for (let offset = job.size_bytes; offset < job.clear_bytes; offset += zeroing_bytes)
+    await disk.writeZeroes({ offset, length: Math.min(zeroing_bytes, job.clear_bytes - offset) }).then(alive);
+}
+
+export async function load(job: LoadJob, report: Report): Promise<null> {
+  const { layer } = job;
+  const source = await openSource(job.from);
+  const hash = createHash('sha256');
+  let done_bytes = 0;
+  async function read(into: Buffer): Promise<void> {
+    done_bytes += into.length;
+    if (done_bytes > layer.size_bytes || (await source.read(into)) < into.length)
+      throw new Error('it is missing or too short');
+    report(done_bytes, layer.size_bytes);
+  }
+  const map = await readMetadata(job, (into) => read(into).then(() => void hash.update(into)));
+  const disk = job.to && (await NbdConnection.open(job.to, null));
+  if (disk) await writeZeroes(disk, map, job, () => report(done_bytes, layer.size_bytes));
+  const flusher = new Flusher(async () => disk?.flush());
+  const [nextRead, nextHash] = [inOrder(), inOrder()];
+  await forEachBatch(map, async (buffer, pieces) => {
+    await nextHash(
+      async () => void hash.update(buffer),
+      nextRead(() => read(buffer)),
+    );
+    await Promise.all(pieces.map(({ bytes, offset }) => disk?.write(bytes, offset)));
+    await flusher.wrote(buffer.length);
+  });
+  if ((await source.read(Buffer.alloc(1))) > 0) throw new Error('it is longer than the manifest says');
+  await source.close();
+  if (hash.digest('hex') !== layer.sha256) throw new Error('its SHA-256 checksum is wrong');
+  await flusher.finish();
+  disk?.close();
+  return null;
+}

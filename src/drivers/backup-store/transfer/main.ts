@@ -1,0 +1,37 @@
+/**
+ * The process that moves the data of one backup file, so that neither hashing nor a hung share holds up the agent. It
+ * reads its job from standard input, and prints a line of JSON whenever it has made progress and when it ends.
+ */
+
+import { writeSync } from 'node:fs';
+import { json } from 'node:stream/consumers';
+import { type LoadJob, load } from './load.ts';
+import { type SaveJob, save } from './save.ts';
+
+export type TransferJob = { readonly save: SaveJob } | { readonly load: LoadJob };
+
+export type TransferLine =
+  | { readonly progress: readonly [done_bytes: number, total_bytes: number] }
+  | { readonly result: unknown }
+  | { readonly error: string };
+
+const report_interval_ms = 200;
+let reported_ms = 0;
+
+const print = (line: TransferLine): number => writeSync(1, `${JSON.stringify(line)}\n`);
+
+function report(done_bytes: number, total_bytes: number): void {
+  if (performance.now() - reported_ms < report_interval_ms) return;
+  reported_ms = performance.now();
+  print({ progress: [done_bytes, total_bytes] });
+}
+
+try {
+  const job = (await json(process.stdin)) as TransferJob;
+  print({ result: 'save' in job ? await save(job.save, report) : await load(job.load, report) });
+  process.exit(0);
+} catch (error) {
+  print({ error: (error as Error).message });
+  // The whole process group: rclone would take the end of its input for the end of the file.
+  process.kill(0, 'SIGKILL');
+}

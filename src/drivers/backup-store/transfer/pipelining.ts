@@ -1,0 +1,74 @@
+/** Lets reading, hashing and writing overlap, in a fixed amount of memory. */
+
+import type { ClusterMap, Extent } from './cluster-map.ts';
+
+export const batch_bytes = 2 << 20;
+const batches_in_flight = 6;
+const flush_bytes = 128 << 20;
+
+/** A range of the disk, and the part of a buffer that is for it. */
+export interface Piece {
+  readonly offset: number;
+  readonly bytes: Buffer;
+}
+
+function piecesOf(buffer: Buffer, extents: readonly Extent[]): readonly Piece[] {
+  let used = 0;
+  return extents.map(({ offset, length }) => {
+    used += length;
+    return { offset, bytes: buffer.subarray(used - length, used) };
+  });
+}
+
+/** Its failure is reported when it is awaited, not before. */
+export function forLater<T>(work: Promise<T>): Promise<T> {
+  work.catch(() => undefined);
+  return work;
+}
+
+/** Calls `work` for each batch of the map's data, in order, without waiting for the few batches before it. */
+export async function forEachBatch(
+  map: ClusterMap,
+  work: (buffer: Buffer, pieces: readonly Piece[]) => Promise<void>,
+): Promise<void> {
+  const running: Promise<Buffer>[] = [];
+  for (const { extents, bytes } of map.batches(batch_bytes)) {
+    const buffer =
+      running.length < batches_in_flight ? Buffer.allocUnsafeSlow(batch_bytes) : await running.shift()!;
+    running.push(forLater(work(buffer.subarray(0, bytes), piecesOf(buffer, extents)).then(() => buffer)));
+  }
+  await Promise.all(running);
+}
+
+/** Runs tasks one after the other, in the order of the calls. After a failure, all later ones fail too. */
+export function inOrder(): (task: () => Promise<void>, after?: Promise<unknown>) => Promise<void> {
+  let last = Promise.resolve();
+  return (task, after) => {
+    last = Promise.all([last, after]).then(task);
+    return last;
+  };
+}
+
+/** Flushes in the background, so that little is ever in the page cache and the last flush is short. */
+export class Flusher {
+  readonly #flush: () => Promise<void>;
+  #running = Promise.resolve();
+  #unflushed_bytes = 0;
+
+  constructor(flush: () => Promise<void>) {
+    this.#flush = flush;
+  }
+
+  async wrote(bytes: number): Promise<void> {
+    this.#unflushed_bytes += bytes;
+    if (this.#unflushed_bytes < flush_bytes) return;
+    this.#unflushed_bytes = 0;
+    const previous = this.#running;
+    this.#running = forLater(previous.then(this.#flush));
+    await previous;
+  }
+
+  finish(): Promise<void> {
+    return this.#running.then(this.#flush);
+  }
+}

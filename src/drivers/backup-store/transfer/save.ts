@@ -1,0 +1,100 @@
+/** Writes a disk, or the part of it that a dirty bitmap marks, as one qcow2 file, and hashes the file on the way. */
+
+import { createHash } from 'node:crypto';
+import type { Endpoint } from '../types.ts';
+import { ClusterMap, type ClusterState, cluster_bytes, cluster_states } from './cluster-map.ts';
+import { openSink } from './endpoints.ts';
+import { NbdConnection, type NbdExport } from './nbd-connection.ts';
+import { forEachBatch, inOrder } from './pipelining.ts';
+import { layoutOf, metadata } from './qcow2.ts';
+
+export interface SaveJob {
+  readonly from: NbdExport;
+  readonly size_bytes: number;
+  readonly changes: { readonly bitmap: string; readonly backing: string } | null;
+  readonly to: Endpoint;
+}
+
+export type Report = (done_bytes: number, total_bytes: number) => void;
+
+const status_bytes = 1 << 30;
+const dirty_flag = 1;
+const zero_flag = 2;
+const samples = 64;
+const sample_bytes = 4_096;
+const zeros = Buffer.alloc(cluster_bytes);
+
+const isZero = (bytes: Buffer): boolean => bytes.equals(zeros.subarray(0, bytes.length));
+
+async function readMap(
+  disk: NbdConnection,
+  { size_bytes, changes }: SaveJob,
+  report: Report,
+): Promise<ClusterMap> {
+  const map = new ClusterMap(size_bytes);
+  for (let offset = 0; offset < size_bytes; report(0, 0)) {
+    const extents = await disk.status({ offset, length: Math.min(status_bytes, size_bytes - offset) });
+    if (extents.length === 0) throw new Error(`QEMU reports no block status at offset ${offset}`);
+    for (const extent of extents) {
+      const is_wanted = changes ? (extent.flags & dirty_flag) !== 0 : (extent.flags & zero_flag) === 0;
+      if (is_wanted) map.mark(extent, cluster_states.data);
+      offset += extent.length;
+    }
+  }
+  return map;
+}
+
+/** Block devices report everything as data. Finding their zeros takes a second pass, so samples decide whether it pays. */
+async function hasManyZeros(disk: NbdConnection, map: ClusterMap): Promise<boolean> {
+  const step = Math.ceil(map.count(cluster_states.data) / samples);
+  const reads: Promise<boolean>[] = [];
+  for (let cluster = 0, seen = 0; cluster < map.clusters; cluster++) {
+    if (map.get(cluster) !== cluster_states.data || seen++ % step !== 0) continue;
+    const bytes = Buffer.allocUnsafe(sample_bytes);
+    reads.push(disk.read(bytes, cluster * cluster_bytes).then(() => isZero(bytes)));
+  }
+  return (await Promise.all(reads)).filter(Boolean).length * 16 > reads.length;
+}
+
+function markZeros(disk: NbdConnection, map: ClusterMap, state: ClusterState, report: Report): Promise<void> {
+  return forEachBatch(map, async (_buffer, pieces) => {
+    await Promise.all(pieces.map(({ bytes, offset }) => disk.read(bytes, offset)));
+    for (const { bytes, offset } of pieces)
+      for (let at = 0; at < bytes.length; at += cluster_bytes)
+        if (isZero(bytes.subarray(at, at + cluster_bytes))) map.set((offset + at) / cluster_bytes, state);
+    report(0, 0);
+  });
+}
+
+export async function save(job: SaveJob, report: Report): Promise<{ size_bytes: number; sha256: string }> {
+  const { changes } = job;
+  const disk = await NbdConnection.open(
+    job.from,
+    changes ? `qemu:dirty-bitmap:${changes.bitmap}` : 'base:allocation',
+  );
+  if (disk.size_bytes < job.size_bytes)
+    throw new Error(`the disk has ${disk.size_bytes} bytes, but the configuration says ${job.size_bytes}`);
+  const map = await readMap(disk, job, report);
+  if (await hasManyZeros(disk, map))
+    await markZeros(disk, map, changes ? cluster_states.zero : cluster_states.absent, report);
+  const layout = layoutOf(map);
+  const size_bytes = layout.end * cluster_bytes;
+  const sink = await openSink(job.to);
+  const hash = createHash('sha256');
+  let done_bytes = 0;
+  async function append(bytes: Buffer): Promise<void> {
+    const written = sink.write(bytes);
+    hash.update(bytes);
+    await written;
+    done_bytes += bytes.length;
+    report(done_bytes, size_bytes);
+  }
+  for (const part of metadata(map, layout, changes?.backing ?? null)) await append(part);
+  const next = inOrder();
+  await forEachBatch(map, (buffer, pieces) =>
+    next(() => append(buffer), Promise.all(pieces.map(({ bytes, offset }) => disk.read(bytes, offset)))),
+  );
+  disk.close();
+  await sink.end();
+  return { size_bytes, sha256: hash.digest('hex') };
+}

@@ -1,0 +1,146 @@
+/** What an instance's folder in a target holds, and what follows from that: the listing, the next backup's base, and garbage. */
+
+import type { BackupEntry, Series, StoredFile, Verification } from '../../drivers/backup-store/types.ts';
+import {
+  idOfFile,
+  type Manifest,
+  manifestName,
+  max_incrementals,
+  max_manifest_bytes,
+  ownBytes,
+  parseManifest,
+  parseVerification,
+  timeOfId,
+  verificationName,
+} from './manifest.ts';
+
+export interface Catalog {
+  readonly folder: string;
+  /** Sizes by name. */
+  readonly files: ReadonlyMap<string, number>;
+  /** By id. A string says why the manifest is not valid. */
+  readonly manifests: ReadonlyMap<string, Manifest | string>;
+  /** By id, also of deleted backups whose files are still needed. */
+  readonly verifications: ReadonlyMap<string, Verification>;
+}
+
+export const sizesByName = (files: readonly StoredFile[]): ReadonlyMap<string, number> =>
+  new Map(files.map(({ name, size_bytes }) => [name, size_bytes]));
+
+export async function readCatalog({ store, folder }: Series): Promise<Catalog> {
+  const files = sizesByName(await store.files(folder));
+  const names = [...files].flatMap(([name, size]) =>
+    name.endsWith('.json') && idOfFile(name) !== undefined && size <= max_manifest_bytes ? [name] : [],
+  );
+  const texts = new Map((await store.readTexts(folder, names)).map((text, at) => [names[at]!, text]));
+  const manifests = new Map<string, Manifest | string>();
+  const verifications = new Map<string, Verification>();
+  for (const id of new Set([...files.keys()].flatMap((name) => idOfFile(name) ?? []))) {
+    const text = texts.get(manifestName(id)) ?? null;
+    if (files.has(manifestName(id)))
+      manifests.set(id, text === null ? 'it cannot be read' : parseManifest(id, text));
+    const verification = parseVerification(texts.get(verificationName(id)) ?? '');
+    if (verification !== null) verifications.set(id, verification);
+  }
+  return { folder, files, manifests, verifications };
+}
+
+/** Why the backup's chain is broken, as far as names and sizes show that. */
+export function chainProblem(files: Catalog['files'], { chains }: Manifest): string | null {
+  const wrong = chains.flat().find(({ name, size_bytes }) => files.get(name) !== size_bytes);
+  if (wrong === undefined) return null;
+  return `the file ${wrong.name} ${files.has(wrong.name) ? 'has the wrong size' : 'is missing'}`;
+}
+
+function entryOf(
+  { folder, files, verifications }: Catalog,
+  id: string,
+  manifest: Manifest | string,
+): BackupEntry {
+  const known = { id, instance: folder, verified: verifications.get(id) ?? null };
+  if (typeof manifest === 'string') {
+    const unknown = {
+      instance_uuid: '',
+      kind: 'full',
+      size_bytes: 0,
+      full_reason: null,
+      consistency: 'crash',
+    } as const;
+    return { ...known, ...unknown, time: timeOfId(id), problem: `its manifest is not valid (${manifest})` };
+  }
+  const { instance_uuid, time, full_reason, consistency } = manifest;
+  const kind = full_reason === null ? 'incremental' : 'full';
+  const problem = chainProblem(files, manifest);
+  return {
+    ...known,
+    instance_uuid,
+    time,
+    kind,
+    size_bytes: ownBytes(manifest),
+    full_reason,
+    consistency,
+    problem,
+  };
+}
+
+/** Oldest first. */
+export function entriesOf(catalog: Catalog): readonly BackupEntry[] {
+  return [...catalog.manifests]
+    .map(([id, manifest]) => entryOf(catalog, id, manifest))
+    .sort((a, b) => a.time - b.time || a.id.localeCompare(b.id));
+}
+
+const idsOf = ({ chains }: Manifest): readonly string[] => chains.flat().map(({ name }) => idOfFile(name)!);
+
+/** The backup that the next one can build on, or why the next one must be full. */
+export function chooseBase(
+  catalog: Catalog,
+  instance_uuid: string,
+  disks: readonly { readonly uuid: string; readonly size: number }[],
+): Manifest | string {
+  const last = entriesOf(catalog).at(-1);
+  if (last === undefined) return 'the target has no earlier backup of this instance';
+  if (last.problem !== null) return `the previous backup is broken: ${last.problem}`;
+  const base = catalog.manifests.get(last.id) as Manifest;
+  if (base.instance_uuid !== instance_uuid)
+    return 'the previous backup is of another instance with this name';
+  const shapeOf = (all: typeof disks): string => all.map(({ uuid, size }) => `${uuid}:${size}`).join();
+  if (shapeOf(base.instance.disks) !== shapeOf(disks))
+    return 'disks were added, removed, replaced or resized';
+  // A guest that did not boot says nothing about the files.
+  const damaged = idsOf(base).find((id) => {
+    const verification = catalog.verifications.get(id);
+    return verification?.booted === false && verification.error !== null;
+  });
+  if (damaged !== undefined) return `backup ${damaged} failed its verification`;
+  if (base.chains.some((chain) => chain.length > max_incrementals))
+    return `the chain has reached its limit of ${max_incrementals} incremental backups`;
+  return base;
+}
+
+/**
+ * The files of deleted and unfinished backups that no manifest names. Nothing is garbage while a manifest cannot be read.
+ * @param before_s the files of later backups are kept, because their job may still be running
+ */
+export function garbageOf({ files, manifests }: Catalog, before_s: number): readonly string[] {
+  const needed = new Set(manifests.keys());
+  for (const manifest of manifests.values()) {
+    if (typeof manifest === 'string') return [];
+    for (const id of idsOf(manifest)) needed.add(id);
+  }
+  return [...files.keys()].filter((name) => {
+    const id = idOfFile(name);
+    return id !== undefined && !needed.has(id) && timeOfId(id) <= before_s;
+  });
+}
+
+/** @param id null: the newest. @throws Error unless the backup exists and has all of its files */
+export function needBackup(catalog: Catalog, id: string | null): Manifest {
+  const entry = entriesOf(catalog).findLast((each) => id === null || each.id === id);
+  if (entry === undefined)
+    throw new Error(
+      `the target has no backup ${id === null ? '' : `${id} `}of ${catalog.folder}; see skein backup list`,
+    );
+  if (entry.problem !== null) throw new Error(`backup ${entry.id} is broken: ${entry.problem}`);
+  return catalog.manifests.get(entry.id) as Manifest;
+}

@@ -1,0 +1,120 @@
+/** Writes a backup of an instance of this node to a target. A call that is repeated after a crash begins a new backup. */
+
+import { cluster_key } from '../../config/keys.ts';
+import type { Instance } from '../../config/model.ts';
+import type { Layer } from '../../drivers/backup-store/types.ts';
+import { backupOf } from '../actions/backup.ts';
+import { type Capture, withCapture } from '../actions/capture.ts';
+import { type Actions, type ActionWorld, instanceOf } from '../actions/types.ts';
+import { chainProblem, chooseBase, garbageOf, readCatalog, sizesByName } from './catalog.ts';
+import {
+  diskFileName,
+  type Manifest,
+  manifestName,
+  newBackupId,
+  ownBytes,
+  parseManifest,
+} from './manifest.ts';
+import { type OpenSeries, openSeries } from './series.ts';
+import { storeDriver } from './stores.ts';
+
+const bytes_per_mib = 1 << 20;
+
+/** Returns the chain of each disk. */
+async function saveDisks(
+  world: ActionWorld,
+  series: OpenSeries,
+  id: string,
+  { disks }: Capture,
+  base: Manifest | null,
+): Promise<Layer[][]> {
+  const chains: Layer[][] = [];
+  for (const [at, { spec, source, nbd }] of disks.entries()) {
+    const earlier = base?.chains[at] ?? [];
+    const disk = {
+      access: source,
+      size_bytes: spec.size * bytes_per_mib,
+      ...(nbd && { nbd }),
+      ...(base && { changes: { bitmap: nbd!.bitmap!, backing: earlier.at(-1)!.name } }),
+    };
+    const task = series.task(`backing up disk ${at}`);
+    chains.push([
+      ...earlier,
+      await storeDriver(world.drivers).save(disk, series, diskFileName(id, at), task),
+    ]);
+  }
+  return chains;
+}
+
+/** Resolves to the manifest, which is not written yet. @param base or why there is none */
+function capture(
+  world: ActionWorld,
+  series: OpenSeries,
+  instance: Instance,
+  tracking: { readonly series: string; readonly id: string },
+  base: Manifest | string,
+): Promise<Manifest> {
+  const { id } = tracking;
+  const since = typeof base === 'string' ? null : base.id;
+  return withCapture(world, instance, { tracking: { ...tracking, since } }, async (captured) => {
+    const time = world.env.wall_s();
+    const full_reason = typeof base === 'string' ? base : captured.untracked;
+    return {
+      format: 'skein-backup-1',
+      id,
+      time,
+      full_reason,
+      consistency: captured.consistency,
+      cluster_uuid: world.state.get('cluster', cluster_key)!.uuid,
+      instance_uuid: instance.uuid,
+      instance: backupOf(world.state, instance, time),
+      chains: await saveDisks(world, series, id, captured, full_reason === null ? (base as Manifest) : null),
+    };
+  });
+}
+
+/** Makes the backup exist, but only if it could be listed and has all of its files. */
+async function publish(
+  { store, folder }: OpenSeries,
+  manifest: Manifest,
+  signal: AbortSignal,
+): Promise<void> {
+  const text = `${JSON.stringify(manifest, null, 2)}\n`;
+  const again = parseManifest(manifest.id, text);
+  const problem =
+    typeof again === 'string' ? again : chainProblem(sizesByName(await store.files(folder)), manifest);
+  if (problem !== null) throw new Error(`the backup is not complete: ${problem}`);
+  signal.throwIfAborted();
+  await store.writeText(folder, manifestName(manifest.id), text);
+}
+
+export const createBackup: Actions['backup.create'] = async (world, args, ctx) => {
+  const { env, state } = world;
+  const started_s = env.wall_s();
+  const instance = instanceOf(world, args.instance);
+  const series = openSeries(world, args, ctx);
+  const { store, folder } = series;
+  const catalog = await readCatalog(series);
+  ctx.signal.throwIfAborted();
+  await store.remove(folder, garbageOf(catalog, started_s));
+  const { disks } = backupOf(state, instance, started_s);
+  const base = args.full ? 'a full backup was requested' : chooseBase(catalog, instance.uuid, disks);
+  const id = newBackupId(started_s, env.uuid());
+  const manifest = await capture(world, series, instance, { series: args.target, id }, base).catch(
+    (error: Error) => {
+      // The target may be dead, so nobody waits for this. The next backup removes what is left.
+      const written = disks.map((_disk, at) => diskFileName(id, at));
+      store.remove(folder, written).catch(() => undefined);
+      throw error;
+    },
+  );
+  await publish(series, manifest, ctx.signal);
+  const { time, full_reason } = manifest;
+  return {
+    id,
+    time,
+    kind: full_reason === null ? 'incremental' : 'full',
+    size_bytes: ownBytes(manifest),
+    full_reason,
+  };
+};

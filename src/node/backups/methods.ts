@@ -1,0 +1,88 @@
+/** The API method that lists backups. It reads the targets, because they alone know which backups exist. */
+
+import { z } from 'zod';
+import type { BackupTarget } from '../../config/backups.ts';
+import { checkInstanceName } from '../../config/validate.ts';
+import type { BackupEntry } from '../../drivers/backup-store/types.ts';
+import { findNamedInstance } from '../../ops/engine/full-names.ts';
+import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
+import { methodTable } from '../api/method-table.ts';
+import { readState } from '../api/read-state.ts';
+import type { Member } from '../member-types.ts';
+import { entriesOf, readCatalog } from './catalog.ts';
+import { openStore, type StoreWorld } from './stores.ts';
+
+const list_schema = z.object({
+  instance: z.string().optional(),
+  target: z.string().optional(),
+  targets_only: z.boolean().optional(),
+  stale: z.boolean().optional(),
+});
+/** Somebody is waiting for a listing, so a dead target gets less time than during a backup. */
+const listing_timeout_s = 20;
+const folders_at_once = 4;
+
+async function listTarget(
+  world: StoreWorld,
+  target: BackupTarget,
+  name: string | undefined,
+): Promise<readonly BackupEntry[]> {
+  const store = openStore(world, { ...target, timeout_s: Math.min(target.timeout_s, listing_timeout_s) });
+  const folders =
+    name === undefined
+      ? (await store.folders()).filter((each) => checkInstanceName(each) === null).sort()
+      : [name];
+  const entries: BackupEntry[] = [];
+  for (let at = 0; at < folders.length; at += folders_at_once) {
+    const some = folders.slice(at, at + folders_at_once).map((folder) => readCatalog({ store, folder }));
+    entries.push(...(await Promise.all(some)).flatMap(entriesOf));
+  }
+  return entries;
+}
+
+function worldOf({ state, drivers, node_uuid, unseal, mesh }: Member): StoreWorld {
+  const ask: StoreWorld['ask'] = async (uuid, method, params, timeout_ms = listing_timeout_s * 1000) => {
+    const node = state.get('nodes', uuid);
+    if (node === undefined) throw new Error('it was removed from the cluster');
+    return mesh.call(node.member, method, params, { timeout_ms });
+  };
+  return { state, drivers, node_uuid, unseal, ask };
+}
+
+export function backupMethods(member: Member): ReadonlyMap<string, ApiHandler> {
+  const { state } = member;
+  const { methods, on } = methodTable();
+  on('backup.list', list_schema, async ({ instance, target: wanted, targets_only, stale = false }) => {
+    await readState(member, stale);
+    const name = instance === undefined ? undefined : (findNamedInstance(state, instance)?.name ?? instance);
+    const wrong = name === undefined ? null : checkInstanceName(name);
+    if (wrong !== null) throw new ApiFailure('invalid', wrong);
+    const targets = state
+      .list('backup_targets')
+      .filter((each) => wanted === undefined || each.name === wanted);
+    if (wanted !== undefined && targets.length === 0)
+      throw new ApiFailure(
+        'not-found',
+        `there is no backup target ${JSON.stringify(wanted)}`,
+        'skein backup target list',
+      );
+    const listings = await Promise.allSettled(
+      targets.map(async (target) => (targets_only ? [] : listTarget(worldOf(member), target, name))),
+    );
+    return {
+      backups: listings
+        .flatMap((listing, at) =>
+          listing.status === 'fulfilled'
+            ? listing.value.map((entry) => ({ ...entry, target: targets[at]!.name }))
+            : [],
+        )
+        .sort((a, b) => a.instance.localeCompare(b.instance) || a.time - b.time),
+      targets: targets.map(({ name, kind, location, node }, at) => ({
+        ...{ name, kind, location },
+        node: node === null ? null : (state.get('nodes', node)?.name ?? node),
+        error: listings[at]!.status === 'rejected' ? (listings[at]!.reason as Error).message : null,
+      })),
+    };
+  });
+  return methods;
+}

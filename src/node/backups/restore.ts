@@ -1,0 +1,129 @@
+/** Reads backups: describes one, checks it, writes it to an instance's disks, and watches a restored copy boot. */
+
+import { isLocal } from '../../config/disk-templates.ts';
+import { cluster_key } from '../../config/keys.ts';
+import type { Instance } from '../../config/model.ts';
+import type { Series, Verification } from '../../drivers/backup-store/types.ts';
+import { matchDisks } from '../../ops/opcodes/backup/restore-checks.ts';
+import { clientRecorder, placedDisks } from '../actions/disk-clients.ts';
+import { fenceProgram } from '../actions/fence-program.ts';
+import { claimDisks } from '../actions/overwrite.ts';
+import { type Actions, type ActionWorld, instanceOf } from '../actions/types.ts';
+import { withActiveDisks } from '../guests/disk-activation.ts';
+import { hypervisorOf, storageOf } from '../host/drivers.ts';
+import { needBackup, readCatalog } from './catalog.ts';
+import { disksOf, verificationName } from './manifest.ts';
+import { openSeries } from './series.ts';
+import { storeDriver } from './stores.ts';
+
+const bytes_per_mib = 1 << 20;
+const boot_poll_ms = 1_000;
+
+export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
+  const { id, instance, cluster_uuid } = needBackup(await readCatalog(openSeries(world, args, ctx)), args.id);
+  return {
+    id,
+    settings: instance,
+    same_cluster: cluster_uuid === world.state.get('cluster', cluster_key)?.uuid,
+  };
+};
+
+function record({ store, folder }: Series, id: string, verification: Verification): Promise<void> {
+  const error = verification.error?.slice(0, 1_000) ?? null;
+  return store.writeText(folder, verificationName(id), `${JSON.stringify({ ...verification, error })}\n`);
+}
+
+export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) => {
+  const series = openSeries(world, args, ctx);
+  const manifest = needBackup(await readCatalog(series), args.id);
+  // A target that is mounted read-only can still be verified.
+  const note = (error: string | null) =>
+    record(series, args.id, { time: world.env.wall_s(), booted: false, error }).then(
+      () => null,
+      (failure: Error) => failure.message,
+    );
+  try {
+    for (const [at, { chain, size_bytes }] of disksOf(manifest).entries())
+      await storeDriver(world.drivers).check(series, chain, size_bytes, series.task(`verifying disk ${at}`));
+  } catch (error) {
+    if (!ctx.signal.aborted) await note((error as Error).message);
+    throw error;
+  }
+  return { not_recorded: args.record ? await note(null) : null };
+};
+
+/** A repeated call starts from the beginning. */
+export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
+  const series = openSeries(world, args, ctx);
+  const saved = disksOf(needBackup(await readCatalog(series), args.id));
+  const instance = instanceOf(world, args.instance);
+  const indexes = matchDisks(
+    saved,
+    instance.disks.map((uuid) => world.state.get('disks', uuid)!),
+  );
+  if (!args.new_disks) await claimDisks(world, instance, ctx.signal);
+  const disks = placedDisks(world, instance);
+  await withActiveDisks(world, disks, async () => {
+    for (const [at, { chain, size_bytes }] of saved.entries()) {
+      const placed = disks[indexes[at]!]!;
+      const { template, spec } = placed;
+      const storage = storageOf(world.drivers, template);
+      const opened = clientRecorder(world, [placed]);
+      const destination = {
+        access: await storage.activate(spec, 'exclusive'),
+        size_bytes: spec.size * bytes_per_mib,
+        is_new: args.new_disks,
+        ...(!isLocal(template) && { admit: (pid: number) => fenceProgram(world, pid, ctx.signal) }),
+        ...(opened && { opened }),
+      };
+      await storeDriver(world.drivers).load(
+        series,
+        chain,
+        size_bytes,
+        destination,
+        series.task(`restoring disk ${at}`),
+      );
+    }
+  });
+  return null;
+};
+
+/** Firmware that finds nothing to boot keeps running too, but it writes to no data disk. */
+async function bootState(
+  { drivers, state }: ActionWorld,
+  instance: Instance,
+): Promise<'ended' | 'booting' | 'booted'> {
+  const driver = hypervisorOf(drivers, instance.hypervisor);
+  const guest = (await driver.list()).find(({ uuid }) => uuid === instance.uuid);
+  if (guest === undefined || guest.state === 'shutdown') return 'ended';
+  const counters = (await driver.usage?.())?.find(({ uuid }) => uuid === instance.uuid)?.disks ?? [];
+  const isData = (index: string): boolean => !state.get('disks', instance.disks[Number(index)] ?? '')?.role;
+  return counters.some(({ disk, written_bytes }) => written_bytes > 0 && isData(disk)) ? 'booted' : 'booting';
+}
+
+export const awaitBoot: Actions['backup.await-boot'] = async (world, args, ctx) => {
+  const { env } = world;
+  const instance = instanceOf(world, args.instance);
+  const deadline_ms = env.now_ms() + args.timeout_s * 1000;
+  let found = await bootState(world, instance);
+  while (found === 'booting' && env.now_ms() < deadline_ms) {
+    await new Promise<void>((resolve) => void env.after(boot_poll_ms, resolve));
+    ctx.signal.throwIfAborted();
+    found = await bootState(world, instance);
+  }
+  const error = {
+    booted: null,
+    ended: 'the restored copy stopped while it was booting',
+    booting: `the restored copy did not boot: it wrote nothing to its disks in ${args.timeout_s} s`,
+  }[found];
+  const not_recorded = await record(openSeries(world, args, ctx), args.id, {
+    time: env.wall_s(),
+    booted: true,
+    error,
+  }).then(
+    () => null,
+    (failure: Error) => failure.message,
+  );
+  if (error !== null) throw new Error(error);
+  return { not_recorded };
+};

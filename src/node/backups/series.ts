@@ -1,0 +1,31 @@
+/** What the verbs on an instance's backups in one target have in common. */
+
+import type { Series, TransferTask } from '../../drivers/backup-store/types.ts';
+import type { SeriesRef } from '../../ops/backup-verbs.ts';
+import type { ActionContext, ActionWorld } from '../actions/types.ts';
+import { needTarget, openStore } from './stores.ts';
+
+export interface OpenSeries extends Series {
+  /** @param text what the job's watchers are told */
+  task(text: string): TransferTask;
+}
+
+export function openSeries(world: ActionWorld, { target, name }: SeriesRef, ctx: ActionContext): OpenSeries {
+  const found = needTarget(world.state, target);
+  return {
+    store: openStore(world, found),
+    folder: name,
+    task: (text) => ({
+      signal: ctx.signal,
+      timeout_s: found.timeout_s,
+      progress: (done, total) =>
+        ctx.progress({
+          text,
+          done: total > 0 ? done : null,
+          total: total || null,
+          unit: 'bytes',
+          eta_s: null,
+        }),
+    }),
+  };
+}

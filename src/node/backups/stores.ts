@@ -1,0 +1,114 @@
+/** Opens a backup target from this node, and serves this node's own targets to the others. */
+
+import type { StateView } from '../../config/api.ts';
+import type { BackupTarget } from '../../config/backups.ts';
+import type { BackupStore, BackupStoreDriver, RemoteDirectory } from '../../drivers/backup-store/types.ts';
+import { DriverError } from '../../drivers/types.ts';
+import { catchUpToJudge } from '../actions/disk-copy.ts';
+import type { ActionWorld } from '../actions/types.ts';
+import type { Drivers } from '../host/drivers.ts';
+import type { Mesh } from '../mesh/mesh-types.ts';
+import type { DirectoryCall } from '../mesh/methods.ts';
+
+export type StoreWorld = Pick<ActionWorld, 'state' | 'drivers' | 'node_uuid' | 'unseal' | 'ask'>;
+
+/** So many manifests of the largest size fit into one message. */
+const texts_per_call = 3;
+const max_piece_bytes = 2 << 20;
+
+export function storeDriver({ backup_stores }: Pick<Drivers, 'backup_stores'>): BackupStoreDriver {
+  if (backup_stores === undefined)
+    throw new DriverError('unsupported', 'this node cannot use backup targets');
+  return backup_stores;
+}
+
+export function needTarget(state: StateView, name: string): BackupTarget {
+  const target = state.get('backup_targets', name);
+  if (target === undefined) throw new Error(`there is no backup target ${name}`);
+  return target;
+}
+
+function remoteDirectory(
+  { state, ask }: StoreWorld,
+  { name, node, timeout_s }: Omit<BackupTarget, 'ctime'>,
+): RemoteDirectory {
+  const forward =
+    <C extends keyof RemoteDirectory>(call: C) =>
+    (...args: Parameters<RemoteDirectory[C]>) =>
+      ask(node!, 'backup.directory', { target: name, call, args }, timeout_s * 1000).catch((error: Error) => {
+        throw new Error(
+          `node ${state.get('nodes', node!)?.name ?? node}, which has the target: ${error.message}`,
+        );
+      }) as ReturnType<RemoteDirectory[C]>;
+  return {
+    folders: forward('folders'),
+    files: forward('files'),
+    async readTexts(folder, names) {
+      const texts: (string | null)[] = [];
+      for (let at = 0; at < names.length; at += texts_per_call)
+        texts.push(...(await forward('readTexts')(folder, names.slice(at, at + texts_per_call))));
+      return texts;
+    },
+    writeText: forward('writeText'),
+    remove: forward('remove'),
+    readPiece: forward('readPiece'),
+    writePiece: forward('writePiece'),
+    sync: forward('sync'),
+  };
+}
+
+export function openStore(world: StoreWorld, target: Omit<BackupTarget, 'ctime'>): BackupStore {
+  const driver = storeDriver(world.drivers);
+  const { location, node, s3, timeout_s } = target;
+  if (s3) return driver.s3({ ...s3, url: location, secret_key: world.unseal(s3.secret_key) }, timeout_s);
+  if (node === null || node === world.node_uuid) return driver.directory(location, timeout_s);
+  return driver.relay(remoteDirectory(world, target));
+}
+
+/** The verb whose open step allows a call. Every member may list. */
+const allowed_by: Readonly<Record<keyof RemoteDirectory, readonly string[] | 'anybody'>> = {
+  folders: 'anybody',
+  files: 'anybody',
+  readTexts: 'anybody',
+  readPiece: ['backup.load'],
+  writeText: ['backup.create', 'backup.await-boot'],
+  writePiece: ['backup.create'],
+  sync: ['backup.create'],
+  remove: ['backup.create'],
+};
+
+function isAllowed(
+  state: StateView,
+  member: number,
+  { target, call, args: [folder] }: DirectoryCall,
+): boolean {
+  const verbs = Object.hasOwn(allowed_by, call) ? allowed_by[call] : [];
+  if (verbs === 'anybody') return true;
+  return state.list('steps').some(({ verb, status, node, args }) => {
+    if (status !== 'open' || !verbs.includes(verb) || state.get('nodes', node)?.member !== member)
+      return false;
+    const series = args as { readonly target: string; readonly name: string };
+    return series.target === target && series.name === folder;
+  });
+}
+
+export function serveBackupDirectories(deps: {
+  readonly state: StateView;
+  readonly drivers: Drivers;
+  readonly mesh: Pick<Mesh, 'handle'>;
+  readonly node_uuid: string;
+  catchUp(): Promise<void>;
+}): void {
+  const { state, drivers, mesh, node_uuid } = deps;
+  mesh.handle('backup.directory', async (member, asked) => {
+    const isKnown = () => state.get('backup_targets', asked.target)?.node === node_uuid;
+    if (!isKnown() || !isAllowed(state, member, asked)) await catchUpToJudge(deps.catchUp);
+    if (!isKnown()) throw new Error(`this node does not have the backup target ${asked.target}`);
+    if (!isAllowed(state, member, asked)) throw new Error(`no job of member ${member} is using this backup`);
+    if (asked.call === 'readPiece' && !(Number(asked.args[3]) <= max_piece_bytes))
+      throw new Error(`expected a length of at most ${max_piece_bytes} bytes`);
+    const { location, timeout_s } = needTarget(state, asked.target);
+    const call = storeDriver(drivers).directory(location, timeout_s)[asked.call];
+    return (await (call as (...args: readonly unknown[]) => Promise<unknown>)(...asked.args)) ?? null;
+  });
+}

@@ -1,0 +1,36 @@
+/** The verbs on backup targets. They are part of {@link NodeVerbs}, and are implemented in src/node/backups. */
+
+import type { BackupTarget } from '../config/backups.ts';
+import type { BackupEntry } from '../drivers/backup-store/types.ts';
+
+/** The backups of one instance in one target. */
+export interface SeriesRef {
+  readonly target: string;
+  /** Of the instance that was backed up, which may be gone. */
+  readonly name: string;
+}
+
+export interface BackupRef extends SeriesRef {
+  readonly id: string;
+}
+
+export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_bytes' | 'full_reason'>;
+
+/** Why the result could not be written to the target; null if it was. */
+type Recorded = { not_recorded: string | null };
+
+export interface BackupVerbs {
+  /** Fails unless this node can use a new target. With `create` it prepares the target, and otherwise it must find it prepared. */
+  'backup.probe': { args: { target: Omit<BackupTarget, 'ctime'>; create: boolean }; result: null };
+  /** Oldest first. */
+  'backup.list': { args: SeriesRef; result: readonly BackupEntry[] };
+  'backup.create': { args: SeriesRef & { instance: string; full: boolean }; result: CreatedBackup };
+  /** Reads every file that the backup needs. A failure is always recorded in the target, and a success with `record`. */
+  'backup.verify': { args: BackupRef & { record: boolean }; result: Recorded };
+  /** Writes the backup to the disks of an instance of this node whose guest is not running. */
+  'backup.load': { args: BackupRef & { instance: string; new_disks: boolean }; result: null };
+  /** Fails unless the guest, a restored copy of the backup, writes to a disk in time. The result is recorded in the target. */
+  'backup.await-boot': { args: BackupRef & { instance: string; timeout_s: number }; result: Recorded };
+  /** An id that does not exist is no error. */
+  'backup.delete': { args: SeriesRef & { ids: readonly string[] }; result: { freed_bytes: number } };
+}

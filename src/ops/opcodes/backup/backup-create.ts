@@ -1,0 +1,75 @@
+/** Backs up an instance to a target without stopping it, and records how that ended, whatever ends it. */
+
+import type { Command } from '../../../config/commands.ts';
+import { unfitSource } from '../../../config/ha/good-replica.ts';
+import type { CreatedBackup } from '../../backup-verbs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { flag, name, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { instanceFacts, instanceLocks, needInstance } from '../common/lookup.ts';
+import { mebibytes, needTarget, seriesLocks } from './target-lookup.ts';
+
+const parse = parser({ instance_name: name, target: name, full: optional(flag, false) });
+
+type CreateParams = ReturnType<typeof parse>;
+
+const error_chars = 1_000;
+
+/** Why the backup cannot begin. It is returned and not thrown, so that it is recorded before the job fails. */
+function obstacle({ state }: RunContext, { instance_name, target }: CreateParams): string | null {
+  const { uuid, node_name, node_offline } = instanceFacts(state, instance_name);
+  try {
+    needTarget(state, target);
+  } catch (error) {
+    if (state.get('backup_targets', target) === undefined) throw error;
+    return (error as OpError).message;
+  }
+  return node_offline ? `node ${node_name} is marked offline` : unfitSource(state, needInstance(state, uuid));
+}
+
+export const backupCreate: Opcode<CreateParams> = {
+  id: 'OP_BACKUP_CREATE',
+  version: 1,
+  rights: { kind: 'instance', verb: 'export', params: ['target', 'full'] },
+  parse,
+  summary: ({ instance_name }) => summary('OP_BACKUP_CREATE', instance_name),
+  locks: ({ instance_name, target }, state) => [
+    ...instanceLocks(state, instance_name),
+    ...seriesLocks(state, target, instance_name, true),
+  ],
+  async run(ctx: RunContext, given) {
+    const { target, full } = given;
+    const { instance, name, node, problem } = await ctx.learn('plan', () => {
+      const { uuid, name, owner } = needInstance(ctx.state, given.instance_name);
+      return { instance: uuid, name, node: owner.node, problem: obstacle(ctx, given) };
+    });
+    const { job } = ctx;
+    const failed = (error: string): Command[] => [
+      { type: 'backup-failed', time: ctx.wall(), instance, target, job, error: error.slice(0, error_chars) },
+    ];
+    const succeeded = ({ time, id, kind, size_bytes }: CreatedBackup): Command[] => [
+      {
+        type: 'backup-succeeded',
+        time: ctx.wall(),
+        instance,
+        target,
+        success: { time, job, id, kind, size_bytes },
+      },
+    ];
+    // A job that is canceled runs no further step, but it is rolled back.
+    if (problem === null) await ctx.commit('begin', [], failed('the job was canceled or interrupted'));
+    const created = await (problem === null
+      ? ctx.step('backup', node, 'backup.create', { target, name, instance, full }, { commit: succeeded })
+      : Promise.reject(new OpError('OpPrereqError', problem, 'wrong_state'))
+    ).catch(async (error: unknown) => {
+      if (error instanceof OpError) await ctx.commit('record-failure', failed(error.message));
+      throw error;
+    });
+    ctx.pointOfNoReturn();
+    if (created.full_reason !== null && !full)
+      await ctx.log(`this is a full backup because ${created.full_reason}`);
+    await ctx.log(`wrote ${mebibytes(created.size_bytes)} to target ${target}`);
+    return created;
+  },
+};

@@ -1,0 +1,38 @@
+/** Deletes backups from a target. Files that other backups build on stay until those are deleted too. */
+
+import { counted } from '../../../text/quantities.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { listOf, name, parser, wrongInput } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { backup_id, mebibytes, placeSeries, seriesLocks } from './target-lookup.ts';
+
+const parse = parser({ instance_name: name, target: name, ids: listOf(backup_id, 10_000) });
+
+export const backupDelete: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_BACKUP_DELETE',
+  version: 1,
+  rights: { kind: 'instance', verb: 'remove', params: ['target', 'ids'] },
+  parse(input) {
+    const given = parse(input);
+    if (given.ids.length === 0) throw wrongInput('ids is empty: expected the ID of at least one backup');
+    return { ...given, ids: [...new Set(given.ids)] };
+  },
+  summary: ({ instance_name }) => summary('OP_BACKUP_DELETE', instance_name),
+  locks: ({ instance_name, target }, state) => seriesLocks(state, target, instance_name, true),
+  async run(ctx: RunContext, { instance_name, target, ids }) {
+    const { series, node } = await placeSeries(ctx, 'node', target, instance_name);
+    const existing = new Set((await ctx.step('list', node, 'backup.list', series)).map(({ id }) => id));
+    const unknown = ids.find((id) => !existing.has(id));
+    if (unknown !== undefined)
+      throw new OpError(
+        'OpPrereqError',
+        `target ${target} has no backup ${unknown} of ${series.name}`,
+        'unknown_entity',
+      );
+    ctx.pointOfNoReturn();
+    const { freed_bytes } = await ctx.step('delete', node, 'backup.delete', { ...series, ids });
+    await ctx.log(`deleting ${counted(ids.length, 'backup')} freed ${mebibytes(freed_bytes)}`);
+    return null;
+  },
+};

@@ -1,0 +1,96 @@
+/** Checks the files of a backup against their checksums. With `boot` it also starts a restored copy without a network, and removes it. */
+
+import type { StateView } from '../../../config/api.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { flag, integer, name, nullable, optional, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import type { Opcode } from '../../types.ts';
+import { instanceFacts } from '../common/lookup.ts';
+import type { CreateParams } from '../instance/create-params.ts';
+import { removeStopped } from '../instance/instance-remove.ts';
+import { setAdminState } from '../instance/instance-steps.ts';
+import { copy_params, copyLocks, copyRequest, createFromBackup } from './restore-new.ts';
+import { backup_id, type LocatedBackup, locateBackup, seriesLocks, seriesName } from './target-lookup.ts';
+
+const parse = parser({
+  instance_name: name,
+  target: name,
+  id: nullable(backup_id),
+  boot: optional(flag, false),
+  boot_timeout: optional(integer(1, 3_600), 180),
+  ...copy_params,
+});
+
+type VerifyParams = ReturnType<typeof parse>;
+
+const requestFor = (given: VerifyParams, original: string): CreateParams =>
+  copyRequest(`verify.${original}`, given, {
+    skein_no_nics: true,
+    ignore_ipolicy: true,
+    wait_for_sync: false,
+  });
+
+function bootLocks(given: VerifyParams, state: StateView) {
+  try {
+    return copyLocks(requestFor(given, seriesName(state, given.instance_name)), state);
+  } catch {
+    // The job fails with the same error when it runs.
+    return [];
+  }
+}
+
+/** The copy must not take the original's host devices, nor be chosen by rules and schedules that go by tags. */
+function isolated(located: LocatedBackup): LocatedBackup {
+  const { usb_devices: _usb, pci_pass: _pci, ...hvparams } = located.settings.hvparams;
+  return { ...located, settings: { ...located.settings, hvparams, tags: [] } };
+}
+
+async function bootCopy(
+  ctx: RunContext,
+  located: LocatedBackup,
+  given: VerifyParams,
+): Promise<string | null> {
+  const { backup } = located;
+  const instance = await createFromBackup(
+    ctx,
+    isolated(located),
+    requestFor(given, backup.name),
+    given.trust_settings,
+  );
+  const facts = await ctx.learn('copy', () => instanceFacts(ctx.state, instance));
+  const { node, epoch } = facts.owner;
+  const guest = { instance, name: facts.name, hypervisor: facts.hypervisor };
+  const undo = { verb: 'instance.cleanup', args: guest } as const;
+  await ctx.commit('admin-up', [setAdminState(ctx, instance, 'up', 'admin')]);
+  await ctx.step('start', node, 'instance.start', { instance, epoch, hvparams: {}, paused: false }, { undo });
+  await ctx.log(`waiting for ${facts.name} to boot on node ${facts.node_name}`);
+  const args = { ...backup, instance, timeout_s: given.boot_timeout };
+  const { not_recorded } = await ctx.step('await-boot', node, 'backup.await-boot', args);
+  await ctx.commit('admin-down', [setAdminState(ctx, instance, 'down', 'admin')]);
+  await ctx.step('stop', node, 'instance.stop', { ...guest, timeout_ms: 0 });
+  ctx.pointOfNoReturn();
+  await removeStopped(ctx, facts, false);
+  return not_recorded;
+}
+
+export const backupVerify: Opcode<VerifyParams> = {
+  id: 'OP_BACKUP_VERIFY',
+  version: 1,
+  rights: { kind: 'instance', verb: 'export', params: ['target', 'id'] },
+  parse,
+  summary: ({ instance_name }) => summary('OP_BACKUP_VERIFY', instance_name),
+  locks: (given, state) => [
+    ...seriesLocks(state, given.target, given.instance_name, false),
+    ...(given.boot ? bootLocks(given, state) : []),
+  ],
+  async run(ctx: RunContext, given) {
+    const located = await locateBackup(ctx, given.target, given.instance_name, given.id);
+    const { backup, node } = located;
+    const checked = await ctx.step('verify', node, 'backup.verify', { ...backup, record: true });
+    await ctx.log(`all files of backup ${backup.id} have the right checksums`);
+    const not_recorded = given.boot ? await bootCopy(ctx, located, given) : checked.not_recorded;
+    if (not_recorded !== null)
+      await ctx.log(`the result cannot be recorded in the target: ${not_recorded}`, 'warning');
+    return backup.id;
+  },
+};

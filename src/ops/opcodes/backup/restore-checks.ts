@@ -1,0 +1,54 @@
+/** Whether a backup fits the disks that it is to be written to, and whether its settings can be trusted. Pure. */
+
+import { hypervisorTraits } from '../../../config/hypervisors/index.ts';
+import type { Params } from '../../../config/model.ts';
+import type { DiskRole } from '../../../config/state-disks.ts';
+import { counted } from '../../../text/quantities.ts';
+import type { InstanceBackup } from '../../node-verbs.ts';
+import { wrongInput } from '../../params.ts';
+
+type Sized = readonly { readonly size: number; readonly role?: DiskRole | undefined }[];
+
+const indexesOf = (disks: Sized, role: DiskRole | undefined): readonly number[] =>
+  disks.flatMap((disk, at) => (disk.role === role ? [at] : []));
+
+/**
+ * For each disk of the backup, the index of the instance's disk that takes it. State disks that only the instance has are
+ * left alone. @throws OpError
+ */
+export function matchDisks(saved: Sized, present: Sized): readonly number[] {
+  const hint = 'restore it under a new name instead';
+  const [had, has] = [indexesOf(saved, undefined).length, indexesOf(present, undefined).length];
+  if (had !== has)
+    throw wrongInput(`the backup has ${counted(had, 'disk')}, but the instance has ${has}; ${hint}`);
+  return saved.map(({ size, role }, at) => {
+    const index = indexesOf(present, role)[indexesOf(saved, role).indexOf(at)];
+    if (index === undefined)
+      throw wrongInput(`the backup has a ${role} state disk, but the instance has none; ${hint}`);
+    if (present[index]!.size < size)
+      throw wrongInput(
+        `disk ${index} has ${present[index]!.size} MiB, but the backup needs ${size} MiB; ${hint}`,
+      );
+    return index;
+  });
+}
+
+/** Free text that only the guest sees. */
+const guest_texts =
+  /^(kernel_args|root_path|boot_order|cpu_type|cpu_mask|machine_version|keymap|soundhw|vga)$/;
+const confinement = /^(sandbox|security_|use_chroot|use_bootloader)/;
+
+/**
+ * The hypervisor parameters of a backup that can give its guest files, devices or privileges of the host. Whoever can
+ * write to the target can set them.
+ * @param trusted those of the instance that was backed up, if it still exists
+ */
+export function hostSettings({ hypervisor, hvparams }: InstanceBackup, trusted: Params): readonly string[] {
+  const table = hypervisorTraits(hypervisor)?.params ?? {};
+  return Object.keys(hvparams).filter((name) => {
+    const value = hvparams[name];
+    if (value === trusted[name] || !Object.hasOwn(table, name)) return false;
+    const is_free_text = typeof value === 'string' && value !== '' && table[name]!.choices === undefined;
+    return confinement.test(name) || (is_free_text && !guest_texts.test(name));
+  });
+}

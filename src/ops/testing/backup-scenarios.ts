@@ -1,0 +1,93 @@
+/** Jobs on backup targets, for the test that interrupts each opcode everywhere. */
+import assert from 'node:assert/strict';
+import { backupStatusKey } from '../../config/backups.ts';
+import type { Scenario } from './config-scenarios.ts';
+import { fake_backup_id } from './fake-backups.ts';
+import type { FakeWorld } from './fake-world.ts';
+
+export function addVault(w: FakeWorld): void {
+  const target = {
+    name: 'vault',
+    kind: 'shared',
+    location: '/srv/vault',
+    node: null,
+    timeout_s: 120,
+  } as const;
+  w.apply({ type: 'backup-target-add', time: 1, target });
+}
+
+const withWeb = (up: boolean) => (w: FakeWorld) => {
+  addVault(w);
+  w.addInstance('web', { up });
+};
+const names = (w: FakeWorld) =>
+  w.state
+    .list('instances')
+    .map(({ name }) => name)
+    .sort();
+const verbs = (w: FakeWorld) =>
+  [...new Set(w.calls.map(({ verb }) => verb))].filter((verb) => verb.startsWith('backup.'));
+const of_web = { instance_name: 'web', target: 'vault' };
+
+export const backup_scenarios: readonly Scenario[] = [
+  {
+    name: 'add a backup target',
+    op: { OP_ID: 'OP_BACKUP_TARGET_ADD', target: 'vault', kind: 'shared', location: '/srv/vault' },
+    check(w) {
+      assert.equal(w.state.get('backup_targets', 'vault')?.location, '/srv/vault');
+      assert.equal(new Set(w.calls.map(({ node }) => node)).size, 3);
+    },
+  },
+  {
+    name: 'remove a backup target',
+    op: { OP_ID: 'OP_BACKUP_TARGET_REMOVE', target: 'vault' },
+    prepare: addVault,
+    check: (w) => assert.equal(w.state.count('backup_targets'), 0),
+  },
+  {
+    name: 'back up to a target',
+    op: { OP_ID: 'OP_BACKUP_CREATE', ...of_web },
+    prepare: withWeb(true),
+    check(w) {
+      const status = w.state.get(
+        'backup_status',
+        backupStatusKey(w.state.list('instances')[0]!.uuid, 'vault'),
+      );
+      assert.deepEqual([status?.success?.id, status?.failure], [fake_backup_id, null]);
+    },
+  },
+  {
+    name: 'delete a backup',
+    op: { OP_ID: 'OP_BACKUP_DELETE', ...of_web, ids: [fake_backup_id] },
+    prepare: addVault,
+    check: (w) => assert.deepEqual(verbs(w), ['backup.list', 'backup.delete']),
+  },
+  {
+    name: 'restore a backup in place',
+    op: { OP_ID: 'OP_BACKUP_RESTORE', ...of_web },
+    prepare: withWeb(false),
+    check(w) {
+      assert.deepEqual(verbs(w), ['backup.find', 'backup.verify', 'backup.load']);
+      assert.equal(w.state.list('instances')[0]!.overwritten_by, undefined);
+    },
+  },
+  {
+    name: 'restore a backup under a new name',
+    op: { OP_ID: 'OP_BACKUP_RESTORE', ...of_web, new_name: 'copy', pnode: 'n2' },
+    prepare: withWeb(true),
+    check: (w) =>
+      assert.deepEqual(
+        [names(w), verbs(w)],
+        [
+          ['copy', 'web'],
+          ['backup.find', 'backup.load'],
+        ],
+      ),
+  },
+  {
+    name: 'boot a backup',
+    op: { OP_ID: 'OP_BACKUP_VERIFY', ...of_web, boot: true, pnode: 'n2' },
+    prepare: withWeb(true),
+    check: (w) => assert.deepEqual([names(w), verbs(w).at(-1)], [['web'], 'backup.await-boot']),
+  },
+];

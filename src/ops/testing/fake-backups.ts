@@ -1,0 +1,47 @@
+/** What fake nodes answer to the verbs on backup targets. Every instance has one backup. */
+
+import type { BackupVerbs } from '../backup-verbs.ts';
+import type { NodeVerbs } from '../node-verbs.ts';
+
+type BackupVerb = keyof BackupVerbs | 'backup.find';
+
+export const fake_backup_id = '20260301T021500Z-4f9a1c';
+
+const created = {
+  id: fake_backup_id,
+  time: 1,
+  kind: 'full',
+  size_bytes: 1 << 20,
+  full_reason: 'it is the first',
+} as const;
+
+export function fakeBackupAnswer(verb: BackupVerb, name: string): unknown {
+  const answers: { readonly [V in BackupVerb]: NodeVerbs[V]['result'] } = {
+    'backup.probe': null,
+    'backup.list': [
+      {
+        ...created,
+        instance: name,
+        instance_uuid: 'gone',
+        consistency: 'crash',
+        problem: null,
+        verified: null,
+      },
+    ],
+    'backup.find': {
+      id: fake_backup_id,
+      same_cluster: true,
+      settings: {
+        ...{ version: 1, name, time: 1, disk_template: 'sharedfile', os: 'noop', hypervisor: 'fake' },
+        ...{ hvparams: {}, beparams: {}, osparams: {}, tags: [], nics: [] },
+        disks: [{ uuid: 'image-1', size: 64, mode: 'rw', name: null }],
+      },
+    },
+    'backup.create': created,
+    'backup.verify': { not_recorded: null },
+    'backup.load': null,
+    'backup.await-boot': { not_recorded: null },
+    'backup.delete': { freed_bytes: 1 << 20 },
+  };
+  return answers[verb];
+}
