@@ -168,7 +168,7 @@ test('node add prints the command for the new host; join and init send what was 
 
 test('job info is for people: times, opcodes with their results and log', async () => {
   const { out } = await run('job', 'info', '12');
-  assert.match(out, /^Job ID: 12\nStatus: waiting\nReceived: /);
+  assert.match(out, /^Job ID: 12\nStatus: waiting\nSubmitted by: -\nReceived: /);
 });
 
 test('job commands', async () => {

@@ -120,7 +120,7 @@ function withSubmitter(lines: Row, { submitter }: Row): Row {
   return {
     'Job ID': lines['Job ID'],
     Status: lines['Status'],
-    'Submitted by': submitter || 'the cluster',
+    'Submitted by': submitter || '-',
     ...lines,
   };
 }

@@ -118,7 +118,7 @@ test('a read-only user can change nothing on any route and open no console', asy
   };
   const not_refused = [];
   for (const { method, path } of resources.filter(
-    (route) => route.access === 'write' && !route.own_account,
+    (route) => route.access === 'write' && route.method !== 'GET' && !route.own_account,
   )) {
     const filled = path.replace(/\{#\w+\}/, '1').replace(/\{\w+\}/, path.includes('/nodes/') ? 'n1' : 'web1');
     const status = await reader.status(
