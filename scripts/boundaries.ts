@@ -67,6 +67,7 @@ const import_table: readonly { readonly folder: string; readonly may: readonly A
       all('src/node/api/api-client.ts'),
       all('src/node/host/version.ts'),
       all('src/drivers/host/host-check.ts'),
+      all('src/drivers/image/raw-file.ts'),
       all('src/config/cluster-parameters.ts'),
       all('src/config/ha-parameters.ts'),
       all('src/config/os-parameters.ts'),

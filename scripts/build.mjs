@@ -49,6 +49,7 @@ const rare = [
   'lab/command',
   'commands/sim',
   'ovf/import-package',
+  'ovf/export-instance',
 ].map((name) => `./cli/${name}.ts`);
 
 const bundles = [
@@ -63,6 +64,7 @@ const bundles = [
     plugins: [commander_alone],
   },
   { entry: 'cli/main.ts', out: 'skein-whole.cjs', ...cjs },
+  { entry: 'cli/ovf/converter-main.ts', out: 'ovfconverter.cjs', ...cjs },
   { entry: 'cli/htools/main.ts', out: 'htools.cjs', ...cjs },
   { entry: 'cli/htools/hail-main.ts', out: 'hail.cjs', ...cjs },
   {

@@ -1,7 +1,8 @@
 /** `skein backup`, as gnt-backup: images of an instance's disks, and what it is, kept on a node. */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { hasDisks, listTemplates } from '../../src/config/disk-templates.ts';
+import { hypervisorHas } from '../../src/config/hypervisors/index.ts';
 import type { OpInput } from '../../src/config/model.ts';
 import { collect } from '../options/collect.ts';
 import { parseIndexed } from '../options/key-values.ts';
@@ -11,7 +12,9 @@ import { parseDuration } from '../options/sizes.ts';
 import { addListFields } from '../output/list.ts';
 import { confirm } from '../runtime/confirm.ts';
 import { addExamples } from '../runtime/examples.ts';
+import type { ExitStatus } from '../runtime/exit-status.ts';
 import type { Register, Wrap } from '../runtime/register.ts';
+import type { Session } from '../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 import { addJobCommands } from './backups/backup-jobs.ts';
 import { addListCommand } from './backups/backup-list.ts';
@@ -23,6 +26,9 @@ interface ExportOptions extends SubmitOptions {
   readonly force?: boolean;
   readonly shutdownTimeout?: string;
   readonly shutdown?: boolean;
+  readonly noshutdown?: boolean;
+  readonly longSleep?: boolean;
+  readonly dumps?: string;
 }
 
 export function exportOp(name: string, options: ExportOptions): OpInput {
@@ -32,7 +38,32 @@ export function exportOp(name: string, options: ExportOptions): OpInput {
       ? {}
       : { shutdown_timeout: parseDuration(options.shutdownTimeout, '--shutdown-timeout') }),
     ...(options.shutdown === false ? { shutdown: false } : {}),
+    ...(options.longSleep && { long_sleep: true }),
+    ...(options.dumps !== undefined && { skein_dumps: options.dumps }),
   };
+}
+
+async function exportInstance(session: Session, name: string, options: ExportOptions): Promise<ExitStatus> {
+  const { ganeti } = session.globals;
+  const asks = !(options.force || options.noshutdown || options.longSleep || options.params?.remove_instance);
+  const [cluster] = asks || ganeti ? await session.query('cluster', [], false) : [];
+  const is_upgraded = Number(cluster?.feature_level) >= 3;
+  if (asks) {
+    const { name: instance, admin_state, hypervisor } = await session.queryOne('instance', name);
+    const is_brief = is_upgraded && hypervisorHas(String(hypervisor), 'capture');
+    const text = is_brief
+      ? `This will restart instance ${instance}. With --noshutdown, it would keep running.`
+      : `This will stop instance ${instance} while its disks are copied to node ${options.node}.`;
+    // Ganeti restarts a guest without asking, but wants permission to keep it down.
+    const is_allowed = admin_state !== 'up' || (ganeti === true && is_brief);
+    await confirm(session.terminal, text, is_allowed, ganeti ? '--long-sleep' : '--force');
+  }
+  const defaults = ganeti && is_upgraded ? { dumps: 'auto' } : {};
+  return submitJobs(
+    session,
+    [[exportOp(name, { ...defaults, ...options, shutdown: !options.noshutdown })]],
+    options,
+  );
 }
 
 interface ImportOptions extends SubmitOptions, OsParameterOptions {
@@ -81,7 +112,7 @@ function addCommands(backup: Command, wrap: Wrap): void {
   addListCommand(backup, wrap);
   addTargetCommands(backup, wrap);
   addSubmitOptions(addExamples(backup.command('export'), 'skein backup export -n n3 web1'))
-    .description('back up an instance to a node; the instance is stopped during the backup')
+    .description('export an instance to a node; a running guest is restarted first')
     .argument('<instance>')
     .requiredOption('-n, --node <node>', 'node that stores the backup')
     .option('-f, --force', 'do not ask for confirmation')
@@ -89,25 +120,15 @@ function addCommands(backup: Command, wrap: Wrap): void {
       '--shutdown-timeout <time>',
       'time for the guest to shut down before it is powered off (default: 2m)',
     )
-    .option('--noshutdown', 'do not shut the instance down; it must already be stopped')
-    .action(
-      wrap(async (session, name: string, options: ExportOptions & { readonly noshutdown?: boolean }) => {
-        const op = exportOp(name, { ...options, shutdown: options.noshutdown !== true });
-        // As in Ganeti, for disks without snapshots: these two allow that the guest is down for the whole copy.
-        const allowed = options.params?.long_sleep || options.params?.remove_instance;
-        if (!options.force && !options.noshutdown && !allowed) {
-          const { name: instance, admin_state } = await session.queryOne('instance', name);
-          const text = `This will stop instance ${instance} while its disks are copied to node ${options.node}.`;
-          await confirm(
-            session.terminal,
-            text,
-            admin_state !== 'up',
-            session.globals.ganeti ? '--long-sleep' : '--force',
-          );
-        }
-        return submitJobs(session, [[op]], options);
-      }),
-    );
+    .option('--noshutdown', 'keep the guest running; its disks are saved as they were at one instant')
+    .option('--long-sleep', 'keep the guest down until its disks are copied')
+    .addOption(
+      new Option(
+        '--dumps <kind>',
+        'save raw images, or the output of the OS definition’s export script (default: raw; for gnt-backup, auto)',
+      ).choices(['raw', 'script', 'auto']),
+    )
+    .action(wrap(exportInstance));
   addOsParameterOptions(
     addSubmitOptions(
       addExamples(
@@ -124,7 +145,10 @@ function addCommands(backup: Command, wrap: Wrap): void {
     .description('create a stopped instance from a backup; options override the saved settings')
     .argument('<new-name>')
     .option('--src-node <node>', 'node that stores the backup (needed only if several do)')
-    .option('--src-dir <name>', 'name of the instance that was backed up (default: the new name)')
+    .option(
+      '--src-dir <name>',
+      'name of the exported instance (default: the new name), or the path of an export on --src-node',
+    )
     .option(
       '-n, --node <node>',
       'node to create it on, or PRIMARY:SECONDARY for replicated disks (default: chosen automatically)',

@@ -80,13 +80,17 @@ test('gnt-job ends a job that runs only with --kill --yes-do-it', async () => {
 
 test('an export asks only before an outage that nobody has allowed', async () => {
   const instance = [
-    { name: 'up', admin_state: 'up' },
+    { name: 'up', admin_state: 'up', hypervisor: 'xen-pvm' },
+    { name: 'kvm', admin_state: 'up', hypervisor: 'kvm' },
     { name: 'down', admin_state: 'down' },
   ];
-  serveRows(agent, { instance });
+  serveRows(agent, { instance, cluster: [{ feature_level: 2 }] });
+  assert.equal((await run('gnt-backup export --submit -n n2 kvm')).status, 13);
+  serveRows(agent, { instance, cluster: [{ feature_level: 3 }] });
+  assert.equal((await run('backup export --submit -n n2 kvm')).status, 13);
   const status = async (words: string) => (await run(`gnt-backup export --submit -n n2 ${words}`)).status;
   assert.equal(await status('up'), 13);
-  for (const words of ['down', '--long-sleep up', '--remove-instance up', '-f up'])
+  for (const words of ['down', 'kvm', '--long-sleep up', '--remove-instance up', '-f up'])
     assert.equal(await status(words), 0, words);
 });
 

@@ -109,7 +109,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       '--zero-free-space': flag('zero_free_space'),
       '--zeroing-timeout-fixed <seconds>': whole('zeroing_timeout_fixed'),
       '--zeroing-timeout-per-mib <seconds>': { param: 'zeroing_timeout_per_mib', read: Number },
-      '--long-sleep': flag('long_sleep'),
     },
     import: {
       ...create,

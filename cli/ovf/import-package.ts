@@ -4,9 +4,8 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { createWriteStream, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import { hasDisks, template_names } from '../../src/config/disk-templates.ts';
 import { TextError } from '../../src/text/decode.ts';
 import { imageAddOp } from '../commands/image.ts';
@@ -16,14 +15,7 @@ import type { Session } from '../runtime/session.ts';
 import { submitJobs } from '../runtime/submit.ts';
 import { type OvfMachine, readDescriptor } from './descriptor.ts';
 import { hypervisorParams, instanceName, machineReport } from './machine-settings.ts';
-import {
-  contentOf,
-  descriptorText,
-  isArchive,
-  partsOf,
-  unpackArchive,
-  verifyManifest,
-} from './package-files.ts';
+import { descriptorText, diskFiles, isArchive, unpackArchive, verifyManifest } from './package-files.ts';
 import { OvfError } from './xml.ts';
 
 export interface ImportOptions extends InstanceAddOptions {
@@ -122,22 +114,6 @@ async function importMachine(
   }
 }
 
-/** For each disk, one file that has its image. */
-async function diskFiles(
-  dir: string,
-  { disks }: OvfMachine,
-  scratch: string,
-): Promise<readonly (string | null)[]> {
-  const files: (string | null)[] = [];
-  for (const { file } of disks) {
-    const parts = file === null ? [] : partsOf(dir, file);
-    const path = parts.length > 1 ? join(mkdtempSync(join(scratch, 'joined-')), 'disk') : (parts[0] ?? null);
-    if (parts.length > 1) await pipeline(contentOf(parts), createWriteStream(path!));
-    files.push(path);
-  }
-  return files;
-}
-
 async function importAll(
   session: Session,
   path: string,
@@ -166,7 +142,7 @@ async function importAll(
       const own = await importMachine(
         session,
         ops[at]!,
-        await diskFiles(dirname(descriptor), machine, scratch),
+        await diskFiles(dirname(descriptor), machine.disks, scratch),
         options,
       );
       if (own !== exit_status.ok) return own;

@@ -6,6 +6,7 @@ import {
   createWriteStream,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   realpathSync,
   statSync,
@@ -18,7 +19,7 @@ import { decodeStream, filledLines } from '../../src/text/decode.ts';
 import { fileFormatOf } from '../../src/text/file-format.ts';
 import { input_limits } from '../../src/text/input-limits.ts';
 import { readTextFileSync } from '../../src/text/read-file.ts';
-import { insidePackage, type OvfFile } from './descriptor.ts';
+import { insidePackage, type OvfDisk, type OvfFile } from './descriptor.ts';
 import { OvfError } from './xml.ts';
 
 const most_members = 10_000;
@@ -107,6 +108,22 @@ export function partsOf(dir: string, { href, chunked }: OvfFile): readonly strin
 
 export async function* contentOf(parts: readonly string[]): AsyncGenerator<Buffer> {
   for (const part of parts) yield* createReadStream(part, { highWaterMark: 1 << 20 });
+}
+
+/** For each disk, one file that has its image. */
+export async function diskFiles(
+  dir: string,
+  disks: readonly OvfDisk[],
+  scratch: string,
+): Promise<readonly (string | null)[]> {
+  const files: (string | null)[] = [];
+  for (const { file } of disks) {
+    const parts = file === null ? [] : partsOf(dir, file);
+    const path = parts.length > 1 ? join(mkdtempSync(join(scratch, 'joined-')), 'disk') : (parts[0] ?? null);
+    if (parts.length > 1) await pipeline(contentOf(parts), createWriteStream(path!));
+    files.push(path);
+  }
+  return files;
 }
 
 /** Resolves with whether the package has a manifest. @throws OvfError if a checksum in it is wrong */

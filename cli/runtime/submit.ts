@@ -51,6 +51,8 @@ export function parsePriority(text: string): number {
 export interface Following {
   /** Prints what a job brought; not with --json, which prints the jobs. */
   readonly onSuccess?: (job: Job) => void;
+  /** Gets each job that has succeeded, also with --json. */
+  readonly onResult?: (job: Job) => void;
   /** false: nothing else is shown. */
   readonly show_log?: boolean;
   /** Ids of jobs that a job has submitted before it succeeded: they are waited for, too. */
@@ -124,7 +126,7 @@ async function waitQuietly(session: Session, ids: readonly number[]): Promise<Ex
 async function waitForJobs(
   session: Session,
   submitted: readonly number[],
-  { onSuccess, show_log = true, left }: Following,
+  { onSuccess, onResult, show_log = true, left }: Following,
   lines: JobLines,
 ): Promise<ExitStatus> {
   const say = (said: readonly string[] = []): void => {
@@ -152,6 +154,7 @@ async function waitForJobs(
       status = own;
       continue;
     }
+    onResult?.(watched.job);
     if (lines.result) say(lines.result(watched.job));
     else if (!session.globals.json) onSuccess?.(watched.job);
     const more = left?.(watched.job) ?? [];

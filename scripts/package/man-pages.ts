@@ -1,5 +1,6 @@
 /** Manual pages, generated from the same definitions as `--help`: one for `skein`, one for each command group. */
 import type { Command } from 'commander';
+import { converterProgram } from '../../cli/ovf/converter.ts';
 import { examplesOf } from '../../cli/runtime/examples.ts';
 import { version } from '../../src/node/host/version.ts';
 import { parameters, subcommands, wholeProgram } from '../docs/commands.ts';
@@ -60,6 +61,19 @@ function daemonPage(help: string): string {
   ]);
 }
 
+function converterPage(): string {
+  const program = converterProgram();
+  return page('ovfconverter', 1, program.description(), [
+    ...[
+      '.SH SYNOPSIS',
+      text('ovfconverter import|export file [options]'),
+      '.SH OPTIONS',
+      ...parameterItems(program),
+    ],
+    ...['.SH SEE ALSO', '.BR skein-backup (1),', '/usr/share/doc/skein/guide/export.md'],
+  ]);
+}
+
 /** The pages by their path below /usr/share/man. */
 export async function manPages(daemon_help: string): Promise<ReadonlyMap<string, string>> {
   const program = (await wholeProgram()).version(version, '--version', 'print the version');
@@ -72,6 +86,7 @@ export async function manPages(daemon_help: string): Promise<ReadonlyMap<string,
   ]);
   const pages = new Map([
     ['man1/skein.1', main],
+    ['man1/ovfconverter.1', converterPage()],
     ['man8/skeind.8', daemonPage(daemon_help)],
   ]);
   for (const group of groups) {

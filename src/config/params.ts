@@ -16,7 +16,7 @@ import type { Cluster, Disk, Instance, Nic, Node, NodeGroup, Params } from './mo
 import { disk_roles } from './state-disks.ts';
 
 /** `debian+minimal` is variant `minimal` of the OS `debian`. */
-function osBase(os: string): string {
+export function osBase(os: string): string {
   const plus = os.indexOf('+');
   return plus < 0 ? os : os.slice(0, plus);
 }

@@ -109,8 +109,45 @@ export interface NodeVerbs extends BackupVerbs, SnapshotVerbs {
     args: { instance: string; from: string; compress?: boolean };
     result: { copied_bytes: number };
   };
-  /** What a backup that is here says of its instance; null: there is none. */
-  'backup.describe': { args: { name: string }; result: InstanceBackup | null };
+  /** Removes what an unfinished export has left on this node. */
+  'export.discard': { args: { name: string }; result: null };
+  /** Sends the disks of an instance of this node, whether it is running or not, to an unfinished export on the node `to`. */
+  'export.send': {
+    args: {
+      instance: string;
+      to: string;
+      name: string;
+      by_script: boolean;
+      compress: boolean;
+      /** Its guest was started paused under this epoch, and runs as soon as the instant of the export is fixed. */
+      paused_epoch: number | null;
+    };
+    result: {
+      time: number;
+      consistency: 'stopped' | 'frozen' | 'crash';
+      dump_bytes: readonly number[];
+      copied_bytes: number;
+    };
+  };
+  /** Describes what `export.send` has sent here, and puts it in the place of the former export. */
+  'export.complete': {
+    args: { instance: string; name: string; time: number; by_script: boolean; dump_bytes: readonly number[] };
+    result: { dir: string };
+  };
+  /** Fills a new disk of this node from a dump on the node `from`. `os` has the import script; it is null for a raw image. */
+  'export.restore': {
+    args: {
+      disk: string;
+      from: string;
+      path: string;
+      size_bytes: number;
+      os: string | null;
+      compress: boolean;
+    };
+    result: null;
+  };
+  /** What an export on this node says of its instance; null if there is none. The directory `path` is tried first. */
+  'backup.describe': { args: { name: string; path?: string }; result: InstanceBackup | null };
   /** Fills a disk of this node from an image, `image`, of the backup `name` that the node `from` has. `image_mib`: where the disk is larger. */
   'backup.restore': {
     args: { disk: string; from: string; name: string; image: string; image_mib?: number; compress?: boolean };
@@ -418,7 +455,10 @@ export interface StoredBackup {
 
 /** An instance as a backup has it. */
 export interface InstanceBackup {
-  readonly version: 1;
+  /** 2 if it has dumps from an export script. */
+  readonly version: 1 | 2;
+  /** Not stored: which settings of Ganeti's are left out. */
+  readonly warnings?: readonly string[];
   /** Not stored: where it is on the node that describes it. */
   readonly files?: { readonly dir: string; readonly images: readonly string[] };
   readonly name: string;
@@ -449,6 +489,10 @@ export interface InstanceBackup {
     readonly role?: DiskRole;
     readonly mode: 'rw' | 'ro';
     readonly name: string | null;
+    /** The size of the export script's output. Absent for a raw image. */
+    readonly dump_bytes?: number;
+    /** Not stored: its file on the node that describes it. Absent below feature level 3. */
+    readonly dump?: { readonly path: string; readonly size_bytes: number; readonly by_script: boolean };
   }[];
 }
 

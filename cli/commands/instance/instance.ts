@@ -8,6 +8,7 @@ import { registerInstanceChange } from './instance-change.ts';
 import { registerClone } from './instance-clone.ts';
 import { registerInstanceDisks } from './instance-disks.ts';
 import { registerEject } from './instance-eject.ts';
+import { registerInstanceExport } from './instance-export.ts';
 import { registerGrowDisk } from './instance-grow-disk.ts';
 import { registerInstanceImport } from './instance-import.ts';
 import { addList } from './instance-list.ts';
@@ -24,6 +25,7 @@ export const register: Register = (program, wrap) => {
   registerInstanceAdd(instance, wrap);
   registerInstanceImport(instance, wrap);
   registerClone(instance, wrap);
+  registerInstanceExport(instance, wrap);
   registerBatchCreate(instance, wrap);
   addList(instance, wrap);
   registerListParameters(instance, wrap);

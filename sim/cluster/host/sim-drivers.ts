@@ -29,7 +29,14 @@ const no_backups: BackupDriver = {
   imageOf: () => [],
   list: () => Promise.resolve([]),
   describe: () => Promise.resolve(null),
+  changes: () => 0,
+  directoryOf: (name) => `/export/${name}`,
+  readText: () => Promise.resolve(null),
+  dumpSize: none,
+  withChunks: none,
   begin: none,
+  openDraft: none,
+  draft: () => ({ write: none, finish: none }),
   complete: none,
   giveUp: () => Promise.resolve(),
   remove: () => Promise.resolve(false),
@@ -196,6 +203,8 @@ function createSimOs(
     reason: '',
   };
   return {
+    exportDisk: none,
+    importDisk: none,
     offer: none,
     list: () => proc.answer(1, () => [definition]),
     create: (run, onLine, signal) =>

@@ -11,6 +11,7 @@ export const fake: HypervisorTraits = {
     migration_caps: parameter(text, null, 'Migration capabilities, as for kvm; for tests'),
     user_shutdown,
   },
-  features: ['migration', 'disk-migration', 'exclusive', 'auto-balloon'],
+  features: ['migration', 'disk-migration', 'capture', 'exclusive', 'auto-balloon'],
   conflicts: () => [],
+  toGaneti: ({ user_shutdown: _, ...params }) => params,
 };

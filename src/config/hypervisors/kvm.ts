@@ -80,6 +80,7 @@ export const kvm: HypervisorTraits = {
   features: [
     'migration',
     'disk-migration',
+    'capture',
     'qemu',
     'exclusive',
     'auto-balloon',

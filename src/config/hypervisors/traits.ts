@@ -7,6 +7,8 @@ export type HypervisorFeature =
   | 'migration'
   /** A migration can copy local disks. */
   | 'disk-migration'
+  /** The disks of a running guest can be read as they were at one instant. */
+  | 'capture'
   /** Guests are processes of the host's QEMU, which may have to emulate their CPUs. */
   | 'qemu'
   /** It can boot a helper image, to install an OS or to zero free space. */

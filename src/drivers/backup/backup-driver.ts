@@ -3,30 +3,62 @@
  * being written is in DIR/.NAME.new; complete, it takes the place of the former one, which is there until then.
  */
 import { join } from 'node:path';
+import { decodeFile } from '../../text/decode.ts';
+import { input_limits } from '../../text/input-limits.ts';
 import { createImageStore } from '../storage/file/image-file.ts';
-import { filesIn } from '../storage/storage-files.ts';
+import { filesFor, filesIn } from '../storage/storage-files.ts';
 import { DriverError } from '../types.ts';
+import { withChunks } from './data-chunks.ts';
+import { createDraft } from './draft.ts';
 import type { BackupDriver } from './types.ts';
 
 const description_file = 'instance.json';
+/** Ganeti's exports have only this description. */
+const config_file = 'config.ini';
 const settled_ms = 1_000;
-const name_rule = /^[a-z0-9][a-z0-9.-]*$/i;
+const name_rule = /^[a-z0-9][a-z0-9._-]*$/i;
+
+function nullIfMissing(error: NodeJS.ErrnoException): null {
+  if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
+  throw error;
+}
+
+function readText(path: string): Promise<string | null> {
+  return decodeFile(filesFor(path), path, input_limits.small_file).catch(nullIfMissing);
+}
+
+async function dumpSize(path: string): Promise<number | null> {
+  const found = await filesFor(path).lstat(path).catch(nullIfMissing);
+  return found?.is_file ? found.size : null;
+}
 
 /** @param dir is made when the first backup is */
 export function createBackupDriver(dir: string): BackupDriver {
-  const { mkdir, readdir, readFile, rename, rm, stat, syncDirectory, withFile } = filesIn(dir);
+  const files = filesIn(dir);
+  const { mkdir, readdir, rename, rm, stat, syncDirectory, withFile } = files;
+  const drafts = new Map<
+    string,
+    { attempt: string; begun: Promise<void>; draft: ReturnType<typeof createDraft> }
+  >();
+  let changes = 0;
 
-  async function exists(path: string): Promise<boolean> {
-    return (await readText(path)) !== null;
+  async function isComplete(path: string): Promise<boolean> {
+    for (const file of [description_file, config_file])
+      if ((await stat(join(path, file)).catch(nullIfMissing)) !== null) return true;
+    return false;
   }
 
-  async function readText(path: string): Promise<string | null> {
-    try {
-      return (await readFile(path)).toString();
-    } catch (error) {
-      if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
-      throw error;
-    }
+  async function closeDraft(name: string): Promise<void> {
+    const open = drafts.get(name);
+    drafts.delete(name);
+    await open?.draft.close();
+  }
+
+  function writeText(path: string, text: string): Promise<void> {
+    return withFile(path, 'w', async (file) => {
+      await file.write(Buffer.from(text), 0);
+      await file.sync();
+    });
   }
 
   function placeOf(name: string): { readonly path: string; readonly fresh: string; readonly former: string } {
@@ -41,8 +73,8 @@ export function createBackupDriver(dir: string): BackupDriver {
   /** Whoever died between the two steps of a replacement had the former one aside. */
   async function settle(name: string): Promise<void> {
     const { path, former } = placeOf(name);
-    if (!(await exists(join(former, description_file)))) return;
-    if (await exists(join(path, description_file))) await rm(former, { recursive: true, force: true });
+    if (!(await isComplete(former))) return;
+    if (await isComplete(path)) await rm(former, { recursive: true, force: true });
     else await rename(former, path);
   }
 
@@ -61,6 +93,11 @@ export function createBackupDriver(dir: string): BackupDriver {
 
   return {
     images: createImageStore(dir),
+    changes: () => changes,
+    directoryOf: (name) => placeOf(name).path,
+    readText,
+    dumpSize,
+    withChunks,
 
     imageOf(name, disk_uuid, complete) {
       const { path, fresh } = placeOf(name);
@@ -72,13 +109,18 @@ export function createBackupDriver(dir: string): BackupDriver {
       if (changed_ms === null) return [];
       if (listed?.changed_ms === changed_ms) return listed.names;
       const entries = await readdir(dir);
-      const names = new Set(entries.map((entry) => /^\.(.+)\.old$/.exec(entry)?.[1] ?? entry));
+      const all = new Set(entries.map((entry) => /^\.(.+)\.old$/.exec(entry)?.[1] ?? entry));
+      const names = [...all].filter((name) => name_rule.test(name));
       const found: string[] = [];
-      for (const name of names)
-        if (name_rule.test(name) && (await this.describe(name)) !== null) found.push(name);
+      for (const name of names) {
+        await settle(name);
+        if (await isComplete(placeOf(name).path)) found.push(name);
+      }
       found.sort();
-      // What changes within a tick of the file system's clock may have been missed.
-      listed = Date.now() - changed_ms > settled_ms ? { changed_ms, names: found } : null;
+      // What changes within a tick of the file system's clock may have been missed. A directory that is still being
+      // copied here becomes complete without a change to its parent.
+      const is_final = Date.now() - changed_ms > settled_ms && found.length === names.length;
+      listed = is_final ? { changed_ms, names: found } : null;
       return found;
     },
 
@@ -95,31 +137,52 @@ export function createBackupDriver(dir: string): BackupDriver {
       await mkdir(fresh, { mode: 0o700 });
     },
 
-    async complete(name, description) {
+    openDraft(name, attempt) {
+      if (drafts.get(name)?.attempt !== attempt) {
+        const draft = createDraft(files, placeOf(name).fresh);
+        const begun = closeDraft(name).then(() => this.begin(name));
+        drafts.set(name, { attempt, begun, draft });
+      }
+      return drafts.get(name)!.begun;
+    },
+
+    draft(name, attempt) {
+      const open = drafts.get(name);
+      if (open?.attempt === attempt) return open.draft;
+      throw new DriverError(
+        'failed',
+        `the agent that stores the export ${name} was restarted; export it again`,
+      );
+    },
+
+    async complete(name, description, config) {
       const { path, fresh, former } = placeOf(name);
-      await withFile(join(fresh, description_file), 'w', async (file) => {
-        await file.write(Buffer.from(description), 0);
-        await file.sync();
-      });
+      await closeDraft(name);
+      if (config !== undefined) await writeText(join(fresh, config_file), config);
+      await writeText(join(fresh, description_file), description);
       await syncDirectory(fresh);
-      if (await exists(join(path, description_file))) await rename(path, former);
+      if (await isComplete(path)) await rename(path, former);
       // Not a complete one.
       else await rm(path, { recursive: true, force: true });
       await rename(fresh, path);
       await syncDirectory(dir);
+      changes += 1;
       await rm(former, { recursive: true, force: true });
     },
 
     async remove(name) {
-      const was_there = (await this.describe(name)) !== null;
       const { path, fresh } = placeOf(name);
+      await settle(name);
+      const was_there = await isComplete(path);
       // From here on it is none, however long the rest takes.
-      await rm(join(path, description_file), { force: true });
+      for (const file of [config_file, description_file]) await rm(join(path, file), { force: true });
       for (const each of [path, fresh]) await rm(each, { recursive: true, force: true });
+      changes += 1;
       return was_there;
     },
 
     async giveUp(name) {
+      await closeDraft(name);
       await rm(placeOf(name).fresh, { recursive: true, force: true });
     },
   };

@@ -29,6 +29,7 @@ export function openFile(path: string, shape: ImageShape, most_bytes: number, ta
   if (shape.disk_bytes > most_bytes) throw tooLarge(String(shape.disk_bytes), most_bytes);
   return {
     kind: 'file',
+    disk_bytes: shape.disk_bytes,
     writeTo(target) {
       task.progress('writing the image', 0, null);
       return convertImage(path, shape.format, target, task.signal);

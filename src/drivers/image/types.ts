@@ -35,7 +35,7 @@ export interface ImageTarget {
 export type OpenImage =
   | { readonly kind: 'stream'; readonly pieces: AsyncIterable<ImagePiece> }
   /** The caller syncs the volume afterwards. */
-  | { readonly kind: 'file'; writeTo(target: ImageTarget): Promise<void> };
+  | { readonly kind: 'file'; readonly disk_bytes: number; writeTo(target: ImageTarget): Promise<void> };
 
 /** The files of catalog images on this host. A file that is present is complete and was verified. */
 export interface ImageCache {

@@ -10,10 +10,13 @@ import { existsSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import test from 'node:test';
 import { runCommand } from '../process/run-command.ts';
 import { guestSpec } from '../testing/guest-spec.ts';
 import { inNamespaces } from '../testing/in-namespace.ts';
+import { waitFor } from '../testing/wait-for.ts';
 import { createOsDriver } from './os-driver.ts';
 
 const definitions = '/usr/share/ganeti/os';
@@ -21,8 +24,10 @@ const missing = existsSync(join(definitions, 'debootstrap'))
   ? false
   : 'needs the Debian package ganeti-instance-debootstrap';
 
-await inNamespaces(import.meta.url, ['mount', 'losetup', 'mke2fs', 'tar', 'busybox', 'dpkg'], () => {
-  test('debootstrap installs on an image file, and leaves no loop device', { skip: missing }, async (t) => {
+await inNamespaces(import.meta.url, ['mount', 'losetup', 'mke2fs', 'dump', 'tar', 'busybox', 'dpkg'], () => {
+  test('debootstrap installs, exports and imports an image file, and leaves no loop device', {
+    skip: missing,
+  }, async (t) => {
     const dir = await mkdtemp(join(tmpdir(), 'deb-'));
     const run = (...argv: readonly string[]) => runCommand(argv, { timeout_ms: 20_000 });
     const etc = '/etc/ganeti/instance-debootstrap';
@@ -76,7 +81,26 @@ await inNamespaces(import.meta.url, ['mount', 'losetup', 'mke2fs', 'tar', 'busyb
       /Invalid value 'ntfs' for the filesystem parameter/,
     );
     await install({ filesystem: 'ext4' });
-    assert.equal((await run('losetup', '-j', image)).stdout, '');
+    const own = { os: 'debootstrap+plain', osparams: {}, ...common, ...rest };
+    const dump: Uint8Array[] = [];
+    const take = async (output: AsyncIterable<Uint8Array>) => void dump.push(await buffer(output));
+    await driver.exportDisk(own, 0, { expect: () => undefined, take }, idle);
+    for (const size of ['0', '600M']) await run('truncate', '-s', size, image);
+    await assert.rejects(
+      driver.exportDisk(
+        own,
+        0,
+        { expect: () => undefined, take: async (output) => void (await buffer(output)) },
+        idle,
+      ),
+      /failed/,
+    );
+    await driver.importDisk(own, 0, Readable.from(dump), idle);
+    await waitFor(
+      'the loop device to be released',
+      20_000,
+      async () => (await run('losetup', '-j', image)).stdout === '',
+    );
     await mount('-o', 'loop,ro', image, join(dir, 'installed'));
     assert.equal(await readFile(join(dir, 'installed/etc/hostname'), 'utf8'), 'deb1\n');
     assert.match(await readFile(join(dir, 'installed/etc/fstab'), 'utf8'), /ext4/);

@@ -29,6 +29,7 @@ async function setUp(t: TestContext, create: string, verify = 'true'): Promise<R
   await writeFile(join(dir, 'ganeti_api_version'), '20\n');
   await writeFile(join(dir, 'variants.list'), 'small\n');
   await writeFile(join(dir, 'parameters.list'), 'root-size How large\n');
+  await writeFile(join(dir, 'skein_takes_files'), '');
   const bodies = { create, verify, import: 'true', export: 'true', rename: 'true' };
   for (const [name, body] of Object.entries(bodies)) {
     await writeFile(join(dir, name), `#!/bin/sh\n${body.replaceAll('@TOP@', top)}\n`);

@@ -9,13 +9,13 @@ import { dirname, join } from 'node:path';
 import { tapName } from '../network/tap.ts';
 import { containedArgv } from '../process/contained-argv.ts';
 import { runCommand } from '../process/run-command.ts';
-import { filesFor } from '../storage/storage-files.ts';
-import { withDiskFiles } from '../storage/uri/uri-files.ts';
 import { DriverError } from '../types.ts';
+import { DumpError, exportScript, importScript, type Script } from './dump-scripts.ts';
 import { installAnswers, work_paths } from './install-package.ts';
 import { createMetadataService } from './metadata-service.ts';
 import { commonApiVersion, listOsDefinitions, takesParameter } from './os-definition.ts';
 import { createEnvironment, splitOsName, verifyEnvironment } from './os-environment.ts';
+import { withScriptDisks } from './script-disks.ts';
 import type { HelperRun, Installation, OsDefinition, OsDriver, OsRun } from './types.ts';
 
 export interface OsDriverOptions {
@@ -30,13 +30,6 @@ const tail_lines = 10;
 /** Striking shorter values would garble the log, and tell them by what is missing. */
 const least_hidden_chars = 4;
 const verify_timeout_ms = 60_000;
-
-interface Script {
-  /** `verify`: no other than that. */
-  readonly name: 'create' | 'rename' | 'verify';
-  /** Besides what all scripts get. */
-  readonly env: Readonly<Record<string, string>>;
-}
 
 /** Throws `not-found` or `invalid`, saying what would be right. */
 function checkRun(
@@ -135,12 +128,13 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       onLine(line);
     };
     // The child changes its directory by itself: spawn() would block the event loop on a share that hangs.
-    const command = async (name: string, ...args: readonly string[]) => [
+    const command = async (wrapper: readonly string[], name: string, ...args: readonly string[]) => [
       ...['/usr/bin/env', '-C', definition.path],
-      ...(await containedArgv([join(definition.path, name), ...args])),
+      ...(await containedArgv([...wrapper, join(definition.path, name), ...args])),
     ];
-    if (version >= 20) {
-      const argv = await command('verify', 'parameters');
+    // An export has no secret parameters, which `verify` may insist on.
+    if (version >= 20 && script.name !== 'export') {
+      const argv = await command([], 'verify', 'parameters');
       await runCommand(argv, {
         timeout_ms: Math.min(verify_timeout_ms, run.timeout_ms),
         env: verifyEnvironment(run, version),
@@ -149,27 +143,17 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       });
     }
     if (script.name === 'verify') return;
-    const disks = run.guest.disks.map(({ path }, index) => ({
-      path,
-      size_mib: run.disk_sizes_mib[index] ?? 0,
-    }));
-    await withDiskFiles(
-      disks,
-      { signal, ...(run.admit && { admit: run.admit }) },
-      async ({ paths, prefix }) => {
-        await run.opened?.();
-        const block_devices = await Promise.all(
-          paths.map(async (path) => (await filesFor(path).stat(path)).is_block_device),
-        );
-        await runCommand([...prefix, ...(await command(script.name))], {
-          timeout_ms: run.timeout_ms,
-          admit: run.admit,
-          env: { ...createEnvironment(run, version, block_devices, paths), ...script.env },
-          onLine: hear,
-          signal,
-        });
-      },
-    );
+    const options = { signal, read_only: script.name === 'export', onProblem: hear };
+    await withScriptDisks(run, definition, options, async ({ paths, block_devices, prefix }) => {
+      const common = createEnvironment(run, version, block_devices, paths);
+      await (script.run ?? runCommand)([...prefix, ...(await command(script.wrapper ?? [], script.name))], {
+        timeout_ms: run.timeout_ms,
+        admit: run.admit,
+        env: { ...common, ...script.env?.(common) },
+        onLine: hear,
+        signal,
+      });
+    });
   }
 
   async function runWithLog(
@@ -198,7 +182,8 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
       return definition;
     } catch (error) {
       const code = error instanceof DriverError ? error.code : 'failed';
-      const said = log.tail.length === 0 ? (error as Error).message : log.tail.join('\n');
+      const said =
+        log.tail.length === 0 || error instanceof DumpError ? (error as Error).message : log.tail.join('\n');
       const how =
         code === 'timeout'
           ? `did not finish within ${run.timeout_ms / 1000} s and was killed`
@@ -220,7 +205,7 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
   async function offer(run: HelperRun, signal: AbortSignal): Promise<Installation> {
     const ip = run.guest.nics.find(({ uuid }) => uuid === run.nic)?.ip;
     if (!ip) throw new DriverError('invalid', `NIC ${run.nic} of ${run.guest.name} needs an IP address`);
-    const definition = await runWithLog({ name: 'verify', env: {} }, run, () => undefined, signal);
+    const definition = await runWithLog({ name: 'verify' }, run, () => undefined, signal);
     const answers = await installAnswers(run, definition, signal);
     const { sent, close } = serve({ ip, tap: tapName(run.nic), answers });
     return { isFetched: () => work_paths.some((path) => sent().has(path)), close };
@@ -230,10 +215,16 @@ export function createOsDriver(options: OsDriverOptions): OsDriver {
     list: () => listOsDefinitions(options.paths),
     offer,
     async create(run, onLine, signal) {
-      await runWithLog({ name: 'create', env: {} }, run, onLine, signal);
+      await runWithLog({ name: 'create' }, run, onLine, signal);
     },
     async rename(run, old_name, onLine, signal) {
-      await runWithLog({ name: 'rename', env: { OLD_INSTANCE_NAME: old_name } }, run, onLine, signal);
+      await runWithLog({ name: 'rename', env: () => ({ OLD_INSTANCE_NAME: old_name }) }, run, onLine, signal);
+    },
+    async exportDisk(run, index, sink, signal) {
+      await runWithLog(exportScript(index, sink), run, () => undefined, signal);
+    },
+    async importDisk(run, index, dump, signal) {
+      await runWithLog(importScript(index, dump), run, () => undefined, signal);
     },
   };
 }

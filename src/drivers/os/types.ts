@@ -58,6 +58,14 @@ export interface Installation {
   close(): void;
 }
 
+/** Where the output of an export script goes. */
+export interface DumpSink {
+  /** The script has predicted the size of its output. */
+  expect(size_bytes: number): void;
+  /** The dump is valid only if the script then succeeds. */
+  take(dump: AsyncIterable<Uint8Array>): Promise<void>;
+}
+
 export interface OsDriver {
   /** Has the parameters verified here, then serves them and the definition to the helper guest of `run`, until that is closed. */
   offer(run: HelperRun, signal: AbortSignal): Promise<Installation>;
@@ -66,4 +74,8 @@ export interface OsDriver {
   create(run: OsRun, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
   /** Runs `rename`, which tells what is installed its new name, that of `run`. Otherwise like {@link create}. */
   rename(run: OsRun, old_name: string, onLine: (line: string) => void, signal: AbortSignal): Promise<void>;
+  /** Runs `export` for the disk with this index. It gets read-only loop devices where that is possible. */
+  exportDisk(run: OsRun, index: number, sink: DumpSink, signal: AbortSignal): Promise<void>;
+  /** Runs `import` for the disk with this index. */
+  importDisk(run: OsRun, index: number, dump: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>;
 }

@@ -113,3 +113,10 @@ test('an error thrown by the listener ends the program and is passed on', async 
   });
   await assert.rejects(run, RangeError);
 });
+
+test('a program is killed if it is canceled while it is being started', async () => {
+  const stop = new AbortController();
+  const running = runCommand(['sleep', '60'], { timeout_ms: 30_000, signal: stop.signal });
+  stop.abort();
+  await assert.rejects(running, /was canceled/);
+});

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { Readable } from 'node:stream';
+import { Readable, type Writable } from 'node:stream';
 import { DriverError } from '../types.ts';
 import { withoutOomProtection } from './oom-score.ts';
 import { default_path, missingProgram } from './program-path.ts';
@@ -17,6 +17,8 @@ export interface RunOptions {
   readonly cwd?: string | undefined;
   /** Written to standard input, which is empty otherwise. */
   readonly input?: string | Uint8Array | Readable | undefined;
+  /** Gets standard output, which is then neither kept nor split into lines. It may be written after the program has succeeded. */
+  readonly output?: Writable | undefined;
   /** Its process does nothing until this resolves. If it rejects, that is killed and the error passed on. */
   readonly admit?: ((pid: number) => Promise<void>) | undefined;
   /** Sees each line of stdout and stderr as it comes. If it throws, the program is killed and the error passed on. */
@@ -147,7 +149,8 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
     const max = options.max_output_bytes ?? default_max_output_bytes;
     const stdout = new Collector(max, (line) => guarded(line, 'stdout'));
     const stderr = new Collector(max, (line) => guarded(line, 'stderr'));
-    child.stdout?.setEncoding('utf8').on('data', (chunk: string) => stdout.add(chunk));
+    if (options.output) child.stdout?.pipe(options.output);
+    else child.stdout?.setEncoding('utf8').on('data', (chunk: string) => stdout.add(chunk));
     child.stderr?.setEncoding('utf8').on('data', (chunk: string) => stderr.add(chunk));
 
     const timer = setTimeout(
@@ -162,6 +165,8 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
     );
     const onAbort = (): void => kill(aborted());
     options.signal?.addEventListener('abort', onAbort, { once: true });
+    // It may have been aborted while the process was being started.
+    if (options.signal?.aborted) onAbort();
 
     function finish(): void {
       if (settled) return;
@@ -169,7 +174,8 @@ export async function runCommand(argv: readonly string[], options: RunOptions): 
       clearTimeout(timer);
       clearTimeout(grace);
       options.signal?.removeEventListener('abort', onAbort);
-      child.stdout?.destroy();
+      if (!options.output || verdict !== null || exit?.code !== 0) child.stdout?.destroy();
+      else options.output.once('close', () => child.stdout?.destroy());
       child.stderr?.destroy();
       stdout.end();
       stderr.end();

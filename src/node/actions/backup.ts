@@ -1,4 +1,4 @@
-/** Verbs of backups: one is written where it is to be, from the disks of the instance's host, and read from where it is. */
+/** The verbs that write and restore exports below feature level 3. The export-*.ts files have their successors. */
 
 import type { StateView } from '../../config/api.ts';
 import { unfitSource } from '../../config/ha/good-replica.ts';
@@ -77,15 +77,6 @@ export const writeBackup: Actions['backup.write'] = async (
     await backup.giveUp(name);
     throw error;
   }
-};
-
-export const describeBackup: Actions['backup.describe'] = async ({ drivers }, { name }) => {
-  const text = await drivers.backup.describe(name);
-  if (text === null) return null;
-  const found = JSON.parse(text) as InstanceBackup;
-  if (found.version !== 1) throw new Error(`backup ${name} has version ${found.version}: expected 1`);
-  const pathOf = (image: string): string => String(drivers.backup.imageOf(name, image, true)[1]);
-  return { ...found, files: { dir: pathOf(''), images: found.disks.map(({ uuid }) => pathOf(uuid)) } };
 };
 
 export const restoreBackup: Actions['backup.restore'] = async (world, args, ctx) => {

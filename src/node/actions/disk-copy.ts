@@ -56,7 +56,11 @@ export async function copyDiskHere(
         hash,
         ...(packing && { compress: true }),
       };
-      let bytes = await askAgain(options, ask, () => failed);
+      let bytes = await askAgain(
+        options,
+        () => options.ask(ask),
+        () => failed,
+      );
       if (packing && bytes instanceof Uint8Array && bytes.byteLength < length)
         bytes = await packing.unpack(bytes, length);
       if (bytes !== null) {
@@ -84,11 +88,15 @@ export async function copyDiskHere(
 }
 
 /** Until it is answered, refused, or for too long neither. */
-async function askAgain(options: CopyOptions, params: ReadAsk, isOver: () => boolean): Promise<unknown> {
+export async function askAgain<T>(
+  options: Pick<CopyOptions, 'now_ms' | 'pause'>,
+  ask: () => Promise<T>,
+  isOver: () => boolean,
+): Promise<T> {
   const begun_ms = options.now_ms();
   for (let delay_ms = 100; ; delay_ms = Math.min(5_000, delay_ms * 2)) {
     try {
-      return await options.ask(params);
+      return await ask();
     } catch (error) {
       const { code } = error as { code?: string };
       const again = ['unreachable', 'broken', 'timeout', 'busy', 'remote-busy', 'closed'].includes(

@@ -23,10 +23,13 @@ import { cloneDisks, restoreSnapshot } from '../snapshots/restore.ts';
 import { chooseMethod, takeSnapshot } from '../snapshots/take.ts';
 import { copySnapshot, findSnapshot } from '../snapshots/transfer.ts';
 import { adoptVolume, giveVolumeBack, inspectVolume } from './adoption.ts';
-import { describeBackup, removeBackup, restoreBackup, writeBackup } from './backup.ts';
+import { removeBackup, restoreBackup, writeBackup } from './backup.ts';
 import { awaitCertificate, checkCertificate } from './certificate.ts';
 import { compareDisk, copyDisk, createDisk, growDisk, infoOfDisk, removeDisk } from './disk.ts';
 import { discardDisks, makeDisk } from './disk-change.ts';
+import { restoreDump } from './export-restore.ts';
+import { sendDisks } from './export-send.ts';
+import { completeExport, describeBackup, discardExport } from './export-store.ts';
 import { endHelper, runHelper } from './helper.ts';
 import { runHooks } from './hooks.ts';
 import { balloonInstance, mayPlug, plugDevices, resizeInstance, unplugDevices } from './hotplug.ts';
@@ -114,6 +117,10 @@ const actions: Actions = {
   'backup.load': loadBackup,
   'backup.await-boot': awaitBoot,
   'backup.delete': deleteBackups,
+  'export.discard': discardExport,
+  'export.send': sendDisks,
+  'export.complete': completeExport,
+  'export.restore': restoreDump,
   'takeover.dry-start': dryStartPlanned,
   'takeover.record': readGanetiRecord,
   'takeover.check': checkUnused,
@@ -194,6 +201,7 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
   'backup.restore',
   'backup.create',
   'backup.load',
+  'export.restore',
   'transfer.send',
   'transfer.receive',
   'os.image',
@@ -214,6 +222,7 @@ const writers: ReadonlySet<VerbName> = new Set([
   'backup.restore',
   'backup.create',
   'backup.load',
+  'export.restore',
   'transfer.send',
   'transfer.receive',
   'os.image',

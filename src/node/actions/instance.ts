@@ -28,6 +28,8 @@ import { type ActionContext, type Actions, type ActionWorld, instanceOf } from '
 
 /** Longest that a script of an OS definition may take. */
 const os_create_timeout_ms = 60 * 60 * 1000;
+/** For the scripts `export` and `import`, which handle a whole disk. */
+export const dump_timeout_ms = 86_400_000;
 
 /** Activates the instance's disks on this host, and resolves to their paths. */
 export async function diskPaths(world: ActionWorld, instance: Instance): Promise<readonly string[]> {
@@ -255,7 +257,7 @@ export function osRunOf(
   world: ActionWorld,
   args: NodeVerbs['os.create']['args'],
   all_disks: readonly WritableDisk[],
-  script: 'create' | 'rename',
+  script: 'create' | 'rename' | 'export' | 'import',
 ): OsRun {
   const instance = instanceOf(world, args.instance);
   // The disks may be new ones that replace the instance's, in the same order.
@@ -292,11 +294,11 @@ export function osRunOf(
 }
 
 /** A script that writes to the instance's disks: never while its guest is here. */
-async function runOs(
+export async function runOs(
   world: ActionWorld,
   args: NodeVerbs['os.create']['args'],
   ctx: ActionContext,
-  script: 'create' | 'rename',
+  script: 'create' | 'rename' | 'import',
   act: (run: OsRun, onLine: (line: string) => void) => Promise<void>,
 ): Promise<null> {
   const instance = instanceOf(world, args.instance);

@@ -12,6 +12,7 @@ import { serveBackupReads } from './backup-read.ts';
 import { serveCommands } from './command-server.ts';
 import { serveDiskReads } from './disk-copy.ts';
 import { serveDryStarts } from './dry-start.ts';
+import { serveExports } from './export-server.ts';
 import { serveImageReads } from './images.ts';
 import type { StepServer } from './index.ts';
 import { serveMigrationEndpoints } from './migration-endpoint.ts';
@@ -58,6 +59,7 @@ export function serveNodeMethods({
   serveSnapshotReads(node);
   serveBackupReads(node);
   serveBackupDirectories(node);
+  serveExports(node);
   serveImageReads(node);
   serveFollow(node);
   serveMigrationEndpoints(node);

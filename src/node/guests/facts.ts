@@ -34,7 +34,7 @@ export function createFacts(
   measures: Measures,
   hypervisors: ReadonlyMap<string, HypervisorDriver>,
   os: OsDriver,
-  backup: Pick<BackupDriver, 'list'>,
+  backup: Pick<BackupDriver, 'list' | 'changes'>,
   ailing: () => string,
   pollEnded: EndedGuests['look'],
   diskSpace: () => Promise<Space>,
@@ -47,10 +47,12 @@ export function createFacts(
   let names: readonly string[] = [];
   let backups: readonly string[] = [];
   let backups_at_ms = Number.NEGATIVE_INFINITY;
+  let backup_changes = 0;
   let names_at_ms = Number.NEGATIVE_INFINITY;
   return {
     async collect(hypervisor) {
-      if (now_ms() - backups_at_ms > backups_max_age_ms) {
+      if (now_ms() - backups_at_ms > backups_max_age_ms || backup.changes() !== backup_changes) {
+        backup_changes = backup.changes();
         backups_at_ms = now_ms();
         backups = await listBackups();
       }

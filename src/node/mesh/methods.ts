@@ -27,6 +27,7 @@ import type { LoginEvent } from '../users/login-limits.ts';
 type None = Record<string, never>;
 /** `instance` is a UUID. */
 type OfInstance = { instance: string };
+type OfDraft = { name: string; attempt: string };
 
 export interface PeerMethods {
   // Only the leader answers these; any other member rejects with the code `not-leader`.
@@ -72,6 +73,13 @@ export interface PeerMethods {
   'snapshot.read': { params: ReadAsk & { snapshot: string; index: number }; result: Uint8Array | null };
   'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
   'backup.directory': { params: DirectoryCall; result: unknown };
+  /** These write an export on the node that stores it. `export.finish` makes one file durable. */
+  'export.open': { params: OfDraft; result: null };
+  'export.put': { params: OfDraft & { file: string; offset: number; chunk: PackedChunk }; result: null };
+  'export.finish': { params: OfDraft & { file: string; size_bytes: number }; result: null };
+  /** These read a dump there, as a `ChunkReader` does. */
+  'export.map': { params: { path: string; offset: number }; result: readonly number[] };
+  'export.read': { params: { path: string; offset: number; compress: boolean }; result: PackedChunk | null };
   /** A range of a cached image, by its UUID. */
   'image.read': { params: { image: string; offset: number; length: number }; result: Uint8Array };
   'mirror.hash': { params: HashAsk; result: readonly string[] };
@@ -174,6 +182,11 @@ export interface DirectoryCall {
   readonly target: string;
   readonly call: keyof RemoteDirectory;
   readonly args: readonly unknown[];
+}
+
+export interface PackedChunk {
+  readonly bytes: Uint8Array;
+  readonly gzip: boolean;
 }
 
 export interface HashAsk {

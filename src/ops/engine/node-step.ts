@@ -26,6 +26,8 @@ const abortable: ReadonlySet<string> = new Set<VerbName>([
   'backup.verify',
   'backup.load',
   'backup.await-boot',
+  'export.send',
+  'export.restore',
   'transfer.send',
   'transfer.receive',
   'image.fetch',

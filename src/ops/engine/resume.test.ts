@@ -266,6 +266,15 @@ const scenarios: readonly Scenario[] = [
     },
   },
   {
+    name: 'backup without a shutdown',
+    op: { OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', target_node: 'n3', shutdown: false },
+    prepare: withWeb({ template: 'file' }),
+    check: (w) => {
+      assert.deepEqual([...w.nodes.get(node_uuid(3))!.backups.keys()], ['web']);
+      assert.ok(!w.calls.some(({ verb }) => verb === 'instance.stop'));
+    },
+  },
+  {
     name: 'backup with zeroing',
     op: {
       OP_ID: 'OP_BACKUP_EXPORT',
@@ -285,7 +294,16 @@ const scenarios: readonly Scenario[] = [
     check: (w) => {
       assert.deepEqual(
         [...new Set(w.calls.map(({ verb }) => verb))],
-        ['node.check', 'disk.info', 'instance.stop', 'helper.run', 'backup.write', 'instance.start'],
+        [
+          'export.discard',
+          'node.check',
+          'disk.info',
+          'instance.stop',
+          'helper.run',
+          'instance.start',
+          'export.send',
+          'export.complete',
+        ],
       );
       assert.deepEqual(runsOn(w), [node_uuid(1)]);
     },

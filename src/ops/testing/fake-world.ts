@@ -281,12 +281,22 @@ export function createFakeWorld(node_count = 3): FakeWorld {
         node.copied.add(uuid_of_disk);
         return { copied_bytes: 1 };
       }
+      case 'export.discard':
+        return null;
+      case 'export.send':
+        if (args.paused_epoch !== null && !node.guests.has(instance!.name))
+          throw new NodeCallError('failed', `${instance!.name} was not started`);
+        return { time: 1, consistency: 'stopped', dump_bytes: instance!.disks.map(() => 1), copied_bytes: 1 };
+      case 'export.restore':
+        node.copied.add(String(args.disk));
+        return null;
+      case 'export.complete':
       case 'backup.write': {
-        const from = nodeOf(String(args.from));
-        if (from.guests.has(instance!.name)) throw new Error(`${instance!.name} writes what is copied`);
+        if (verb === 'backup.write' && nodeOf(String(args.from)).guests.has(instance!.name))
+          throw new Error(`${instance!.name} writes what is copied`);
         const { name, os, hypervisor, hvparams, beparams, osparams, tags, disk_template } = instance!;
         const disks = instance!.disks.map((id) => state.get('disks', id)!);
-        node.backups.set(name, {
+        node.backups.set(String(args.name ?? name), {
           ...{ version: 1, time: 1, name, os, hypervisor, hvparams, beparams, osparams, tags, disk_template },
           nics: instance!.nics.map(({ mac, ip, nicparams }) => ({
             ...{ name: null, mac, ips: ip === null ? [] : [ip], network: null, nicparams },
@@ -299,7 +309,7 @@ export function createFakeWorld(node_count = 3): FakeWorld {
             ...(params && { params }),
           })),
         });
-        return { copied_bytes: 1 };
+        return verb === 'backup.write' ? { copied_bytes: 1 } : { dir: `/export/${args.name}` };
       }
       case 'backup.describe':
         return node.backups.get(String(args.name)) ?? null;

@@ -21,7 +21,7 @@ export interface FakeDriverOptions {
 interface FakeRecord {
   readonly boot_id: string;
   /** `sent`: stands still, and its copy on another host may go on. */
-  readonly state: 'running' | 'paused' | 'sent';
+  readonly state: 'running' | 'prelaunch' | 'paused' | 'sent';
   readonly resets: number;
   readonly reset_key?: string;
   readonly guest: GuestSpec;
@@ -124,7 +124,15 @@ export function createFakeDriver(options: FakeDriverOptions): HypervisorDriver {
     resources: linuxResources,
     capabilities: () => Promise.resolve({ available: true, reason: '', details: { dir } }),
     validate,
-    start: (guest, { paused, here }) => start(guest, paused, here),
+    async start(guest, { paused, here }) {
+      const former = await read(guest.name);
+      await start(guest, paused, here);
+      if (former === null && paused)
+        await change(guest.name, (record) => ({ ...record, state: 'prelaunch' }));
+      // As with QEMU, a second start lets a guest run that was started paused.
+      if (former?.state === 'prelaunch' && !paused)
+        await change(guest.name, (record) => ({ ...record, state: 'running' }));
+    },
     async stop(name) {
       await rm(pathOf(name), { force: true });
       return [];

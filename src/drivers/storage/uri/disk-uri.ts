@@ -7,6 +7,8 @@ type Options = Readonly<Record<string, unknown>>;
 const rbd_uri =
   /^rbd:([^/:@\\]+)\/(?:([^/:@\\]+)\/)?([^/:@\\]+)(?:@(skein-[\w-]+))?((?::(?:id|conf)=[^:\\]+)*)$/;
 const gluster_uri = /^gluster(?:\+tcp)?:\/\/(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d+))?\/([^/?]+)\/([^?]+)$/;
+/** How a capture of a running guest offers its disks. */
+const nbd_uri = /^nbd\+unix:\/\/\/([^?]*)\?socket=(\/.+)$/;
 const gluster_port = '24007';
 
 /** Tells a URI from the path of a file or device. */
@@ -16,7 +18,7 @@ export function isDiskUri(path: string): boolean {
 
 /** @throws DriverError `unsupported` for other protocols and options */
 export function uriBlockOptions(uri: string): Options {
-  const options = rbdOptions(uri) ?? glusterOptions(uri);
+  const options = rbdOptions(uri) ?? glusterOptions(uri) ?? nbdOptions(uri);
   if (options !== null) return options;
   // The rest of the URI may contain a key or a password.
   const shown = /^[^:]*:(?:\/\/)?/.exec(uri)?.[0] ?? '';
@@ -46,6 +48,11 @@ function glusterOptions(uri: string): Options | null {
   const [, ipv6, name, port = gluster_port, volume, path] = gluster_uri.exec(uri) ?? [];
   if (path === undefined) return null;
   return { driver: 'gluster', volume, path, server: [{ type: 'inet', host: ipv6 ?? name, port }] };
+}
+
+function nbdOptions(uri: string): Options | null {
+  const [, name, path] = nbd_uri.exec(uri) ?? [];
+  return path === undefined ? null : { driver: 'nbd', export: name, server: { type: 'unix', path } };
 }
 
 /** The file name by which QEMU's tools open the URI as a raw image, so that they never guess a format from a guest's data. */

@@ -26,15 +26,27 @@ export interface DiskFiles {
 const poll_ms = 20;
 
 /** The size is fixed, so that a program that truncates the file cannot shrink the volume. */
-function exportArguments(uri: string, size_mib: number, name: string, mountpoint: string): readonly string[] {
+function exportArguments(
+  uri: string,
+  size_mib: number,
+  name: string,
+  mountpoint: string,
+  read_only: boolean,
+): readonly string[] {
   const file = { ...uriBlockOptions(uri), cache: { direct: true } };
-  const node = { driver: 'raw', 'node-name': name, size: size_mib * 2 ** 20, file };
+  const node = {
+    driver: 'raw',
+    'node-name': name,
+    size: size_mib * 2 ** 20,
+    file,
+    ...(read_only && { 'read-only': true }),
+  };
   const fuse = {
     type: 'fuse',
     id: name,
     'node-name': name,
     mountpoint,
-    writable: true,
+    writable: !read_only,
     'allow-other': 'off',
   };
   return ['--blockdev', JSON.stringify(node), '--export', JSON.stringify(fuse)];
@@ -52,7 +64,7 @@ async function pidWhenReady(pid_file: string, tool: QemuTool): Promise<number> {
 
 export async function withDiskFiles<T>(
   disks: readonly { readonly path: string; readonly size_mib: number }[],
-  options: Omit<OpenOptions, 'writable'>,
+  options: Omit<OpenOptions, 'writable'> & { readonly read_only?: boolean },
   use: (files: DiskFiles) => Promise<T>,
 ): Promise<T> {
   const paths = disks.map(({ path }) => path);
@@ -74,7 +86,7 @@ export async function withDiskFiles<T>(
       if (!isDiskUri(path)) continue;
       const file = join(directory, `disk${index}`);
       await writeFile(file, '', { mode: 0o600 });
-      argv.push(...exportArguments(path, size_mib, `disk${index}`, file));
+      argv.push(...exportArguments(path, size_mib, `disk${index}`, file, options.read_only === true));
       paths[index] = file;
     }
     const tool = startQemuTool(uris.join(', '), 'qemu-storage-daemon', argv, options);

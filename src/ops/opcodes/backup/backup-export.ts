@@ -1,10 +1,9 @@
 /**
- * Writes a backup of an instance on a node: an image of each of its disks, and what it is. Its guest is stopped meanwhile, so that
- * all disks are of one moment, and started again. A former backup on that node stays until the new one is complete.
- * In mode `remote` the disks go to another cluster instead, which was told to expect them (backup-send.ts).
+ * Exports an instance: its settings, and its disks as they were at one instant. They go to a node (export-to-node.ts), or in
+ * mode `remote` to another cluster, which was told to expect them (backup-send.ts).
  */
 
-import { counted } from '../../../text/quantities.ts';
+import { checkInstanceName } from '../../../config/validate.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { instanceHooks, paramEnv, targetName } from '../../hooks/declare-hooks.ts';
 import type { ExportTarget } from '../../node-verbs.ts';
@@ -21,25 +20,11 @@ import {
   wrongInput,
 } from '../../params.ts';
 import { summary } from '../../summary.ts';
-import { type Opcode, OpError } from '../../types.ts';
-import {
-  findNode,
-  type InstanceFacts,
-  instance_ref,
-  instanceLocks,
-  needNode,
-  nodeLock,
-  refOf,
-} from '../common/lookup.ts';
-import { removeStopped } from '../instance/instance-remove.ts';
+import type { Opcode } from '../../types.ts';
+import { findNode, instance_ref, instanceLocks, nodeLock, refOf } from '../common/lookup.ts';
 import { sendElsewhere } from './backup-send.ts';
-import {
-  type ExportSource,
-  exportFacts,
-  readyForExport,
-  startAfterExport,
-  staysDown,
-} from './export-source.ts';
+import { dump_choices } from './export-plan.ts';
+import { exportToNode, type LocalExport } from './export-to-node.ts';
 import { compression, signedText, targets } from './transfer-params.ts';
 import { checkZeroing, zeroing_params } from './zero-free-space.ts';
 
@@ -62,11 +47,14 @@ const parse = parser({
   x509_key_name: nullable(signedText),
   destination_x509_ca: nullable(text),
   ...zeroing_params,
-  // Leave for the guest to be down until its disks are copied, as it always is.
+  // The guest stays down until its disks are copied.
   long_sleep: optional(flag, false),
+  skein_dumps: optional(oneOf(...dump_choices), 'raw'),
+  // For a temporary export, which must not replace the instance's own. The result then ends with its directory.
+  skein_export_name: nullable(name),
 });
 
-interface ExportParams extends ExportSource {
+interface ExportParams extends LocalExport {
   /** A node, or where another cluster takes the disks. */
   readonly target: string | ExportTarget;
 }
@@ -96,18 +84,25 @@ export const backupExport: Opcode<ExportParams> = {
       'target_node',
       'shutdown',
       'long_sleep',
+      'skein_dumps',
       'compress',
       'x509_key_name',
       'destination_x509_ca',
     ],
   },
   parse(input) {
-    const { instance_name, instance_uuid, mode, long_sleep, ...others } = parse(input);
-    if (long_sleep && !others.shutdown) throw wrongInput('long_sleep cannot be used when shutdown is false');
+    const { instance_name, instance_uuid, mode, skein_dumps, skein_export_name, ...most } = parse(input);
+    const others = { ...most, dumps: skein_dumps, export_name: skein_export_name };
+    const wrong = skein_export_name === null ? null : checkInstanceName(skein_export_name);
+    if (wrong !== null) throw wrongInput(`skein_export_name: ${wrong}`);
+    if (others.long_sleep && !others.shutdown)
+      throw wrongInput('long_sleep cannot be used when shutdown is false');
     checkZeroing(others);
     const { target_node, target_node_uuid, x509_key_name, destination_x509_ca, ...rest } = others;
     const instance = refOf('instance_name', instance_name, instance_uuid);
     if (mode === 'remote') {
+      if (skein_dumps === 'script' || skein_export_name !== null)
+        throw wrongInput('skein_dumps and skein_export_name are valid only in mode local');
       if (x509_key_name === null || destination_x509_ca === null || !Array.isArray(target_node))
         throw wrongInput(
           'mode remote needs x509_key_name (from preparing the export), and destination_x509_ca and target_node (from the destination cluster)',
@@ -127,39 +122,15 @@ export const backupExport: Opcode<ExportParams> = {
     const target = typeof given.target === 'string' ? findNode(state, given.target)?.uuid : undefined;
     return [
       ...instanceLocks(state, given.instance),
+      ...(given.export_name === null ? [] : [{ name: `instance/${given.export_name}`, exclusive: true }]),
       ...(target === undefined ? [] : [nodeLock(target, false)]),
     ];
   },
   /** Answers as Ganeti: all is well, and so is each disk. */
   async run(ctx: RunContext, { target, ...given }) {
-    const { disks } =
-      typeof target === 'string'
-        ? await writeBackup(ctx, given, target)
-        : await sendElsewhere(ctx, given, target);
-    return [true, disks.map(() => true)];
+    if (typeof target !== 'string')
+      return [true, (await sendElsewhere(ctx, given, target)).disks.map(() => true)];
+    const { facts, dir } = await exportToNode(ctx, given, target);
+    return [true, facts.disks.map(() => true), ...(given.export_name === null ? [] : [dir])];
   },
 };
-
-async function writeBackup(ctx: RunContext, given: ExportSource, ref: string): Promise<InstanceFacts> {
-  const { facts: planned, target } = await ctx.learn('plan', () => {
-    const { uuid, name: node_name, offline } = needNode(ctx.state, ref);
-    if (offline) throw new OpError('OpPrereqError', `node ${node_name} is marked offline`, 'wrong_state');
-    return { facts: exportFacts(ctx, given), target: { uuid, name: node_name } };
-  });
-  ctx.foretell({ target: target.uuid });
-  const facts = await readyForExport(ctx, planned, given);
-  const { uuid, owner } = facts;
-  await ctx.log(
-    `copying ${counted(facts.disks.length, 'disk')} of instance ${facts.name} to node ${target.name}`,
-  );
-  const args = { instance: uuid, from: owner.node, ...(given.compress && { compress: true }) };
-  const written = await ctx.step('write', target.uuid, 'backup.write', args, {
-    commit: () => staysDown(ctx, facts, given),
-  });
-  if (given.remove_instance) ctx.pointOfNoReturn();
-  else await startAfterExport(ctx, facts);
-  const mib = Math.round(written.copied_bytes / (1 << 20));
-  await ctx.log(`created backup ${facts.name} on node ${target.name}: ${mib} MiB`);
-  if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);
-  return facts;
-}

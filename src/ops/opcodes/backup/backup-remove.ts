@@ -5,6 +5,7 @@ import { parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
 import type { Opcode } from '../../types.ts';
 import { cluster_shared, findInstance, instance_ref, refOf } from '../common/lookup.ts';
+import { awaitReport } from './export-to-node.ts';
 
 const parse = parser({ ...instance_ref });
 
@@ -35,6 +36,8 @@ export const backupRemove: Opcode<string> = {
         ctx.step(`remove-${at}`, node, 'backup.remove', { name }, { tolerate_lost: true }),
       ),
     );
+    for (const [at, node] of nodes.entries())
+      if (removed[at]?.was_there) await awaitReport(ctx, node, name, false);
     if (!removed.some((each: { readonly was_there: boolean } | null) => each?.was_there === true))
       await ctx.log(`backup ${name} does not exist; see skein backup list`, 'warning');
     return null;

@@ -24,6 +24,10 @@ export async function sendElsewhere(
 ): Promise<InstanceFacts> {
   const planned = await ctx.learn('plan', () => {
     const found = exportFacts(ctx, given);
+    if (found.admin_state === 'up' && !given.shutdown)
+      throw wrongInput(
+        `instance ${found.name} is running and cannot be sent to another cluster without a shutdown`,
+      );
     if (found.disks.length === target.disks.length) return found;
     throw wrongInput(
       `instance ${found.name} has ${counted(found.disks.length, 'disk')}, but the destination cluster expects ${target.disks.length}`,

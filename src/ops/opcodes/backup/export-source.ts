@@ -1,9 +1,8 @@
-/** The instance whose disks are copied to a backup or to another cluster: its guest is down meanwhile. */
+/** The instance whose disks are copied to a backup or to another cluster: its checks, and how its guest is stopped. */
 
 import type { Command } from '../../../config/commands.ts';
 import { unfitSource } from '../../../config/ha/good-replica.ts';
 import type { RunContext } from '../../engine/op-context.ts';
-import { wrongInput } from '../../params.ts';
 import { OpError } from '../../types.ts';
 import { type InstanceFacts, instanceFacts, needInstance } from '../common/lookup.ts';
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
@@ -23,16 +22,12 @@ export interface ExportSource extends Zeroing {
 }
 
 /** For use inside `learn`. @throws OpError where its disks cannot be read now */
-export function exportFacts({ state }: RunContext, { instance, shutdown }: ExportSource): InstanceFacts {
+export function exportFacts({ state }: RunContext, { instance }: ExportSource): InstanceFacts {
   const facts = instanceFacts(state, instance);
   if (facts.node_offline)
     throw new OpError('OpPrereqError', `node ${facts.node_name} is marked offline`, 'wrong_state');
   const unfit = unfitSource(state, needInstance(state, facts.uuid));
   if (unfit !== null) throw new OpError('OpPrereqError', unfit, 'wrong_state');
-  if (facts.admin_state === 'up' && !shutdown)
-    throw wrongInput(
-      `instance ${facts.name} is running and cannot be backed up without a shutdown, because the backup would be inconsistent`,
-    );
   if (facts.admin_state === 'up' && facts.node_boot !== facts.owner.boot)
     throw new OpError(
       'OpPrereqError',

@@ -9,11 +9,14 @@ import { findNetwork, needNode } from '../common/lookup.ts';
 import { restoredParams } from '../disk/own-params.ts';
 import { stateDiskRequest } from '../disk/state-disks.ts';
 import type { DiskRequest, NicRequest } from '../instance/instance-spec.ts';
+import { hasExportVerbs } from './export-plan.ts';
 
 export interface BackupSource {
   /** null: the one node that has it. */
   readonly node: string | null;
   readonly name: string;
+  /** An absolute path on that node, which is tried before the name. */
+  readonly path?: string;
 }
 
 /** Where a backup is, and what it says. */
@@ -24,12 +27,17 @@ export interface FoundBackup {
 
 /** @param path Ganeti's: of the backup's directory, whose last part is its name; null: that of the instance */
 export function sourceOf(instance_name: string, node: string | null, path: string | null): BackupSource {
-  return { node, name: path?.split('/').findLast((part) => part !== '') ?? instance_name };
+  const name = path?.split('/').findLast((part) => part !== '') ?? instance_name;
+  return { node, name, ...(path?.startsWith('/') && { path }) };
 }
 
-export async function findBackup(ctx: RunContext, { node, name }: BackupSource): Promise<FoundBackup> {
-  const uuid = await ctx.learn('source', () => {
-    if (node !== null) return needNode(ctx.state, node).uuid;
+export async function findBackup(ctx: RunContext, { node, name, path }: BackupSource): Promise<FoundBackup> {
+  // Earlier releases record only the node, and never pass a path.
+  const source = await ctx.learn('source', (): string | { uuid: string; path: string } => {
+    if (node !== null) {
+      const { uuid } = needNode(ctx.state, node);
+      return path !== undefined && hasExportVerbs(ctx.state) ? { uuid, path } : uuid;
+    }
     const having = ctx.state
       .list('nodes')
       .filter((each) => ctx.ports.live(each.uuid)?.backups?.includes(name) === true);
@@ -44,7 +52,13 @@ export async function findBackup(ctx: RunContext, { node, name }: BackupSource):
       'unknown_entity',
     );
   });
-  const backup: InstanceBackup | null = await ctx.step('describe', uuid, 'backup.describe', { name });
+  const { uuid, ...where } = typeof source === 'string' ? { uuid: source } : source;
+  const backup: InstanceBackup | null = await ctx.step('describe', uuid, 'backup.describe', {
+    name,
+    ...where,
+  });
+  if (typeof source !== 'string' && backup?.files) await ctx.log(`using the export in ${backup.files.dir}`);
+  for (const warning of backup?.warnings ?? []) await ctx.log(warning, 'warning');
   if (backup !== null) return { node: uuid, backup };
   throw new OpError(
     'OpPrereqError',
@@ -112,6 +126,6 @@ export function nicsOf(
       );
     const same = instance_name === backup.name && state.find('instances', `mac ${mac}`).length === 0;
     const fresh = network !== null && ips.length > 0 ? ['pool'] : [];
-    return { name, network, nicparams, mac: same ? mac : null, ips: same ? ips : fresh };
+    return { name, network, nicparams, mac: same && mac !== '' ? mac : null, ips: same ? ips : fresh };
   });
 }

@@ -183,7 +183,7 @@ export function withBackupDefaults(
   const { os, disk_template, hypervisor } = backup;
   return {
     ...asked,
-    disk_template: asked.disk_template ?? disk_template,
+    disk_template: asked.disk_template ?? (disk_template || null),
     hypervisor: asked.hypervisor ?? hypervisor,
     os_type: asked.os_type ?? (os === '' ? null : os),
     hvparams: { ...backup.hvparams, ...asked.hvparams },
@@ -206,9 +206,22 @@ async function restore(
   compress: boolean,
 ): Promise<void> {
   const { primary_node, uuid } = instance;
-  for (const [at, { uuid: image, size, role }] of backup.disks.entries()) {
+  for (const [at, { uuid: image, size, role, dump }] of backup.disks.entries()) {
     const disk = role === undefined ? disks[at]! : disks.find((each) => each.role === role)!;
     await ctx.log(`restoring disk ${at} (${size} MiB) from backup ${backup.name}`);
+    if (dump !== undefined) {
+      const { path, size_bytes, by_script } = dump;
+      const args = {
+        disk: disk.uuid,
+        from: node,
+        path,
+        size_bytes,
+        os: by_script ? backup.os : null,
+        compress,
+      };
+      await ctx.step(`restore-${at}`, primary_node, 'export.restore', args);
+      continue;
+    }
     const part = size < disk.size ? { image_mib: size } : {};
     const args = {
       disk: disk.uuid,

@@ -1,0 +1,28 @@
+/** Converts an untrusted image of any format into a sparse raw file, with the same precautions as for a disk. */
+
+import { constants } from 'node:fs';
+import { filesFor } from '../storage/storage-files.ts';
+import { DriverError } from '../types.ts';
+import { openSource } from './open-image.ts';
+import { savePieces } from './save.ts';
+
+/** @param target an empty file. @param dir for temporary files. @throws DriverError */
+export async function writeRawFile(
+  source: string,
+  target: string,
+  dir: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const files = filesFor(target);
+  const progress = (): void => undefined;
+  await openSource(dir, source, Number.MAX_SAFE_INTEGER, { signal, progress }, async (image) => {
+    if (image.kind === 'stream') return savePieces(files, target, image.pieces, progress);
+    await files.withFile(target, constants.O_WRONLY, async (file) => {
+      await file.grow(image.disk_bytes);
+      await image.writeTo({ path: target, size_mib: Math.ceil(image.disk_bytes / 2 ** 20) });
+      await file.sync();
+    });
+  }).catch((error: Error) => {
+    throw new DriverError('invalid', error.message);
+  });
+}

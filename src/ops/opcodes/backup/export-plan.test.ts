@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createFakeWorld } from '../../testing/fake-world.ts';
+import { lead, runOp } from '../../testing/harness.ts';
+import { exportMethod } from './export-plan.ts';
+
+const instance = { name: 'web', os: 'image+a', osparams: {}, hypervisor: 'kvm', admin_state: 'up' } as const;
+const wishes = { shutdown: true, long_sleep: false, remove_instance: false, dumps: 'raw' } as const;
+const method = (its: object, wished: object) =>
+  exportMethod({ ...instance, ...its }, { ...wishes, ...wished }, ['image+b', 'skein-debian+default']);
+
+test('a guest is down for the whole copy only if that is asked for or necessary', () => {
+  for (const [its, wished, guest] of [
+    [{}, {}, 'restart'],
+    [{}, { shutdown: false }, 'up'],
+    [{}, { long_sleep: true }, 'down'],
+    [{}, { remove_instance: true }, 'down'],
+    [{ hypervisor: 'xen-pvm' }, {}, 'down'],
+    [{ admin_state: 'down' }, { shutdown: false, remove_instance: true }, 'down'],
+  ] as const)
+    assert.equal(method(its, wished).guest, guest, JSON.stringify([its, wished]));
+  assert.throws(() => method({}, { shutdown: false, remove_instance: true }), /cannot be removed without/);
+  assert.throws(() => method({ hypervisor: 'xen-pvm' }, { shutdown: false }), /needs kvm/);
+});
+
+test('an export script is used on request, or where its definition has laid out the disk', () => {
+  const auto = { dumps: 'auto' };
+  for (const [its, wished, by_script] of [
+    [{}, {}, false],
+    [{}, auto, true],
+    [{}, { ...auto, remove_instance: true }, false],
+    [{ os: '' }, auto, false],
+    [{ os: 'missing' }, auto, false],
+    [{ os: 'skein-debian+default' }, auto, false],
+    [{ osparams: { 'os-image': 'debian' } }, auto, false],
+    [{ osparams: { 'os-image': 'debian' } }, { dumps: 'script' }, true],
+  ] as const)
+    assert.equal(method(its, wished).by_script, by_script, JSON.stringify([its, wished]));
+  assert.throws(() => method({ os: '' }, { dumps: 'script' }), /has no OS definition/);
+});
+
+test('below feature level 3 an export uses only the steps of the former release', async () => {
+  const world = createFakeWorld();
+  world.addInstance('web', { template: 'file' });
+  world.apply({ type: 'cluster-set', time: 1, changes: { feature_level: 2 } });
+  lead(world, 1);
+  const op = { OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', target_node: 'n2' };
+  assert.match(String(await runOp(world, { ...op, shutdown: false })), /needs feature level 3/);
+  await runOp(world, op);
+  assert.deepEqual(world.calls.map(({ verb }) => verb).slice(-3), [
+    'instance.stop',
+    'backup.write',
+    'instance.start',
+  ]);
+});

@@ -1,0 +1,69 @@
+/** Decides how an instance is exported to a node: what happens to its guest, and what the dumps contain. */
+
+import type { StateView } from '../../../config/api.ts';
+import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
+import type { Instance } from '../../../config/model.ts';
+import { os_image_param, os_iso_param } from '../../../config/os-parameters.ts';
+import { osBase } from '../../../config/params.ts';
+import { wrongInput } from '../../params.ts';
+import { clusterOf } from '../common/lookup.ts';
+
+export const dump_choices = ['raw', 'script', 'auto'] as const;
+
+export interface ExportWishes {
+  readonly shutdown: boolean;
+  readonly long_sleep: boolean;
+  readonly remove_instance: boolean;
+  readonly dumps: (typeof dump_choices)[number];
+}
+
+export interface ExportMethod {
+  /** `down`: no guest runs during the copy. `restart`: it is down only until the instant is fixed. `up`: it is not stopped. */
+  readonly guest: 'down' | 'restart' | 'up';
+  readonly by_script: boolean;
+}
+
+type Exported = Pick<Instance, 'name' | 'os' | 'osparams' | 'hypervisor' | 'admin_state'>;
+
+/** Whether every agent has the `export.*` verbs. */
+export const hasExportVerbs = (state: StateView): boolean => clusterOf(state).feature_level >= 3;
+
+function guestDuring(
+  { name, hypervisor, admin_state }: Exported,
+  wishes: ExportWishes,
+): ExportMethod['guest'] {
+  if (admin_state !== 'up') return 'down';
+  const can_capture = hypervisorHas(hypervisor, 'capture');
+  if (wishes.shutdown)
+    return can_capture && !wishes.long_sleep && !wishes.remove_instance ? 'restart' : 'down';
+  if (wishes.remove_instance) throw wrongInput(`instance ${name} cannot be removed without a shutdown`);
+  if (can_capture) return 'up';
+  throw wrongInput(
+    `instance ${name} uses hypervisor ${hypervisor}, but an export without a shutdown needs ${hypervisorsWith('capture')}`,
+  );
+}
+
+/** A script may save only the layout that its definition creates, so `auto` uses it only where that is all there is to lose. */
+function usesScript(
+  { name, os, osparams }: Exported,
+  wishes: ExportWishes,
+  installed: readonly string[],
+): boolean {
+  if (wishes.dumps === 'raw') return false;
+  if (wishes.dumps === 'script' && os === '')
+    throw wrongInput(`instance ${name} has no OS definition, and so no export script`);
+  if (wishes.dumps === 'script') return true;
+  const is_foreign_layout = Boolean(osparams[os_image_param] || osparams[os_iso_param]);
+  // The scripts of Skein's own definitions only compress the whole disk.
+  const has_script = !os.startsWith('skein-') && installed.some((each) => osBase(each) === osBase(os));
+  return has_script && !is_foreign_layout && !wishes.remove_instance;
+}
+
+/** @param installed the OS definitions on its node. @throws OpError */
+export function exportMethod(
+  instance: Exported,
+  wishes: ExportWishes,
+  installed: readonly string[],
+): ExportMethod {
+  return { guest: guestDuring(instance, wishes), by_script: usesScript(instance, wishes, installed) };
+}

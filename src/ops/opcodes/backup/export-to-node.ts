@@ -1,0 +1,143 @@
+/** Exports an instance to a node of this cluster. The former export there stays until the new one is complete. */
+
+import { counted } from '../../../text/quantities.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { wrongInput } from '../../params.ts';
+import { OpError } from '../../types.ts';
+import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts';
+import { needRecordedSizes } from '../disk/whole-volumes.ts';
+import { removeStopped } from '../instance/instance-remove.ts';
+import { startGuest } from '../instance/instance-steps.ts';
+import { type ExportMethod, type ExportWishes, exportMethod, hasExportVerbs } from './export-plan.ts';
+import {
+  type ExportSource,
+  exportFacts,
+  readyForExport,
+  startAfterExport,
+  staysDown,
+} from './export-source.ts';
+
+export interface LocalExport extends ExportSource, ExportWishes {
+  /** Null for the name of the instance. */
+  readonly export_name: string | null;
+}
+
+interface Plan {
+  readonly facts: InstanceFacts;
+  readonly target: { readonly uuid: string; readonly name: string };
+  /** Absent below feature level 3, and in the jobs of earlier releases. */
+  readonly method?: ExportMethod;
+}
+
+interface Written {
+  readonly facts: InstanceFacts;
+  readonly copied_bytes: number;
+  readonly dir?: string;
+}
+
+const report_timeout_ms = 10_000;
+
+function plan(ctx: RunContext, given: LocalExport, node: string): Plan {
+  const { uuid, name, offline } = needNode(ctx.state, node);
+  if (offline) throw new OpError('OpPrereqError', `node ${name} is marked offline`, 'wrong_state');
+  const facts = exportFacts(ctx, given);
+  const instance = needInstance(ctx.state, facts.uuid);
+  const method = exportMethod(instance, given, ctx.ports.live(facts.owner.node)?.os ?? []);
+  if (hasExportVerbs(ctx.state)) return { facts, target: { uuid, name }, method };
+  if (method.guest === 'up' || given.dumps === 'script' || given.export_name !== null)
+    throw wrongInput('this kind of export needs feature level 3; run skein cluster upgrade');
+  return { facts, target: { uuid, name } };
+}
+
+/** Lists and imports go by the nodes' reports. A late report is no reason to fail. */
+export async function awaitReport(
+  ctx: RunContext,
+  node: string,
+  name: string,
+  listed: boolean,
+): Promise<void> {
+  await ctx.until(() => (ctx.ports.live(node)?.backups ?? []).includes(name) === listed, report_timeout_ms);
+}
+
+function announce(ctx: RunContext, facts: InstanceFacts, { target }: Plan): Promise<void> {
+  return ctx.log(
+    `copying ${counted(facts.disks.length, 'disk')} of instance ${facts.name} to node ${target.name}`,
+  );
+}
+
+async function writeStopped(ctx: RunContext, given: LocalExport, planned: Plan): Promise<Written> {
+  const facts = await readyForExport(ctx, planned.facts, given);
+  await announce(ctx, facts, planned);
+  const args = { instance: facts.uuid, from: facts.owner.node, ...(given.compress && { compress: true }) };
+  const { copied_bytes } = await ctx.step('write', planned.target.uuid, 'backup.write', args, {
+    commit: () => staysDown(ctx, facts, given),
+  });
+  return { facts, copied_bytes };
+}
+
+async function write(
+  ctx: RunContext,
+  given: LocalExport,
+  planned: Plan,
+  { guest, by_script }: ExportMethod,
+): Promise<Written> {
+  const to = planned.target.uuid;
+  const name = given.export_name ?? planned.facts.name;
+  await ctx.step(
+    'prepare',
+    to,
+    'export.discard',
+    { name },
+    { undo: { verb: 'export.discard', args: { name } } },
+  );
+  if (guest === 'up') await needRecordedSizes(ctx, planned.facts);
+  const facts = guest === 'up' ? planned.facts : await readyForExport(ctx, planned.facts, given);
+  const { uuid: instance, owner } = facts;
+  // The disks are captured before the new guest has written to them. If that fails, undoing the stop lets it run.
+  if (guest === 'restart')
+    await startGuest(ctx, facts, owner.node, owner.epoch, { hvparams: {}, paused: true, undo: false });
+  await announce(ctx, facts, planned);
+  if (by_script) await ctx.log('the export script of its OS definition decides which data is saved');
+  const paused_epoch = guest === 'restart' ? owner.epoch : null;
+  const send = { instance, to, name, by_script, compress: given.compress, paused_epoch };
+  const { time, dump_bytes, copied_bytes, consistency } = await ctx.step(
+    'send',
+    owner.node,
+    'export.send',
+    send,
+  );
+  const { dir } = await ctx.step(
+    'complete',
+    to,
+    'export.complete',
+    { instance, name, time, by_script, dump_bytes },
+    {
+      commit: () => staysDown(ctx, facts, given),
+    },
+  );
+  if (consistency === 'crash')
+    await ctx.log(
+      'the guest was running and no guest agent froze its file systems, so the disks are saved as after a power failure',
+      guest === 'up' ? 'message' : 'warning',
+    );
+  return { facts, copied_bytes, dir };
+}
+
+export async function exportToNode(ctx: RunContext, given: LocalExport, node: string): Promise<Written> {
+  const planned = await ctx.learn('plan', () => plan(ctx, given, node));
+  const { target, method } = planned;
+  ctx.foretell({ target: target.uuid });
+  const written = await (method === undefined
+    ? writeStopped(ctx, given, planned)
+    : write(ctx, given, planned, method));
+  const { facts } = written;
+  if (given.remove_instance) ctx.pointOfNoReturn();
+  else if ((method?.guest ?? 'down') === 'down') await startAfterExport(ctx, facts);
+  const name = given.export_name ?? facts.name;
+  await awaitReport(ctx, target.uuid, name, true);
+  await ctx.log(
+    `created backup ${name} on node ${target.name}: ${Math.round(written.copied_bytes / 2 ** 20)} MiB`,
+  );
+  if (given.remove_instance) await removeStopped(ctx, facts, given.ignore_remove_failures);
+  return written;
+}
