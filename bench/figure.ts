@@ -12,7 +12,7 @@ export interface Goal {
 export interface Measurement {
   /** e.g. `failover-kill/commit`. */
   readonly name: string;
-  readonly unit: 'ms' | 's' | 'MiB' | '%' | 'x' | 'count';
+  readonly unit: 'ms' | 's' | 'kB' | 'MiB' | '%' | 'x' | 'count';
   readonly values: readonly number[];
   /** Load average of the machine when the first and the last value were taken. */
   readonly load1: readonly [number, number];

@@ -30,6 +30,7 @@ import { jsonLine, table, verdict, worstVerdict } from './report.ts';
 import { resync } from './resync.ts';
 import { scale } from './scale.ts';
 import { snapshot } from './snapshot.ts';
+import { webUi } from './web-ui.ts';
 
 const figures: readonly Figure[] = [
   failoverKill,
@@ -47,6 +48,7 @@ const figures: readonly Figure[] = [
   ...repairs,
   drained,
   scale,
+  webUi,
   ganeti,
   lvmCreate,
   imageImport,

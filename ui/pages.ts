@@ -86,4 +86,19 @@ export const pages: readonly PageEntry[] = [
     nav: 'clock',
     load: () => import('./failovers/failovers-page.tsx').then((m) => m.FailoversPage),
   },
+  {
+    path: '/instances/:name/:tab?',
+    title: 'Instance',
+    load: () => import('./instances/instance-page.tsx').then((m) => m.InstancePage),
+  },
+  {
+    path: '/create',
+    title: 'Create instance',
+    load: () => import('./create/create-page.tsx').then((m) => m.CreatePage),
+  },
+  {
+    path: '/account',
+    title: 'Account',
+    load: () => import('./account/account-page.tsx').then((m) => m.AccountPage),
+  },
 ];

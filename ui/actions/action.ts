@@ -25,3 +25,16 @@ const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word
 
 /** The command as it is typed into a POSIX shell. */
 export const commandLine = (args: readonly string[]): string => ['skein', ...args].map(quote).join(' ');
+
+/** Arguments that a user typed. `--` keeps one that begins with a hyphen from being read as an option. */
+export const positional = (...words: readonly string[]): readonly string[] =>
+  words.some((word) => word.startsWith('-')) ? ['--', ...words] : words;
+
+/** The value of an option such as `-B`, `-H` or `-O`. */
+export const keyValues = (values: Readonly<Record<string, string | number>>): string =>
+  Object.entries(values)
+    .map(([key, value]) => `${key}=${String(value).replace(/[\\,]/g, '\\$&')}`)
+    .join(',');
+
+export const sizeArgument = (size_mib: number): string =>
+  size_mib % 1024 ? `${size_mib}m` : `${size_mib / 1024}g`;

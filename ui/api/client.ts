@@ -75,7 +75,7 @@ export async function query<Row>(
   filter: readonly unknown[] | null = null,
 ): Promise<Row[]> {
   type Answer = { data: [status: number, value: unknown][][] };
-  const { data } = await send<Answer>('PUT', path`/2/query/${kind}`, { fields, qfilter: filter });
+  const { data } = await send<Answer>('PUT', path`/2/query/${kind}?native=1`, { fields, qfilter: filter });
   return data.map((row) => Object.fromEntries(fields.map((name, at) => [name, row[at]?.[1] ?? null])) as Row);
 }
 

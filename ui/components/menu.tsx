@@ -33,6 +33,7 @@ export function Menu({
   }, [open.value]);
   const shown = items.filter((item) => item !== false);
   if (shown.length === 0) return null;
+  const near_left_edge = open.value && root.current!.getBoundingClientRect().right < 220;
   return (
     <div class="menu" ref={root}>
       <button
@@ -44,7 +45,7 @@ export function Menu({
         {label}
         <Icon name="down" />
       </button>
-      <div class="menu-items" hidden={!open.value}>
+      <div class={near_left_edge ? 'menu-items from-left' : 'menu-items'} hidden={!open.value}>
         {shown.map((item) => (
           <button
             key={item.label}

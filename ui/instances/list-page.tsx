@@ -1,33 +1,191 @@
-import { query } from '../api/client.ts';
+import { useSignal } from '@preact/signals';
+import { useEffect, useMemo } from 'preact/hooks';
+import { get } from '../api/client.ts';
 import { useResource } from '../api/resource.ts';
-import { InstanceBadge } from '../components/badge.tsx';
+import { may } from '../api/session.ts';
+import { InstanceBadge, instanceStatusLabel, Tags } from '../components/badge.tsx';
+import { CopyButton, LinkButton } from '../components/button.tsx';
+import { Meter } from '../components/meter.tsx';
 import { Card, Page } from '../components/page.tsx';
-import { Loaded } from '../components/states.tsx';
-import { Table } from '../components/table.tsx';
+import { Empty, Loaded } from '../components/states.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { mib, plural } from '../format.ts';
+import { href, search_params } from '../shell/router.ts';
+import { BulkActions, mayActOnInstances } from './bulk-actions.tsx';
+import { diskTotalMib, type InstanceRow } from './instance.ts';
+import { searchInstances, statusGroup } from './search.ts';
+import { useInstanceRows } from './use-instance-rows.ts';
+import './instances.css';
 
-type Row = { name: string; status: string };
+const groups = { '': 'All', running: 'Running', stopped: 'Stopped', problem: 'Problems' };
+
+/** The CPU usage of each running instance, by UUID. The answer is large in a large cluster, so that is asked less often. */
+function useCpuUsage(count: number) {
+  async function load() {
+    const usage = await get<{ instances: { uuid: string; cpu_ratio: number | null }[] }>('/skein/v1/usage');
+    return new Map(usage.instances.map(({ uuid, cpu_ratio }) => [uuid, cpu_ratio]));
+  }
+  return useResource('instance usage', load, { every_ms: count > 500 ? 30_000 : 5_000 }).data;
+}
+
+function Address({ address }: { readonly address: string | undefined }) {
+  if (address === undefined) return null;
+  return (
+    <span class="address">
+      <span>{address}</span>
+      <CopyButton text={address} />
+    </span>
+  );
+}
+
+const columnsWith = (cpu: ReadonlyMap<string, number | null> | undefined): readonly Column<InstanceRow>[] => [
+  {
+    title: 'Name',
+    cell: ({ name }) => <a href={href('instances', name)}>{name}</a>,
+    sort: ({ name }) => name,
+  },
+  {
+    title: 'Status',
+    width: '136px',
+    cell: ({ status }) => <InstanceBadge status={status} />,
+    sort: ({ status }) => instanceStatusLabel(status),
+  },
+  {
+    title: 'Node',
+    width: '10%',
+    wide: true,
+    cell: ({ pnode }) => pnode && <a href={href('nodes', pnode)}>{pnode}</a>,
+    sort: ({ pnode }) => pnode,
+  },
+  {
+    title: 'Address',
+    width: '13%',
+    wide: true,
+    cell: ({ addresses }) => <Address address={addresses?.[0]} />,
+    sort: ({ addresses }) => addresses?.[0],
+  },
+  {
+    title: 'CPU usage',
+    width: '12%',
+    wide: true,
+    cell: ({ uuid }) => cpu?.has(uuid) && <Meter label="CPU usage" value={cpu.get(uuid)} />,
+    sort: ({ uuid }) => cpu?.get(uuid) ?? -1,
+  },
+  {
+    title: 'vCPUs',
+    width: '68px',
+    wide: true,
+    numeric: true,
+    cell: (row) => row['be/vcpus'],
+    sort: (row) => row['be/vcpus'],
+  },
+  {
+    title: 'Memory',
+    width: '84px',
+    wide: true,
+    numeric: true,
+    cell: (row) => mib(row['be/maxmem']),
+    sort: (row) => row['be/maxmem'],
+  },
+  {
+    title: 'Disks',
+    width: '84px',
+    wide: true,
+    numeric: true,
+    cell: (row) => mib(diskTotalMib(row) || null),
+    sort: diskTotalMib,
+  },
+  { title: 'Tags', width: '13%', wide: true, cell: ({ tags }) => <Tags tags={tags} /> },
+];
+
+function InstanceList({ rows }: { readonly rows: readonly InstanceRow[] }) {
+  const search = useSignal(search_params.value.get('q') ?? '');
+  const group = useSignal('');
+  const selection = useSignal<ReadonlySet<string>>(new Set());
+  useEffect(() => {
+    search.value = search_params.value.get('q') ?? '';
+  }, [search_params.value]);
+  useEffect(() => {
+    // The address keeps the search for the Back button. Browsers limit how often it may change.
+    const url = href('instances') + (search.value && `?q=${encodeURIComponent(search.value)}`);
+    const timer = setTimeout(() => history.replaceState(null, '', url), 200);
+    return () => clearTimeout(timer);
+  }, [search.value]);
+  const cpu = useCpuUsage(rows.length);
+  const columns = useMemo(() => columnsWith(cpu), [cpu]);
+  const found = useMemo(() => searchInstances(rows, search.value), [rows, search.value]);
+  const inGroup = (id: string) => found.filter((row) => id === '' || statusGroup(row) === id);
+  const shown = useMemo(() => inGroup(group.value), [found, group.value]);
+  // An action never applies to a row that the search hides.
+  const selected = shown.filter(({ name }) => selection.value.has(name));
+  return (
+    <>
+      <div class="list-filters">
+        <input
+          type="search"
+          aria-label="Search instances"
+          placeholder="Search by name or address, node:NAME or tag:NAME"
+          value={search.value}
+          onInput={(event) => (search.value = event.currentTarget.value)}
+        />
+        <fieldset class="segments" aria-label="Status">
+          {Object.entries(groups).map(([id, label]) => (
+            <button
+              key={id}
+              type="button"
+              aria-pressed={id === group.value}
+              onClick={() => (group.value = id)}
+            >
+              {label} {inGroup(id).length}
+            </button>
+          ))}
+        </fieldset>
+      </div>
+      {selected.length > 0 && (
+        <BulkActions selected={selected} onClear={() => (selection.value = new Set())} />
+      )}
+      <Card flush>
+        <Table
+          label="Instances"
+          rows={shown}
+          columns={columns}
+          rowKey={({ name }) => name}
+          initial_sort="Name"
+          selection={mayActOnInstances() ? selection : undefined}
+          empty={
+            <Empty title="No instance matches">
+              The cluster has {plural(rows.length, 'instance')}. Change the search or the status.
+            </Empty>
+          }
+        />
+      </Card>
+    </>
+  );
+}
 
 export function InstanceListPage() {
-  const instances = useResource('instances', () => query<Row>('instance', ['name', 'status']), {
-    on: ['instance', 'job'],
-  });
+  const instances = useInstanceRows();
+  const create = may('instance', 'create') && (
+    <LinkButton kind="primary" icon="plus" href={href('create')}>
+      Create instance
+    </LinkButton>
+  );
   return (
-    <Page title="Instances">
-      <Card flush>
-        <Loaded resource={instances}>
-          {(rows) => (
-            <Table
-              label="Instances"
-              rows={rows}
-              rowKey={(row) => row.name}
-              columns={[
-                { title: 'Name', cell: (row) => row.name },
-                { title: 'Status', cell: (row) => <InstanceBadge status={row.status} /> },
-              ]}
-            />
-          )}
-        </Loaded>
-      </Card>
+    <Page title="Instances" actions={create}>
+      <Loaded resource={instances}>
+        {(rows) =>
+          rows.length > 0 ? (
+            <InstanceList rows={rows} />
+          ) : (
+            <Card>
+              <Empty title="There are no instances">
+                An instance is a virtual machine. It is created from a cloud image, an installer ISO or an OS
+                definition.
+              </Empty>
+            </Card>
+          )
+        }
+      </Loaded>
     </Page>
   );
 }

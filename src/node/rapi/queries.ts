@@ -27,7 +27,9 @@ const query: Resource['answer'] = async (request, cluster) => {
   if (qfilter !== null && !Array.isArray(qfilter))
     throw new HttpError(400, `Invalid 'qfilter': ${shortened(qfilter)}, expected a list or null`);
   const fields = fieldsOf(request, body['fields']);
-  const params = { what: kindOf(request), fields, filter: qfilter as QueryFilter | null, ganeti: true };
+  // Ganeti's clients know the disk template mirror as drbd. With `native`, it keeps its own name.
+  const ganeti = !request.query.flag('native');
+  const params = { what: kindOf(request), fields, filter: qfilter as QueryFilter | null, ganeti };
   const { data, fields: found } = await cluster.call('query2', params, request.signal);
   return { data, fields: found };
 };
@@ -39,12 +41,13 @@ const result = () =>
 export const query_resources: readonly Resource[] = [
   get('/2/query/{name}', 'Queries fields of all objects of one resource type', query, {
     access: 'read',
-    query: ['fields'],
+    query: ['fields', 'native'],
     result,
   }),
   {
     ...get('/2/query/{name}', 'Queries fields of the objects that match the filter in the body', query, {
       access: 'read',
+      query: ['native'],
       result,
     }),
     method: 'PUT',

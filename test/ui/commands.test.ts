@@ -1,0 +1,86 @@
+/** Each action of the instance pages submits the same opcodes as the command that it shows. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { rowsHandler, startFakeAgent } from '../../cli/testing/fake-agent.ts';
+import type { Action } from '../../ui/actions/action.ts';
+import { createAction, type NewInstance } from '../../ui/create/create-action.ts';
+import { cloneAction, moveAction, powerAction, removeAction, tagAction } from '../../ui/instances/actions.ts';
+import * as hardware from '../../ui/instances/hardware-actions.ts';
+import type { InstanceRow } from '../../ui/instances/instance.ts';
+import * as snapshots from '../../ui/instances/snapshot-actions.ts';
+import { argumentsInShell, assertEquivalent } from './equivalence.ts';
+
+const uuid = '7d1c9a52-3f0e-4b7a-9c55-0a1b2c3d4e5f';
+const awkward = `it's "$HOME" \`id\` a,b c\\d; *`;
+
+const web1: InstanceRow = {
+  ...{ name: 'web1', uuid, status: 'running', pnode: 'n1', 'pnode.group': 'default', os: null, tags: [] },
+  ...{ addresses: [], 'be/vcpus': 1, 'be/maxmem': 512, 'disk.sizes': [1024], disk_template: 'mirror' },
+};
+
+const form: NewInstance = {
+  ...{ name: 'web3', kind: 'image', source: 'debian13', vcpus: 2, memory_mib: 1536, disk_mib: 10_240 },
+  ...{ template: '', node: '', network: '', ssh_keys: [], tags: [], graphics: false, start: true },
+};
+
+const actions: readonly Action[] = [
+  ...(['start', 'shutdown', 'reboot', 'off'] as const).map((kind) => powerAction(kind, ['web1', 'web2'])),
+  moveAction('migrate', ['web1', 'web2'], ''),
+  ...(['migrate', 'failover', 'move'] as const).map((kind) => moveAction(kind, ['web1'], 'n2')),
+  removeAction([web1]),
+  tagAction(['web1'], ['-odd', 'a*'], ['old']),
+  cloneAction('web1', 'web3', '', true),
+  cloneAction('web1', 'web3', 'before', false),
+  createAction(form),
+  createAction({
+    ...form,
+    ssh_keys: [`ssh-ed25519 AAAAC3 ${awkward}`, 'ssh-rsa AAAAB3=='],
+    network: 'lan',
+    graphics: true,
+  }),
+  createAction({
+    ...form,
+    kind: 'iso',
+    graphics: true,
+    source: 'installer',
+    template: 'mirror',
+    node: 'n2',
+    tags: ['a', 'b'],
+  }),
+  createAction({
+    ...form,
+    kind: 'os',
+    source: 'debootstrap+default',
+    template: 'diskless',
+    network: null,
+    start: false,
+  }),
+  hardware.resizeAction('web1', { vcpus: 4, maxmem: 2048, minmem: 1024 }),
+  hardware.hypervisorParameterAction('web1', 'kernel_args', awkward),
+  hardware.addDiskAction('web1', 1500),
+  hardware.growDiskAction('web1', 0, 20_480),
+  hardware.removeDiskAction('web1', { index: 1, uuid, size_mib: 1024 }),
+  hardware.addNicAction('web1', ''),
+  hardware.addNicAction('web1', 'lan'),
+  hardware.removeNicAction('web1', { index: 0, uuid, mac: 'aa:00:00:00:00:01' }),
+  hardware.insertIsoAction('web1', 'installer'),
+  hardware.ejectAction('web1'),
+  snapshots.createSnapshotAction('web1', '', ''),
+  snapshots.createSnapshotAction('web1', 'before', awkward),
+  snapshots.rollbackAction('web1', 'before', 1),
+  snapshots.removeSnapshotAction('web1', 'before'),
+];
+
+const agent = await startFakeAgent();
+after(() => agent.close());
+agent.handle(
+  'query',
+  rowsHandler({ instance: [{ ...web1 }, { ...web1, name: 'web2' }], node: [{ name: 'n2' }] }),
+);
+
+for (const action of actions) test(action.title, () => assertEquivalent(agent, action));
+
+test('a shell reads the displayed command back as the same arguments', () => {
+  const args = ['', awkward, '~', '#x', 'a\nb', '{a,b}', '!1', '<b>', 'größe'];
+  assert.deepEqual(argumentsInShell(args), args);
+});

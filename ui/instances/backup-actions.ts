@@ -1,0 +1,69 @@
+/** The actions on backups. Pure. */
+import { type Action, positional } from '../actions/action.ts';
+import { dateTime } from '../format.ts';
+
+export interface BackupRef {
+  readonly instance: string;
+  readonly target: string;
+  readonly id: string;
+  readonly time: number;
+}
+
+export const createBackupAction = (instance_name: string, target: string, full: boolean): Action => ({
+  title: `Back up ${instance_name}`,
+  verb: 'Back up',
+  text: 'The guest keeps running. If possible, only the changes since the last backup are copied.',
+  commands: [['backup', 'create', '--target', target, ...(full ? ['--full'] : []), instance_name]],
+  jobs: [[{ OP_ID: 'OP_BACKUP_CREATE', instance_name, target, ...(full && { full }) }]],
+});
+
+export const verifyBackupAction = ({ instance, target, id, time }: BackupRef): Action => ({
+  title: `Verify the backup of ${dateTime(time)}`,
+  verb: 'Verify',
+  text: 'The data of the backup is read and compared with its checksums.',
+  commands: [['backup', 'verify', '--target', target, instance, id]],
+  jobs: [[{ OP_ID: 'OP_BACKUP_VERIFY', instance_name: instance, target, id }]],
+});
+
+/** @param new_name is null to overwrite the disks of the instance */
+export const restoreBackupAction = (
+  { instance, target, id, time }: BackupRef,
+  new_name: string | null,
+): Action => ({
+  title: `Restore the backup of ${dateTime(time)}`,
+  verb: 'Restore',
+  ...(new_name === null && {
+    loses: [`Everything that was written to the disks of ${instance} since ${dateTime(time)}`],
+    confirm: instance,
+  }),
+  commands: [
+    [
+      'backup',
+      'restore',
+      '--target',
+      target,
+      ...(new_name === null ? [] : ['--as', new_name]),
+      ...positional(instance, id),
+    ],
+  ],
+  jobs: [
+    [
+      {
+        OP_ID: 'OP_BACKUP_RESTORE',
+        instance_name: instance,
+        target,
+        id,
+        ...(new_name !== null && { new_name }),
+      },
+    ],
+  ],
+});
+
+export const deleteBackupAction = ({ instance, target, id, time }: BackupRef): Action => ({
+  title: `Delete the backup of ${dateTime(time)}`,
+  verb: 'Delete',
+  text: 'Later backups remain usable.',
+  loses: [`The backup ${id} of ${instance} in ${target}`],
+  commands: [['backup', 'delete', '--target', target, instance, id]],
+  jobs: [[{ OP_ID: 'OP_BACKUP_DELETE', instance_name: instance, target, ids: [id] }]],
+});

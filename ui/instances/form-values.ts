@@ -1,0 +1,32 @@
+/** Reads the text of form fields. An invalid number is null. Pure. */
+
+/** Converts a size in GiB, with a decimal point or comma, to MiB. */
+export function parseGib(text: string): number | null {
+  if (!/^\d{1,7}([.,]\d+)?$/.test(text.trim())) return null;
+  return Math.round(Number(text.replace(',', '.')) * 1024) || null;
+}
+
+/** Four decimals are enough for `parseGib` to return the same number of MiB. */
+export const gibText = (size_mib: number): string => String(Number((size_mib / 1024).toFixed(4)));
+
+export const parseCount = (text: string): number | null =>
+  /^[1-9]\d{0,3}$/.test(text.trim()) ? Number(text) : null;
+
+export const parseWords = (text: string): readonly string[] => [
+  ...new Set(text.split(/[\s,]+/).filter(Boolean)),
+];
+
+export const sshKeysOf = (text: string): readonly string[] =>
+  text
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '' && !line.startsWith('#'));
+
+export function sshKeysProblem(text: string): string | null {
+  if (text.includes('PRIVATE KEY'))
+    return 'This is a private key. Paste the public key, from the file that ends in .pub.';
+  const public_key = /(^|\s)(ssh|ecdsa|sk)-[\w@.-]+\s+AAAA[A-Za-z0-9+/]+=*(\s|$)/;
+  return sshKeysOf(text).every((line) => public_key.test(line))
+    ? null
+    : 'Each line must be a public key in the format of OpenSSH, such as ssh-ed25519 AAAA…';
+}

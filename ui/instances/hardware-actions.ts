@@ -1,0 +1,87 @@
+/** The actions that change the hardware of an instance. Pure. */
+import { os_iso_param } from '../../src/config/os-parameters.ts';
+import { type Action, keyValues, sizeArgument } from '../actions/action.ts';
+import { mib } from '../format.ts';
+
+const modify = (instance_name: string, options: readonly string[], params: object) => ({
+  commands: [['instance', 'modify', ...options, instance_name]],
+  jobs: [[{ OP_ID: 'OP_INSTANCE_SET_PARAMS', instance_name, ...params }]],
+});
+
+/** A guest that cannot take a device while it runs gets it at its next start. */
+const changeDevice = (name: string, options: readonly string[], params: object) =>
+  modify(name, ['--hotplug-if-possible', ...options], { ...params, hotplug_if_possible: true });
+
+/** @param beparams the values that change; memory is in MiB */
+export const resizeAction = (name: string, beparams: Readonly<Record<string, number>>): Action => ({
+  title: `Change the CPUs and memory of ${name}`,
+  verb: 'Save',
+  text: 'A running guest changes at once if it was started with max_vcpus and max_memory. Otherwise it changes at its next start.',
+  ...modify(name, ['-B', keyValues(beparams)], { beparams }),
+});
+
+export const hypervisorParameterAction = (name: string, key: string, value: string): Action => ({
+  title: `Set a hypervisor parameter of ${name}`,
+  verb: 'Save',
+  text: 'The change takes effect at the next start.',
+  ...modify(name, ['-H', keyValues({ [key]: value })], { hvparams: { [key]: value } }),
+});
+
+export const addDiskAction = (name: string, size: number): Action => ({
+  title: `Add a disk to ${name}`,
+  verb: 'Add disk',
+  ...changeDevice(name, ['--disk', `add:size=${sizeArgument(size)}`], { disks: [['add', -1, { size }]] }),
+});
+
+export const growDiskAction = (instance_name: string, disk: number, size_mib: number): Action => ({
+  title: `Grow disk ${disk} of ${instance_name}`,
+  verb: 'Grow',
+  text: 'Afterwards, enlarge the partition and the file system in the guest. A disk cannot shrink again.',
+  commands: [['instance', 'grow-disk', '--absolute', instance_name, String(disk), sizeArgument(size_mib)]],
+  jobs: [[{ OP_ID: 'OP_INSTANCE_GROW_DISK', instance_name, disk, amount: size_mib, absolute: true }]],
+});
+
+/** The disk is named by its UUID, because its index may change before the job runs. */
+export const removeDiskAction = (
+  name: string,
+  disk: { index: number; uuid: string; size_mib: number },
+): Action => ({
+  title: `Remove disk ${disk.index} of ${name}`,
+  verb: 'Remove',
+  loses: [`All data on disk ${disk.index} (${mib(disk.size_mib)})`],
+  confirm: name,
+  ...modify(name, ['--disk', `${disk.uuid}:remove`], { disks: [['remove', disk.uuid, {}]] }),
+});
+
+/** A NIC in a network gets an address from its pool. Without a network, it uses the cluster's default link. */
+export const nicParams = (network: string): Record<string, string> =>
+  network ? { network, ip: 'pool' } : {};
+
+export const addNicAction = (name: string, network: string): Action => ({
+  title: `Add a network interface to ${name}`,
+  verb: 'Add interface',
+  ...changeDevice(name, ['--net', network ? `add:${keyValues(nicParams(network))}` : 'add'], {
+    nics: [['add', -1, nicParams(network)]],
+  }),
+});
+
+export const removeNicAction = (name: string, nic: { index: number; uuid: string; mac: string }): Action => ({
+  title: `Remove network interface ${nic.index} of ${name}`,
+  verb: 'Remove',
+  loses: [`The MAC address ${nic.mac}, and the IP addresses and connections of this interface`],
+  ...changeDevice(name, ['--net', `${nic.uuid}:remove`], { nics: [['remove', nic.uuid, {}]] }),
+});
+
+export const insertIsoAction = (name: string, iso: string): Action => ({
+  title: `Insert an ISO into ${name}`,
+  verb: 'Insert',
+  text: 'The guest sees the ISO after its next start.',
+  ...modify(name, ['--iso', iso], { osparams: { [os_iso_param]: iso } }),
+});
+
+export const ejectAction = (instance_name: string): Action => ({
+  title: `Eject the ISO of ${instance_name}`,
+  verb: 'Eject',
+  commands: [['instance', 'eject', instance_name]],
+  jobs: [[{ OP_ID: 'OP_INSTANCE_EJECT', instance_name }]],
+});

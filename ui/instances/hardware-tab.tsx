@@ -1,0 +1,172 @@
+import type { ComponentChildren } from 'preact';
+import { os_iso_param } from '../../src/config/os-parameters.ts';
+import { confirmAction } from '../actions/action-dialog.tsx';
+import { may } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
+import { Card, type Fact, Facts, Grid } from '../components/page.tsx';
+import { Empty } from '../components/states.tsx';
+import { Table } from '../components/table.tsx';
+import { mib, unknown_value } from '../format.ts';
+import { ejectAction, removeDiskAction, removeNicAction } from './hardware-actions.ts';
+import {
+  AddDiskDialog,
+  AddNicDialog,
+  GrowDiskDialog,
+  HypervisorParameterDialog,
+  InsertIsoDialog,
+  ResizeDialog,
+} from './hardware-dialogs.tsx';
+import type { Instance } from './instance.ts';
+
+interface Props {
+  readonly instance: Instance;
+  readonly editable: boolean;
+}
+
+const opener = (text: string, dialog: ComponentChildren) => (
+  <Button small onClick={() => openDialog(dialog)}>
+    {text}
+  </Button>
+);
+
+/** The configured value, and the running guest's value if that differs. */
+const withActual = (configured: number, actual: number | null, format: (value: number) => string) =>
+  actual && actual !== configured
+    ? `${format(configured)} (the running guest has ${format(actual)})`
+    : format(configured);
+
+function Compute({ instance, editable }: Props) {
+  const { 'be/minmem': minmem, 'be/maxmem': maxmem } = instance;
+  return (
+    <Card title="CPUs and memory" actions={editable && opener('Edit', <ResizeDialog instance={instance} />)}>
+      <Facts
+        items={[
+          ['vCPUs', withActual(instance['be/vcpus'], instance.oper_vcpus, String)],
+          ['Memory', withActual(maxmem, instance.oper_ram, mib)],
+          ['Minimum memory', minmem < maxmem && mib(minmem)],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Machine({ instance, editable }: Props) {
+  const iso = instance.osparams[os_iso_param];
+  const parameters = Object.entries(instance.custom_hvparams).map(
+    ([key, value]): Fact => [key, String(value)],
+  );
+  const actions = editable && (
+    <>
+      {iso ? (
+        <Button small onClick={() => confirmAction(ejectAction(instance.name))}>
+          Eject ISO
+        </Button>
+      ) : (
+        opener('Insert ISO', <InsertIsoDialog instance={instance} />)
+      )}
+      {may('cluster', 'modify') && opener('Set parameter', <HypervisorParameterDialog instance={instance} />)}
+    </>
+  );
+  return (
+    <Card title="Machine" actions={actions}>
+      <Facts items={[['Hypervisor', instance.hypervisor], ['CD-ROM drive', iso || 'Empty'], ...parameters]} />
+    </Card>
+  );
+}
+
+function Disks({ instance, editable }: Props) {
+  const disks = instance['disk.uuids'].map((uuid, index) => ({
+    uuid,
+    index,
+    size_mib: instance['disk.sizes'][index]!,
+  }));
+  const buttons = (disk: (typeof disks)[number]) => (
+    <div class="row-actions">
+      {opener('Grow', <GrowDiskDialog instance={instance} index={disk.index} />)}
+      <Button
+        small
+        label={`Remove disk ${disk.index}`}
+        onClick={() => confirmAction(removeDiskAction(instance.name, disk))}
+      >
+        Remove
+      </Button>
+    </div>
+  );
+  return (
+    <Card title="Disks" flush actions={editable && opener('Add disk', <AddDiskDialog instance={instance} />)}>
+      <Table
+        label="Disks"
+        rows={disks}
+        rowKey={({ uuid }) => uuid}
+        empty={<Empty title="The instance has no disks" />}
+        columns={[
+          { title: 'Disk', cell: ({ index }) => `${index} ${instance['disk.names'][index] ?? ''}` },
+          { title: 'Size', cell: ({ size_mib }) => mib(size_mib) },
+          { title: 'Storage', wide: true, cell: () => instance.disk_template },
+          {
+            title: 'Access',
+            wide: true,
+            cell: ({ index }) => (instance['disk.modes'][index] === 'ro' ? 'Read-only' : 'Read and write'),
+          },
+          { title: '', cell: (disk) => editable && buttons(disk) },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Nics({ instance, editable }: Props) {
+  const nics = instance['nic.uuids'].map((uuid, index) => ({
+    uuid,
+    index,
+    mac: instance['nic.macs'][index]!,
+  }));
+  const link = (index: number) => `${instance['nic.links'][index] ?? ''} (${instance['nic.modes'][index]})`;
+  const remove = (nic: (typeof nics)[number]) => (
+    <div class="row-actions">
+      <Button
+        small
+        label={`Remove interface ${nic.index}`}
+        onClick={() => confirmAction(removeNicAction(instance.name, nic))}
+      >
+        Remove
+      </Button>
+    </div>
+  );
+  return (
+    <Card
+      title="Network interfaces"
+      flush
+      actions={editable && opener('Add interface', <AddNicDialog instance={instance} />)}
+    >
+      <Table
+        label="Network interfaces"
+        rows={nics}
+        rowKey={({ uuid }) => uuid}
+        empty={<Empty title="The instance has no network interfaces" />}
+        columns={[
+          { title: 'NIC', cell: ({ index }) => index },
+          { title: 'Network', cell: ({ index }) => instance['nic.networks.names'][index] ?? link(index) },
+          { title: 'IP address', cell: ({ index }) => instance['nic.ips'][index] ?? unknown_value },
+          { title: 'MAC address', wide: true, cell: ({ mac }) => <span class="mono">{mac}</span> },
+          { title: '', cell: (nic) => editable && remove(nic) },
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function HardwareTab({ instance }: { readonly instance: Instance }) {
+  const props = { instance, editable: may('instance', 'modify', instance.name) };
+  return (
+    <>
+      <Grid>
+        <Compute {...props} />
+        <Machine {...props} />
+      </Grid>
+      <Disks {...props} />
+      <Nics {...props} />
+    </>
+  );
+}

@@ -1,0 +1,61 @@
+/** The buttons at the top of an instance's page. Only those that the user has the right for are shown. */
+import { isLocal } from '../../src/config/disk-templates.ts';
+import { confirmAction } from '../actions/action-dialog.tsx';
+import { may } from '../api/session.ts';
+import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
+import { Menu } from '../components/menu.tsx';
+import { href, navigate } from '../shell/router.ts';
+import { type MoveKind, powerAction, removeAction } from './actions.ts';
+import { CloneDialog, MoveDialog, TagDialog } from './dialogs.tsx';
+import { type Instance, isRunning, isStopped } from './instance.ts';
+
+export function InstanceButtons({ instance }: { readonly instance: Instance }) {
+  const { name, snodes } = instance;
+  const running = isRunning(instance);
+  const local = isLocal(instance.disk_template);
+  const may_power = may('instance', 'power', name);
+  const may_move = may('instance', 'move', name) && !local;
+  const power = (kind: Parameters<typeof powerAction>[0]) => () => confirmAction(powerAction(kind, [name]));
+  const move = (kind: MoveKind) => () =>
+    openDialog(<MoveDialog kind={kind} instances={[instance]} snodes={snodes} />);
+  const remove = () => confirmAction(removeAction([instance]), () => navigate(href('instances')));
+  return (
+    <>
+      {may_power && !running && (
+        <Button kind="primary" icon="play" onClick={power('start')}>
+          Start
+        </Button>
+      )}
+      {may_power && !isStopped(instance) && (
+        <Button icon="power" onClick={power('shutdown')}>
+          Shut down
+        </Button>
+      )}
+      {may_move && running && (
+        <Button icon="plan" onClick={move('migrate')}>
+          Migrate
+        </Button>
+      )}
+      <Menu
+        label="More"
+        items={[
+          may_power && running && { label: 'Reboot', onClick: power('reboot') },
+          may_move && { label: 'Fail over', onClick: move('failover') },
+          local && may('cluster', 'modify') && { label: 'Move to another node', onClick: move('move') },
+          may('instance', 'tag', name) && {
+            label: 'Edit tags',
+            onClick: () => openDialog(<TagDialog instances={[instance]} />),
+          },
+          may('instance', 'modify', name) &&
+            may('instance', 'create') && {
+              label: 'Clone',
+              onClick: () => openDialog(<CloneDialog name={name} />),
+            },
+          may_power && running && { label: 'Power off', danger: true, onClick: power('off') },
+          may('instance', 'remove', name) && { label: 'Remove', danger: true, onClick: remove },
+        ]}
+      />
+    </>
+  );
+}

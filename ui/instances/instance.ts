@@ -1,0 +1,60 @@
+/** The query fields of instances that the pages use. */
+
+export interface InstanceRow {
+  readonly name: string;
+  readonly uuid: string;
+  readonly status: string;
+  readonly pnode: string | null;
+  readonly 'pnode.group': string | null;
+  readonly os: string | null;
+  readonly tags: readonly string[];
+  readonly addresses: readonly string[] | null;
+  readonly 'be/vcpus': number;
+  readonly 'be/maxmem': number;
+  readonly 'disk.sizes': readonly number[];
+  readonly disk_template: string;
+}
+
+export const row_fields = [
+  ...(['name', 'uuid', 'status', 'pnode', 'pnode.group', 'os', 'tags', 'addresses'] as const),
+  ...(['be/vcpus', 'be/maxmem', 'disk.sizes', 'disk_template'] as const),
+];
+
+type PerDevice = readonly (string | null)[];
+
+export interface Instance extends InstanceRow {
+  readonly ctime: number;
+  readonly hypervisor: string;
+  readonly snodes: readonly string[];
+  readonly mirror: string | null;
+  readonly guest_addresses: readonly string[] | null;
+  readonly oper_ram: number | null;
+  readonly oper_vcpus: number | null;
+  readonly 'be/minmem': number;
+  readonly custom_hvparams: Readonly<Record<string, unknown>>;
+  readonly osparams: Readonly<Record<string, string>>;
+  readonly 'disk.uuids': readonly string[];
+  readonly 'disk.names': PerDevice;
+  readonly 'disk.modes': PerDevice;
+  readonly 'nic.uuids': readonly string[];
+  readonly 'nic.macs': readonly string[];
+  readonly 'nic.ips': PerDevice;
+  readonly 'nic.links': PerDevice;
+  readonly 'nic.modes': PerDevice;
+  readonly 'nic.networks.names': PerDevice;
+}
+
+export const instance_fields = [
+  ...row_fields,
+  ...(['ctime', 'hypervisor', 'snodes', 'mirror', 'guest_addresses', 'oper_ram', 'oper_vcpus'] as const),
+  ...(['be/minmem', 'custom_hvparams', 'osparams', 'disk.uuids', 'disk.names', 'disk.modes'] as const),
+  ...(['nic.uuids', 'nic.macs', 'nic.ips', 'nic.links', 'nic.modes', 'nic.networks.names'] as const),
+];
+
+export const isRunning = ({ status }: InstanceRow): boolean => ['running', 'ERROR_up'].includes(status);
+
+/** Whether an administrator has stopped it. */
+export const isStopped = ({ status }: InstanceRow): boolean => status.startsWith('ADMIN_');
+
+export const diskTotalMib = (instance: InstanceRow): number =>
+  instance['disk.sizes'].reduce((sum, size) => sum + size, 0);

@@ -1,0 +1,34 @@
+/** The search of the instance list. Pure. */
+import type { InstanceRow } from './instance.ts';
+
+/** `running`, `stopped`, or `problem` for every status that needs attention. */
+export function statusGroup({ status }: InstanceRow): string {
+  if (status === 'running') return 'running';
+  return /^(ADMIN|USER)_/.test(status) ? 'stopped' : 'problem';
+}
+
+const keyed = new Map<string, (row: InstanceRow) => readonly (string | null)[]>([
+  ['node', (row) => [row.pnode]],
+  ['group', (row) => [row['pnode.group']]],
+  ['tag', (row) => row.tags],
+  ['os', (row) => [row.os, row.os?.split('+')[0] ?? null]],
+  ['status', (row) => [row.status, statusGroup(row)]],
+]);
+
+function matcher(word: string): (row: InstanceRow) => boolean {
+  const [key = '', ...rest] = word.split(':');
+  const valuesOf = rest.length > 0 ? keyed.get(key) : undefined;
+  const wanted = rest.join(':');
+  if (valuesOf)
+    return (row) => wanted === '' || valuesOf(row).some((value) => value?.toLowerCase() === wanted);
+  return (row) =>
+    [row.name, row.pnode, row.os, ...row.tags, ...(row.addresses ?? [])].some((text) =>
+      text?.toLowerCase().includes(word),
+    );
+}
+
+/** Every word must match. `KEY:VALUE` matches a whole value, and any other word matches a part of one. */
+export function searchInstances(rows: readonly InstanceRow[], search: string): readonly InstanceRow[] {
+  const matchers = search.toLowerCase().split(/\s+/).filter(Boolean).map(matcher);
+  return rows.filter((row) => matchers.every((matches) => matches(row)));
+}

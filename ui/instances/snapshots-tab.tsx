@@ -1,0 +1,130 @@
+import { useSignal } from '@preact/signals';
+import { ActionDialog, confirmAction } from '../actions/action-dialog.tsx';
+import { query } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { may } from '../api/session.ts';
+import { Badge } from '../components/badge.tsx';
+import { Button } from '../components/button.tsx';
+import { openDialog } from '../components/dialog.tsx';
+import { TextField } from '../components/fields.tsx';
+import { Card } from '../components/page.tsx';
+import { Empty, Loaded } from '../components/states.tsx';
+import { type Column, Table } from '../components/table.tsx';
+import { dateTime, mib } from '../format.ts';
+import { CloneDialog } from './dialogs.tsx';
+import { type Instance, isStopped } from './instance.ts';
+import { createSnapshotAction, removeSnapshotAction, rollbackAction } from './snapshot-actions.ts';
+
+interface Snapshot {
+  readonly name: string;
+  readonly ctime: number;
+  readonly description: string | null;
+  readonly status: string;
+  readonly size: number;
+  readonly consistency: string | null;
+}
+
+const fields = ['name', 'ctime', 'description', 'status', 'size', 'consistency'] as const;
+const consistencies: Readonly<Record<string, string>> = {
+  stopped: 'Guest was stopped',
+  frozen: 'File systems were frozen',
+  crash: 'Crash-consistent',
+};
+
+function CreateDialog({ instance }: { readonly instance: string }) {
+  const name = useSignal('');
+  const description = useSignal('');
+  return (
+    <ActionDialog action={createSnapshotAction(instance, name.value.trim(), description.value.trim())}>
+      <TextField label="Name" value={name} hint="Optional. The default contains the date and time." />
+      <TextField label="Description" value={description} />
+    </ActionDialog>
+  );
+}
+
+function Buttons({
+  instance,
+  snapshot: { name, ctime, status },
+}: {
+  readonly instance: Instance;
+  readonly snapshot: Snapshot;
+}) {
+  const ready = status === 'ready';
+  return (
+    <div class="row-actions">
+      <Button
+        small
+        disabled={!ready || !isStopped(instance)}
+        onClick={() => confirmAction(rollbackAction(instance.name, name, ctime))}
+      >
+        Roll back
+      </Button>
+      {may('instance', 'create') && (
+        <Button
+          small
+          disabled={!ready}
+          onClick={() => openDialog(<CloneDialog name={instance.name} snapshot={name} />)}
+        >
+          Clone
+        </Button>
+      )}
+      <Button small onClick={() => confirmAction(removeSnapshotAction(instance.name, name))}>
+        Remove
+      </Button>
+    </div>
+  );
+}
+
+function Name({ snapshot: { name, status, description } }: { readonly snapshot: Snapshot }) {
+  return (
+    <>
+      <strong>{name}</strong> {status !== 'ready' && <Badge tone="info">{status}</Badge>}
+      <div class="hint">{description}</div>
+    </>
+  );
+}
+
+export function SnapshotsTab({ instance }: { readonly instance: Instance }) {
+  const { name } = instance;
+  const load = () => query<Snapshot>('snapshot', fields, ['=', 'instance', name]);
+  const snapshots = useResource(`snapshots ${name}`, load, { on: ['job'] });
+  const editable = may('instance', 'modify', name);
+  const columns: readonly Column<Snapshot>[] = [
+    { title: 'Name', cell: (snapshot) => <Name snapshot={snapshot} />, sort: (snapshot) => snapshot.name },
+    { title: 'Taken', cell: ({ ctime }) => dateTime(ctime), sort: ({ ctime }) => ctime },
+    { title: 'Consistency', wide: true, cell: ({ consistency }) => consistencies[consistency ?? ''] },
+    { title: 'Size', wide: true, numeric: true, cell: ({ size }) => mib(size) },
+    { title: '', cell: (snapshot) => editable && <Buttons instance={instance} snapshot={snapshot} /> },
+  ];
+  const actions = editable && (
+    <>
+      {!isStopped(instance) && Boolean(snapshots.data?.length) && (
+        <span class="hint">To roll back, shut the instance down.</span>
+      )}
+      <Button small icon="plus" onClick={() => openDialog(<CreateDialog instance={name} />)}>
+        Take snapshot
+      </Button>
+    </>
+  );
+  const empty = (
+    <Empty title="There are no snapshots">
+      Take one before a risky change, so that you can roll the disks back.
+    </Empty>
+  );
+  return (
+    <Card title="Snapshots" flush actions={actions}>
+      <Loaded resource={snapshots}>
+        {(rows) => (
+          <Table
+            label="Snapshots"
+            rows={rows}
+            columns={columns}
+            rowKey={(row) => row.name}
+            initial_sort="-Taken"
+            empty={empty}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,129 @@
+import { os_image_param } from '../../src/config/os-parameters.ts';
+import { get, path } from '../api/client.ts';
+import { useResource } from '../api/resource.ts';
+import { Badge, Tags } from '../components/badge.tsx';
+import { CopyButton } from '../components/button.tsx';
+import { type HistoryGraph, HistoryGraphs } from '../components/history.tsx';
+import { Card, Facts, Grid } from '../components/page.tsx';
+import { Loaded } from '../components/states.tsx';
+import { ago, bytes, dateTime, duration, mib, percent, plural, rate } from '../format.ts';
+import { href } from '../shell/router.ts';
+import { diskTotalMib, type Instance } from './instance.ts';
+
+interface Why {
+  readonly lines: readonly string[];
+  readonly log: readonly {
+    readonly time: number;
+    readonly epoch: number;
+    readonly from: string;
+    readonly to: string;
+    readonly evidence: { readonly text: string };
+  }[];
+}
+
+const max_moves = 4;
+
+const graphs: readonly HistoryGraph[] = [
+  { title: 'CPU', format: percent, max: 1, lines: { cpu_ratio: 'Used', steal_ratio: 'Steal' } },
+  { title: 'Memory', format: bytes, lines: { memory_used_bytes: 'Used', memory_total_bytes: 'Total' } },
+  {
+    title: 'Disk',
+    format: rate,
+    lines: { disk_read_bytes_per_s: 'Read', disk_write_bytes_per_s: 'Written' },
+  },
+  {
+    title: 'Network',
+    format: rate,
+    lines: { net_receive_bytes_per_s: 'Received', net_transmit_bytes_per_s: 'Sent' },
+  },
+  {
+    title: 'Disk latency',
+    format: duration,
+    lines: { disk_read_latency_s: 'Read', disk_write_latency_s: 'Write' },
+  },
+];
+
+const nodeLink = (name: string | null | undefined) => name && <a href={href('nodes', name)}>{name}</a>;
+
+function Details({ instance }: { readonly instance: Instance }) {
+  const { mirror, snodes, tags, disk_template } = instance;
+  const addresses = [...new Set([...(instance.addresses ?? []), ...(instance.guest_addresses ?? [])])];
+  const disks =
+    instance['disk.sizes'].length > 0 ? `${mib(diskTotalMib(instance))}, ${disk_template}` : 'None';
+  const replica = (
+    <span class="row">
+      {nodeLink(snodes[0])}
+      {mirror === 'in sync' ? (
+        <Badge tone="ok">In sync</Badge>
+      ) : (
+        <Badge tone="warn">{snodes[0] ? 'Out of sync' : 'Missing'}</Badge>
+      )}
+    </span>
+  );
+  const address_list = addresses.map((address) => (
+    <div key={address}>
+      <span class="address">
+        <span>{address}</span>
+        <CopyButton text={address} />
+      </span>
+    </div>
+  ));
+  return (
+    <Card title="Details">
+      <Facts
+        items={[
+          ['Node', nodeLink(instance.pnode)],
+          ['Secondary replica', Boolean(mirror) && replica],
+          ['Addresses', addresses.length > 0 && address_list],
+          ['Size', `${plural(instance['be/vcpus'], 'vCPU')}, ${mib(instance['be/maxmem'])} of memory`],
+          ['Disks', disks],
+          ['Installed from', instance.osparams[os_image_param] || instance.os || null],
+          ['Tags', tags.length > 0 && <Tags tags={tags} />],
+          ['Created', dateTime(instance.ctime)],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Placement({ instance: { name, pnode, status } }: { readonly instance: Instance }) {
+  const url = path`/skein/v1/instances/${name}/why`;
+  const why = useResource(url, () => get<Why>(url), { on: ['instance', 'node'], every_ms: 10_000 });
+  return (
+    <Card title={status === 'running' ? `Why it runs on ${pnode}` : `Why it is on ${pnode}`}>
+      <Loaded resource={why}>
+        {({ lines: [, ...reasons], log }) => (
+          <>
+            <ul class="reasons">
+              {log
+                .slice(-max_moves)
+                .toReversed()
+                .map(({ epoch, time, from, to, evidence }) => (
+                  <li key={epoch}>
+                    {from ? `Moved from ${from} to ${to}` : `Placed on ${to}`},{' '}
+                    <span title={dateTime(time)}>{ago(time)}</span>
+                    <div class="hint">{evidence.text}</div>
+                  </li>
+                ))}
+            </ul>
+            {reasons.map((line) => (
+              <p key={line}>{line.charAt(0).toUpperCase() + line.slice(1)}</p>
+            ))}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function SummaryTab({ instance }: { readonly instance: Instance }) {
+  return (
+    <>
+      <Grid>
+        <Details instance={instance} />
+        <Placement instance={instance} />
+      </Grid>
+      <HistoryGraphs kind="instances" name={instance.name} graphs={graphs} />
+    </>
+  );
+}

@@ -1,0 +1,64 @@
+/** Keeps the list of all instances current. An event reloads only the instances that it names. */
+import { useRef } from 'preact/hooks';
+import { query } from '../api/client.ts';
+import type { ClusterEvent } from '../api/events.ts';
+import { type Resource, useResource } from '../api/resource.ts';
+import { type InstanceRow, row_fields } from './instance.ts';
+
+const max_named = 50;
+/** Some changes, such as a guest that crashes, have no event. */
+const full_reload_ms = 10_000;
+
+/** The names or UUIDs of the instances that an event may have changed, or null if it may be any. */
+function subjectsOf({ kind, name, text }: ClusterEvent): readonly string[] | null {
+  if (kind === 'instance') return [name];
+  if (kind !== 'job') return null;
+  if (!/^(success|error) /.test(text)) return [];
+  const subjects = [...text.matchAll(/(?:INSTANCE|TAGS)_\w+\(([^)]+)\)/g)].map((match) => match[1]!);
+  return subjects.length > 0 ? subjects : null;
+}
+
+async function reloadSome(rows: readonly InstanceRow[], subjects: readonly string[]) {
+  const filter = [
+    '|',
+    ...subjects.flatMap((subject) => ['name', 'uuid'].map((field) => ['=', field, subject])),
+  ];
+  const fresh = await query<InstanceRow>('instance', row_fields, filter);
+  const replaced = new Set([...subjects, ...fresh.map(({ uuid }) => uuid)]);
+  // A subject that was not found has been removed or renamed, or the job gave a short form of its name.
+  const complete = subjects.every((subject) =>
+    fresh.some(({ name, uuid }) => subject === name || subject === uuid),
+  );
+  return complete ? [...rows.filter(({ uuid }) => !replaced.has(uuid)), ...fresh] : null;
+}
+
+export function useInstanceRows(): Resource<readonly InstanceRow[]> {
+  const state = useRef({
+    rows: [] as readonly InstanceRow[],
+    named: new Set<string>(),
+    all_due_at: 0,
+  }).current;
+  async function load(): Promise<readonly InstanceRow[]> {
+    const subjects = [...state.named];
+    const due_at = state.all_due_at;
+    const partial = subjects.length > 0 && subjects.length <= max_named && Date.now() < due_at;
+    state.named.clear();
+    if (!partial) state.all_due_at = Date.now() + full_reload_ms;
+    try {
+      state.rows =
+        (partial && (await reloadSome(state.rows, subjects))) ||
+        (await query<InstanceRow>('instance', row_fields));
+      return state.rows;
+    } catch (error) {
+      state.all_due_at = 0;
+      throw error;
+    }
+  }
+  function on(event: ClusterEvent): boolean {
+    const subjects = subjectsOf(event);
+    if (subjects === null) state.all_due_at = 0;
+    for (const subject of subjects ?? []) state.named.add(subject);
+    return subjects?.length !== 0;
+  }
+  return useResource('instances', load, { on, every_ms: full_reload_ms });
+}
