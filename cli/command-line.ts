@@ -135,6 +135,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/watch.ts')).register,
   },
   {
+    name: 'top',
+    summary: 'show what hosts and guests use, live',
+    load: async () => (await import('./commands/top/top.ts')).register,
+  },
+  {
     name: 'list',
     summary: 'short for `instance list`',
     load: async () => (await import('./commands/instance/instance-list.ts')).registerShortList,

@@ -95,7 +95,7 @@ const io_allowed: readonly RegExp[] = [
   /^src\/node\/host\/real-(env|disk|host)\.ts$/,
   /^src\/node\/leader\/placement-(worker|thread)\.ts$/,
   /^src\/node\/lease\/(release-check|who-server)\.ts$/,
-  /^src\/node\/monitor\/(history-file|mond-server)\.ts$/,
+  /^src\/node\/monitor\/(history-file|mond\/server)\.ts$/,
   /^src\/node\/secrets\/(identity|sealing)\.ts$/,
   /^src\/node\/users\/passwords\.ts$/,
   /^src\/node\/store\/(image|job-archive)\.ts$/,

@@ -48,6 +48,7 @@ const rare = [
   'commands/import',
   'lab/command',
   'commands/sim',
+  'commands/top/top',
   'ovf/import-package',
   'ovf/export-instance',
 ].map((name) => `./cli/${name}.ts`);

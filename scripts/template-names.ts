@@ -13,6 +13,8 @@ const exceptions: readonly { readonly path: RegExp; readonly names?: readonly st
   // The Ganeti compatibility layer, and placement's description of Ganeti's templates.
   { path: /^(src\/ganeti|cli\/ganeti|cli\/htools)\// },
   { path: /^src\/placement\/model\/(cluster|default-policy)\.ts$/ },
+  // Ganeti has a data collector of this name.
+  { path: /^src\/(config\/data-collectors|node\/monitor\/mond\/collectors)\.ts$/, names: ['drbd'] },
   // Placement gives the same answers as the htools, which treat these three specially.
   { path: /^src\/placement\//, names: ['drbd', 'plain', 'blockdev'] },
 ];

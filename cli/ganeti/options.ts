@@ -188,8 +188,6 @@ const effects: Partial<Record<GanetiNoun, Readonly<Record<string, Effects>>>> = 
       '--remove-uids <uids>': uids('remove_uids'),
       '--reserved-lvs <list>': list('reserved_lvs'),
       '--modify-etc-hosts <yes|no>': yesNo('modify_etc_hosts'),
-      '--enabled-data-collectors <params>': pairs('enabled_data_collectors'),
-      '--data-collector-interval <params>': pairs('data_collector_interval'),
     },
     verify: {
       '--debug-simulate-errors': flag('debug_simulate_errors'),

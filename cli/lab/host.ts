@@ -89,6 +89,8 @@ export function hostEnvironment(node: NodeLayout): NodeJS.ProcessEnv {
     SKEIN_HEALTH_PROGRAM: healthProgram(node),
     // The machine's own is no business of a lab.
     SKEIN_WATCHDOG: 'none',
+    // Only the lab can reach this address.
+    SKEIN_MOND_LISTEN: node.address,
     // A lab also runs on machines without KVM.
     SKEIN_ALLOW_EMULATION: env['SKEIN_ALLOW_EMULATION'] ?? 'yes',
   };

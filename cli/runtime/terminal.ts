@@ -17,6 +17,8 @@ export interface Terminal {
   readonly err_is_tty: boolean;
   /** Columns of standard output; 80 when it is no terminal. */
   readonly columns: number;
+  /** Lines of standard output; undefined when it is no terminal. */
+  readonly rows?: number | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
   now_ms(): number;
@@ -57,7 +59,12 @@ export function processTerminal(): Terminal {
     stdin_is_tty: isatty(0),
     out_is_tty: process.stdout.isTTY === true,
     err_is_tty: process.stderr.isTTY === true,
-    columns: process.stdout.columns ?? 80,
+    get columns() {
+      return process.stdout.columns ?? 80;
+    },
+    get rows() {
+      return process.stdout.rows;
+    },
     env: process.env,
     cwd: process.cwd(),
     now_ms: () => Date.now(),

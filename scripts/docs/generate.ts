@@ -4,6 +4,7 @@ import { resources as queries } from '../../src/node/query/resources.ts';
 import { resources as routes } from '../../src/node/rapi/resources.ts';
 import { commandsPage } from './commands.ts';
 import { code, page, prose, table } from './markdown.ts';
+import { metricsPage } from './metrics.ts';
 import { clusterParametersPage, hypervisorParametersPage } from './parameters.ts';
 
 function queryFieldsPage(): string {
@@ -44,6 +45,7 @@ const pages: Readonly<Record<string, string>> = {
   'cluster-parameters': clusterParametersPage(),
   'hypervisor-parameters': hypervisorParametersPage(),
   commands: await commandsPage(),
+  metrics: metricsPage(),
   'query-fields': queryFieldsPage(),
 };
 

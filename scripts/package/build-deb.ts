@@ -140,6 +140,7 @@ async function stageDocumentation(node_dir: string): Promise<void> {
   for (const [path, page] of await manPages(output(join(root, 'bin/skeind'), '--help')))
     put(`usr/share/man/${path}.gz`, gzipSync(page));
   copy('docs', 'usr/share/doc/skein');
+  copy('monitoring', 'usr/share/skein/monitoring', /\.test\.yml$/);
   put('usr/share/doc/skein/changelog.gz', gzipSync(read('CHANGELOG.md')));
   put('usr/share/doc/skein/copyright', copyright(node_dir));
 }

@@ -130,6 +130,8 @@ const structured_parameters = {
   blacklisted_os: osNames,
   uid_pool: z.array(z.tuple([z.int().min(1), z.int().min(1)])).max(limits.uid_ranges),
   reserved_lvs: z.array(checked(checkVolumePattern)).max(100),
+  enabled_data_collectors: z.record(name, z.boolean()),
+  data_collector_interval: z.record(name, z.int().min(1)),
   ha: haParams,
   balancing: z.nullable(balancing),
   ipolicy: clusterIPolicy,

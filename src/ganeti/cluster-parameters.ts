@@ -2,6 +2,7 @@
 
 import { sameData } from '../config/canonical.ts';
 import { cluster_parameter_list, clusterParameter } from '../config/cluster-parameters.ts';
+import { ganetiCollectors } from '../config/data-collectors.ts';
 import { default_beparams, default_nicparams } from '../config/defaults.ts';
 import { isTakenInPlace } from '../config/disk-templates.ts';
 import { hypervisor_names } from '../config/hypervisors/index.ts';
@@ -28,6 +29,19 @@ const templateAfter = (theirs: string, in_place: boolean): string | null =>
 
 function differing(given: Params, present: Params): Params {
   return Object.fromEntries(Object.entries(given).filter(([key, value]) => value !== present[key]));
+}
+
+function collectorChanges(
+  theirs: GanetiDocument['cluster'],
+  present: Cluster,
+  key: 'active' | 'interval',
+): Params {
+  const ours = ganetiCollectors(present, (setting) => setting[key]);
+  const given = Object.entries(ours).map(([name, value]) => [
+    name,
+    theirs.data_collectors[name]?.[key] ?? value,
+  ]);
+  return differing(Object.fromEntries(given), ours);
 }
 
 /** Hypervisors and disk templates that its instances need and that are not enabled yet. */
@@ -111,6 +125,8 @@ export function clusterParameters(
     cluster.blacklisted_os.map((os) => ['add', os]),
   );
   put('uid_pool', cluster.uid_pool);
+  put('enabled_data_collectors', collectorChanges(cluster, present, 'active'));
+  put('data_collector_interval', collectorChanges(cluster, present, 'interval'));
   for (const [name, row] of cluster_parameter_list) {
     if (row.ganeti !== 'import') continue;
     // Like Skein, Ganeti may leave out an optional parameter that has its default.

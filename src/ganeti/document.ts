@@ -4,6 +4,7 @@
  * wrong is told with its path in the document, its value and what was expected.
  */
 import * as z from 'zod';
+import { max_interval_us } from '../config/data-collectors.ts';
 import { parseJson } from '../text/decode.ts';
 
 /** What is wrong with a document. `problems` is never empty; the message has the first of them. */
@@ -142,6 +143,9 @@ const cluster = z.looseObject({
   file_storage_dir: optional(z.string()),
   shared_file_storage_dir: optional(z.string()),
   enabled_user_shutdown: optional(z.boolean()),
+  data_collectors: z
+    .record(z.string(), z.looseObject({ active: z.boolean(), interval: z.int().min(1).max(max_interval_us) }))
+    .catch({}),
   uid_pool: list(z.tuple([z.int(), z.int()])),
   hidden_os: list(z.string()),
   blacklisted_os: list(z.string()),

@@ -6,6 +6,7 @@
 import { countOf, parseRange, prefixRange, type Range } from '../config/addresses.ts';
 import { withoutBallooning } from '../config/balloon-parameters.ts';
 import { ganetiParameters } from '../config/cluster-parameters.ts';
+import { ganetiCollectors } from '../config/data-collectors.ts';
 import { default_ndparams } from '../config/defaults.ts';
 import { isLimitName } from '../config/disk-limits.ts';
 import { templateOf, volumeTemplate } from '../config/disk-templates.ts';
@@ -167,6 +168,7 @@ function clusterThere({ cluster }: Present, master: Node, notes: Notes): object 
     ...stateThere(cluster, 'the cluster', notes),
     volume_group_name: cluster.volume_group_name ?? null,
     ...fixed_settings,
+    data_collectors: ganetiCollectors(cluster, (setting) => setting),
     ...(cluster.enabled_disk_templates.includes('gluster') && {
       gluster_storage_dir: '/var/run/ganeti/gluster',
     }),
@@ -190,12 +192,6 @@ const fixed_settings = {
   prealloc_wipe_disks: false,
   candidate_certs: {},
   compression_tools: ['gzip', 'gzip-fast', 'gzip-slow'],
-  data_collectors: Object.fromEntries(
-    ['cpu-avg-load', 'xen-cpu-avg-load', 'diskstats', 'drbd', 'inst-status-xen', 'lv'].map((name) => [
-      name,
-      { active: true, interval: 5_000_000 },
-    ]),
-  ),
   rsahostkeypub: '',
 };
 

@@ -23,6 +23,8 @@ export interface AgentOptions {
   readonly gate_listen: { readonly host: string; readonly port: number };
   /** Absent: there is no remote API. */
   readonly rapi?: RapiOptions;
+  /** Where Ganeti's monitoring agent listens. Absent: there is none. */
+  readonly mond?: { readonly host: string; readonly port: number };
   readonly timing: Timing;
   readonly test_hooks: boolean;
   /** The operator's own, used when the cluster says `use_external_mip_script`. */
@@ -103,6 +105,7 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
         log: { type: 'string', default: '/var/log/skein' },
         listen: { type: 'string', multiple: true },
         'election-ms': { type: 'string' },
+        'mond-listen': { type: 'string' },
         'rapi-listen': { type: 'string' },
         'rapi-users': { type: 'string' },
         'rapi-certificate': { type: 'string' },
@@ -135,6 +138,7 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
     listen,
     gate_listen: gateListen(listen),
     ...(values['rapi-listen'] === 'none' ? {} : { rapi: rapiOptions(values, data_dir, listen) }),
+    ...mondOptions(values, env, listen),
     timing,
     test_hooks: env['SKEIN_TEST'] === '1',
     master_ip_script: env['SKEIN_MASTER_IP_SCRIPT'] || '/etc/ganeti/scripts/master-ip-setup',
@@ -154,6 +158,43 @@ export function parseAgentOptions(argv: readonly string[], env: NodeJS.ProcessEn
 }
 
 const rapi_port = 5080;
+const mond_port = 1815;
+const address_pattern = /^(?:\[([^\]]+)\]|([^:]*))(?::(\d{1,5}))?$/;
+
+type Address = { readonly host: string; readonly port: number };
+
+/** Agents that share a machine's loopback interface have an address of their own. */
+function ownLoopback(listen: readonly string[]): string | undefined {
+  return listen.map((address) => address.split('/')[2] ?? '').find((ip) => ip.startsWith('127.'));
+}
+
+/** Reads `ADDRESS:PORT`, of which either part may be missing. */
+function listenAddress(option: string, wanted: string, fallback: Address): Address {
+  const [, bracketed, plain = '', port = String(fallback.port)] = address_pattern.exec(wanted) ?? [];
+  const host = (bracketed ?? plain) || fallback.host;
+  if (isIP(host) === 0 || Number(port) > 65_535)
+    throw new UsageError(`${option} ${wanted}: expected ADDRESS:PORT, such as 192.0.2.7:${fallback.port}`);
+  return { host, port: Number(port) };
+}
+
+/**
+ * The monitoring agent has no authentication, so an upgrade must not open it to the network. By default it listens on
+ * loopback, and not at all on a host whose remote API allows no anonymous reads.
+ */
+function mondOptions(
+  values: Readonly<Record<string, unknown>>,
+  env: NodeJS.ProcessEnv,
+  listen: readonly string[],
+): Pick<AgentOptions, 'mond'> {
+  const is_closed = values['rapi-listen'] === 'none' || values['rapi-require-authentication'] === true;
+  const given = (values['mond-listen'] as string | undefined) || env['SKEIN_MOND_LISTEN'];
+  if (given === 'none' || (!given && is_closed)) return {};
+  const wanted = isIP(given ?? '') === 6 ? `[${given}]` : (given ?? '');
+  if (!address_pattern.test(wanted))
+    throw new UsageError(`--mond-listen ${wanted}: expected ADDRESS:PORT, such as 192.0.2.7:${mond_port}`);
+  const fallback = { host: ownLoopback(listen) ?? '127.0.0.1', port: mond_port };
+  return { mond: listenAddress('--mond-listen', wanted, fallback) };
+}
 
 function rapiOptions(
   values: Readonly<Record<string, unknown>>,
@@ -161,21 +202,16 @@ function rapiOptions(
   listen: readonly string[],
 ): RapiOptions {
   const ssl = values['rapi-no-ssl'] !== true;
-  // Agents that share a machine's loopback interface have an address of their own.
-  const loopback = listen.map((address) => address.split('/')[2] ?? '').find((ip) => ip.startsWith('127.'));
   const wanted = (values['rapi-listen'] as string | undefined) ?? '';
-  const [, bracketed, plain = '', port = String(rapi_port)] =
-    /^(?:\[([^\]]+)\]|([^:]*))(?::(\d{1,5}))?$/.exec(wanted) ?? [];
-  const host = (bracketed ?? plain) || loopback || (ssl ? '::' : '127.0.0.1');
-  if (isIP(host) === 0 || Number(port) > 65_535)
-    throw new UsageError(`--rapi-listen ${wanted}: expected ADDRESS:PORT, such as 192.0.2.7:${rapi_port}`);
+  const fallback = { host: ownLoopback(listen) ?? (ssl ? '::' : '127.0.0.1'), port: rapi_port };
+  const { host, port } = listenAddress('--rapi-listen', wanted, fallback);
   if (!ssl && !/^(127\.|::1$)/.test(host))
     throw new UsageError(`--rapi-no-ssl with --rapi-listen ${wanted}: expected a loopback address`);
   const users = values['rapi-users'] as string | undefined;
   const certificate = values['rapi-certificate'] as string | undefined;
   return {
     host,
-    port: Number(port),
+    port,
     ssl,
     users: users === undefined ? [join(data_dir, 'rapi', 'users')] : [resolve(users)],
     certificate: resolve(certificate ?? join(data_dir, 'rapi.pem')),

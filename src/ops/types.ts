@@ -52,6 +52,8 @@ export interface OpsPorts {
   ): Promise<unknown>;
   /** Where instances go. */
   readonly placement: import('./planning/placement-queue.ts').PlacementQueue;
+  /** The number of CPUs that each instance keeps busy, by UUID. Absent in tests. @throws OpError */
+  measuredLoad?(): Promise<Readonly<Record<string, number>>>;
   /** Answers in Ganeti's form, from what the leader knows now. @throws OpError */
   query(question: Question): Promise<unknown>;
   /** Live data of nodes, as of their last lease renewal; undefined when the leader has none. */
@@ -246,7 +248,15 @@ export interface OpContext {
   checkCanceled(): void;
   readonly ports: Pick<
     OpsPorts,
-    'placement' | 'query' | 'live' | 'evidence' | 'barLease' | 'removeMember' | 'voters' | 'leader'
+    | 'placement'
+    | 'query'
+    | 'live'
+    | 'evidence'
+    | 'barLease'
+    | 'removeMember'
+    | 'voters'
+    | 'leader'
+    | 'measuredLoad'
   >;
 }
 

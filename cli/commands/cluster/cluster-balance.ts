@@ -10,6 +10,7 @@ export interface BalanceOptions extends SubmitOptions {
   readonly nodeGroup?: string;
   readonly run?: boolean;
   readonly allowRestart?: boolean;
+  readonly measuredLoad?: boolean;
   readonly maxMoves: string;
   readonly minGain: string;
   readonly gainPerGib: string;
@@ -28,6 +29,7 @@ export function describeBalance(command: Command): Command {
     .option('-g, --node-group <group>', 'balance only this node group')
     .option('--run', 'run the moves one at a time, planning again after each')
     .option('--allow-restart', 'with --run: stop and restart instances that cannot be live-migrated')
+    .option('--measured-load', 'weigh instances by their CPU use of the last ten minutes')
     .option('-l, --max-moves <n>', 'maximum number of moves for each node group', '50')
     .option('--min-gain <score>', 'minimum improvement of the cluster score for a move', '0.01')
     .option(
@@ -66,6 +68,7 @@ export async function balanceCommand(session: Session, options: BalanceOptions):
     min_gain: score('min-gain', options.minGain),
     gain_per_gib: score('gain-per-gib', options.gainPerGib),
     gain_per_down_s: score('gain-per-down-second', options.gainPerDownSecond),
+    ...(options.measuredLoad && { measured_load: true }),
   };
   if (options.run) {
     const group = options.nodeGroup === undefined ? {} : { group_name: options.nodeGroup };

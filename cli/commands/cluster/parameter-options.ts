@@ -7,6 +7,7 @@ import {
   cluster_parameter_list,
 } from '../../../src/config/cluster-parameters.ts';
 import { collect } from '../../options/collect.ts';
+import { parseCollectorIntervals, parseEnabledCollectors } from '../../options/data-collectors.ts';
 import { parseKeyValues, parseWhole, parseYesNo } from '../../options/key-values.ts';
 import { diskParams, hvParams, parseBackendParams } from '../../options/param-types.ts';
 import { usageError } from '../../runtime/exit-status.ts';
@@ -42,6 +43,8 @@ const structured_readers: { readonly [K in ClusterParameterName]?: Reader } = {
   enabled_hypervisors: words,
   enabled_disk_templates: words,
   reserved_lvs: words,
+  enabled_data_collectors: parseEnabledCollectors,
+  data_collector_interval: parseCollectorIntervals,
   hvparams: { repeated: hvParams },
   beparams: parseBackendParams,
   nicparams: parseKeyValues,

@@ -18,12 +18,15 @@ import type { ClusterReport } from '../../placement/capacity/cluster-report.ts';
 import type { MaintenancePlan } from '../../placement/maintenance/maintenance-plan.ts';
 import type { PlacementCluster } from '../../placement/model/cluster.ts';
 import type { Health, Readable } from '../health/health-types.ts';
+import type { NodeFacts } from '../monitor/prometheus/fact-types.ts';
 import type { History, Usage } from '../monitor/usage-types.ts';
 import type { FieldDefinition, QueryAnswer, QueryFilter, QueryKind } from '../query/types.ts';
 import type { MemberStanding } from '../voters/standing.ts';
 import type { FailoverReport, StorageReport, WhatIf } from './plan-types.ts';
 
 export type { ConsoleData } from '../../ops/opcodes/instance/console-data.ts';
+export type { InstanceUsage, NodeUsage, Usage } from '../monitor/usage-types.ts';
+
 export type { Cell, FieldDefinition, FieldKind, QueryKind } from '../query/types.ts';
 export type { FailoverReport, WhatIf };
 
@@ -63,6 +66,8 @@ export interface ApiMethods {
   /** What nodes and instances use now, and what one of them has used. Neither needs a leader. */
   usage: { params: Record<string, never>; result: Usage };
   'usage.history': { params: { kind: 'node' | 'instance'; name: string; seconds: number }; result: History };
+  /** The figures of this node for Prometheus. Needs no leader. */
+  'metrics.node': { params: Record<string, never>; result: NodeFacts };
   /** This agent alone, without quorum. */
   status: { params: Record<string, never>; result: AgentStatus };
   /** Needs no leader. Without `readable`, it covers all nodes and instances. */
@@ -201,6 +206,8 @@ export interface ApiMethods {
       min_gain: number;
       gain_per_gib: number;
       gain_per_down_s: number;
+      /** Whether instances count with the CPU load of the last ten minutes, instead of all alike. */
+      measured_load?: boolean;
       /** Whether the plan may restart guests that cannot be migrated. The default is true. */
       allow_restart?: boolean;
     };

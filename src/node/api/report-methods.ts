@@ -22,6 +22,7 @@ import type { Loss } from '../../placement/redundancy/redundancy-model.ts';
 import type { Report, ReportOf } from '../../placement/reports.ts';
 import { whatIfNodeFails } from '../ha/what-if.ts';
 import type { Member } from '../member-types.ts';
+import { measuredLoad } from '../monitor/measured-load.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { needNode, read_timeout_ms } from './member-calls.ts';
 import { methodTable, no_params } from './method-table.ts';
@@ -35,6 +36,7 @@ const maintenance_schema = z.object({
   at_once: z.number().int().min(1).max(1_000).optional(),
 });
 const balance_schema = z.object({
+  measured_load: z.boolean().optional(),
   group: z.string().max(255).optional(),
   max_moves: z.number().int().min(1).max(1_000),
   min_gain: z.number().min(0),
@@ -99,9 +101,10 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     return { plan, lines: maintenanceLines(plan) };
   });
 
-  on('balance.plan', balance_schema, async ({ group, ...rest }) => {
+  on('balance.plan', balance_schema, async ({ group, measured_load, ...rest }) => {
     const uuid = group === undefined ? null : named(() => needGroup(state, group).uuid);
-    const plan = await report({ type: 'balance', group: uuid, ...rest });
+    const load = measured_load && { cpu_load: await measuredLoad(member).catch(rethrown) };
+    const plan = await report({ type: 'balance', group: uuid, ...rest, ...load });
     return { plan, lines: balanceLines(plan) };
   });
 

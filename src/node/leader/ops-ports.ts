@@ -12,6 +12,7 @@ import { createPlacementQueue, type PlacementEngine } from '../../ops/planning/p
 import { type LiveNode, NodeCallError, type OpsPorts, type Progress, type StepKey } from '../../ops/types.ts';
 import type { Env } from '../host/env.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
+import { measuredLoad } from '../monitor/measured-load.ts';
 import { answerJob } from '../query/for-jobs.ts';
 import { surveyOs } from '../query/os-survey.ts';
 import { surveyProviders } from '../query/provider-fields.ts';
@@ -144,6 +145,7 @@ export function createOpsPorts(deps: OpsPortsDeps): OpsPorts {
     propose: (command) => proposeCommand(replica, command),
     call,
     placement: createPlacementQueue({ state, engine: deps.placement, live: deps.live }),
+    measuredLoad: () => measuredLoad(deps),
     async query(question) {
       const { leader, configuration } = replica.status();
       const live = new Map<string, LiveNode>();

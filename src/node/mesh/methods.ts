@@ -19,7 +19,7 @@ import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
 import type { RaftStatus } from '../api/api-types.ts';
 import type { LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
 import type { Grid } from '../monitor/history.ts';
-import type { InstanceUsage, NodeUsage, Series } from '../monitor/usage-types.ts';
+import type { InstanceUsage, LoadPart, NodeUsage, Series } from '../monitor/usage-types.ts';
 import type { QueryFilter } from '../query/types.ts';
 import type { PemPair } from '../rapi/make-certificate.ts';
 import type { LoginEvent } from '../users/login-limits.ts';
@@ -121,6 +121,7 @@ export interface PeerMethods {
   };
   /** Returns null if the node has no history of the node or instance with this UUID. */
   'usage.history': { params: { uuid: string; grid: Grid }; result: Series | null };
+  'usage.load': { params: None; result: readonly LoadPart[] };
   /** Counts a login on the leader. Returns the milliseconds that the client must wait, or 0. */
   'login.note': { params: LoginEvent; result: number };
 

@@ -5,10 +5,9 @@ import type { PeerMethod, PeerParams, PeerResult } from '../mesh/methods.ts';
 import { gridOf, mergeSeries, timesOf } from './history.ts';
 import { type History, instance_series, node_series, type Usage } from './usage-types.ts';
 
-export type GatherDeps = Pick<Member, 'env' | 'mesh' | 'state'>;
+export type GatherDeps = Pick<Member, 'env' | 'state'> & { readonly mesh: Pick<Member['mesh'], 'call'> };
 
 const ask_timeout_ms = 2_000;
-const cache_ms = 1_000;
 
 const byName = (a: { readonly name: string }, b: { readonly name: string }): number =>
   a.name < b.name ? -1 : 1;
@@ -31,7 +30,7 @@ export async function askNodes<M extends PeerMethod>(
   };
 }
 
-async function gatherUsage(deps: GatherDeps): Promise<Usage> {
+export async function gatherUsage(deps: GatherDeps): Promise<Usage> {
   const { env, state } = deps;
   const { answers, unreachable } = await askNodes(deps, state.list('nodes'), 'usage.latest', {});
   const instances = answers.flatMap(([node, { instances: guests }]) =>
@@ -46,21 +45,6 @@ async function gatherUsage(deps: GatherDeps): Promise<Usage> {
     unreachable,
     nodes: answers.map(([{ name, uuid }, { node }]) => ({ name, uuid, ...node })).sort(byName),
     instances: instances.sort(byName),
-  };
-}
-
-/** Callers that ask at about the same time share one round of calls. */
-export function cachedUsage(deps: GatherDeps): () => Promise<Usage> {
-  let cached: Promise<Usage> | undefined;
-  let until_ms = 0;
-  return () => {
-    if (cached === undefined || deps.env.now_ms() >= until_ms) {
-      until_ms = Number.POSITIVE_INFINITY;
-      cached = gatherUsage(deps).finally(() => {
-        until_ms = deps.env.now_ms() + cache_ms;
-      });
-    }
-    return cached;
   };
 }
 

@@ -1,9 +1,9 @@
-/** Guards a source of figures that may hang or fail. */
+/** Wrappers for sources of figures that may hang, fail or be expensive. */
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 
 /** Longer than a hypervisor waits for one guest, and shorter than a node waits for another. */
-const patience_ms = 1_000;
+const default_patience_ms = 1_000;
 
 /**
  * Wraps `read`, so that it resolves with null instead of failing or taking long. While a reading hangs, no other one is
@@ -13,6 +13,7 @@ export function guardCollector<T>(
   env: Pick<Env, 'after' | 'log'>,
   name: string,
   read: () => Promise<T>,
+  patience_ms = default_patience_ms,
 ): () => Promise<T | null> {
   let reading = false;
   let warned = false;
@@ -32,5 +33,24 @@ export function guardCollector<T>(
       warned = true;
       return null;
     }
+  };
+}
+
+/** Wraps `read`, so that callers share a reading while it runs and for `cache_ms` after it. */
+export function sharedFor<T>(
+  env: Pick<Env, 'now_ms'>,
+  cache_ms: number,
+  read: () => Promise<T>,
+): () => Promise<T> {
+  let cached: Promise<T> | undefined;
+  let until_ms = 0;
+  return () => {
+    if (cached === undefined || env.now_ms() >= until_ms) {
+      until_ms = Number.POSITIVE_INFINITY;
+      cached = read().finally(() => {
+        until_ms = env.now_ms() + cache_ms;
+      });
+    }
+    return cached;
   };
 }

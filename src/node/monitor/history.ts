@@ -124,6 +124,11 @@ export class Histories {
     return this.#subjects.get(uuid)?.rings[grid.step_s === fine_step_s ? 0 : 1].read(grid) ?? null;
   }
 
+  /** The UUIDs of the subjects that have a sample at or after that time. */
+  since(time_s: number): readonly string[] {
+    return [...this.#subjects].flatMap(([uuid, { last_s }]) => (last_s >= time_s ? [uuid] : []));
+  }
+
   save(): readonly SavedSubject[] {
     return [...this.#subjects].map(([uuid, subject]) => {
       return { uuid, names: subject.names, last_s: subject.last_s, arrays: arraysOf(subject) };

@@ -1,4 +1,4 @@
-/** Starts the monitoring of a member: the sampler, its history, and the methods that serve both. */
+/** Starts the monitoring of a member: the sampler, its history, Ganeti's monitoring agent, and the methods that serve them. */
 import { join } from 'node:path';
 import { z } from 'zod';
 import { readHostCounters } from '../../drivers/host/host-counters.ts';
@@ -7,16 +7,26 @@ import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
 import { methodTable, no_params } from '../api/method-table.ts';
 import { within } from '../host/within.ts';
 import type { Member } from '../member-types.ts';
-import { cachedUsage, gatherHistory } from './cluster-usage.ts';
+import { gatherHistory, gatherUsage } from './cluster-usage.ts';
+import { sharedFor } from './collector.ts';
 import { Histories } from './history.ts';
 import { readHistoryFile, writeHistoryFile } from './history-file.ts';
+import { ownLoadParts } from './measured-load.ts';
+import { MondCollectors } from './mond/collectors.ts';
+import { answerMond } from './mond/routes.ts';
+import { startMondServer } from './mond/server.ts';
 import { watchPools } from './pools.ts';
+import { nodeFacts } from './prometheus/node-facts.ts';
 import { roundedAll } from './rates.ts';
 import { ratesBetween, type Sampler, startSampler } from './sampler.ts';
 import { instance_series, max_history_s, node_series } from './usage-types.ts';
 
 /** A host that crashes loses at most this much of its history. */
 const save_every_s = 600;
+/** Clients that ask at about the same time share one round of calls to the nodes. */
+const usage_cache_ms = 1_000;
+
+type Pools = ReturnType<typeof watchPools>;
 
 const history_schema = z.object({
   kind: z.enum(['node', 'instance']),
@@ -30,12 +40,7 @@ export interface Monitor {
   close(): Promise<void>;
 }
 
-function servePeers(
-  member: Member,
-  sampler: Sampler,
-  histories: Histories,
-  pools: ReturnType<typeof watchPools>,
-): void {
+function servePeers(member: Member, sampler: Sampler, histories: Histories, pools: Pools): void {
   member.mesh.handle('usage.latest', async () => {
     const { before, now } = await sampler.latest();
     const { node, guests } = ratesBetween(before, now);
@@ -46,12 +51,18 @@ function servePeers(
     };
   });
   member.mesh.handle('usage.history', async (_from, { uuid, grid }) => histories.read(uuid, grid));
+  member.mesh.handle('usage.load', async () => ownLoadParts(histories, member.env.wall_s()));
 }
 
-function apiMethods(member: Member): ReadonlyMap<string, ApiHandler> {
+function apiMethods(member: Member, sampler: Sampler, pools: Pools): ReadonlyMap<string, ApiHandler> {
   const { state } = member;
   const { methods, on } = methodTable();
-  on('usage', no_params, cachedUsage(member));
+  on(
+    'usage',
+    no_params,
+    sharedFor(member.env, usage_cache_ms, () => gatherUsage(member)),
+  );
+  on('metrics.node', no_params, () => nodeFacts(member, async () => (await sampler.latest()).now, pools()));
   on('usage.history', history_schema, async ({ kind, name, seconds }) => {
     const found = kind === 'node' ? findNamed(state.list('nodes'), name) : findNamedInstance(state, name);
     if (found) return await gatherHistory(member, kind, found.uuid, seconds);
@@ -74,13 +85,14 @@ export function startMonitor(member: Member): Monitor {
         saving = null;
       }));
 
-  const sampler = startSampler({
+  const sampler: Sampler = startSampler({
     env,
     readHost: readHostCounters,
     readGuests: new Map(
       [...drivers.hypervisors].flatMap(([name, { usage }]) => (usage ? [[name, usage]] : [])),
     ),
     onStep(time_s, before, now) {
+      collectors.record(now);
       if (before === undefined) return;
       const { node, guests } = ratesBetween(before, now);
       histories.add(node_uuid, node_series, time_s, node);
@@ -88,13 +100,18 @@ export function startMonitor(member: Member): Monitor {
       if (time_s % save_every_s === 0) void save();
     },
   });
+  const collectors = new MondCollectors(member, sampler);
+  const stopMond =
+    options.mond &&
+    startMondServer(env, options.mond, (url) => answerMond(url, collectors.active(), env.wall_s));
   const pools = watchPools(member);
   servePeers(member, sampler, histories, pools);
 
   return {
-    methods: apiMethods(member),
+    methods: apiMethods(member, sampler, pools),
     async close() {
       sampler.stop();
+      stopMond?.();
       // A disk that hangs must not keep the agent from stopping.
       await within(env.after, save(), 1_000, 'saving the history').catch(() => undefined);
     },

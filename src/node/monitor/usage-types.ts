@@ -67,3 +67,6 @@ export interface History {
   /** The nodes that did not answer, and may have more of this history. */
   readonly unreachable: readonly string[];
 }
+
+/** What one node has measured of an instance's CPU load: the sum of its samples, and their number. */
+export type LoadPart = readonly [uuid: string, sum: number, count: number];

@@ -1,6 +1,7 @@
 /** `/2/info`: what Ganeti tells of a cluster, from what Skein knows of it. Pure. */
 
 import { ganetiParameters } from '../../config/cluster-parameters.ts';
+import { ganetiCollectors } from '../../config/data-collectors.ts';
 import { default_beparams, default_ndparams, default_nicparams } from '../../config/defaults.ts';
 import { policy_template_names, toGanetiTemplate } from '../../config/disk-templates.ts';
 import { default_hvparams, hypervisorTraits } from '../../config/hypervisors/index.ts';
@@ -17,7 +18,7 @@ const fixed = {
   ...{ drbd_usermode_helper: null, drbd_helper: null },
   ...{ gluster_storage_dir: '', maintain_node_health: false },
   ...{ default_iallocator: 'hail', default_iallocator_params: {}, prealloc_wipe_disks: false },
-  ...{ compression_tools: [], enabled_data_collectors: {}, data_collector_interval: {} },
+  compression_tools: [],
   ...{ modify_ssh_setup: false, ssh_key_type: 'rsa', ssh_key_bits: 2048 },
 };
 
@@ -34,6 +35,8 @@ export function clusterInfo(cluster: Cluster, master: string | null, version: st
   return {
     ...fixed,
     ...ganetiParameters(cluster),
+    enabled_data_collectors: ganetiCollectors(cluster, ({ active }) => active),
+    data_collector_interval: ganetiCollectors(cluster, ({ interval }) => interval),
     volume_group_name: cluster.volume_group_name ?? null,
     vg_name: cluster.volume_group_name ?? null,
     software_version: ganeti.version,

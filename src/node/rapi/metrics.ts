@@ -1,69 +1,61 @@
-/**
- * States of nodes, instances and jobs in Prometheus's text format (version 0.0.4). They are answers of queries, so every
- * node tells the same, and a token is told of what it may read.
- */
+/** The two Prometheus endpoints. Both answer without a leader, and a token gets the metrics of what it may read. */
+import { within } from '../host/within.ts';
+import { type ClusterFacts, cluster_fields, cluster_metrics } from '../monitor/prometheus/cluster-metrics.ts';
+import { host_metrics } from '../monitor/prometheus/host-metrics.ts';
+import { instance_metrics } from '../monitor/prometheus/instance-metrics.ts';
+import { exposition, exposition_type } from '../monitor/prometheus/metric.ts';
+import { text } from './answer-schema.ts';
 import type { ClusterApi } from './cluster-api.ts';
-import type { Dict, RapiRequest } from './request.ts';
+import type { RapiRequest } from './request.ts';
+import { get, type Resource } from './resource.ts';
 
-type Sample = readonly [labels: Dict, value: unknown];
+type Cluster = Pick<ClusterApi, 'call' | 'after'>;
 
-const conditions = ['member', 'ailing', 'suspect', 'lost', 'fenced', 'repaired', 'returning', 'flapping'];
-const open_states = ['queued', 'waiting', 'running', 'canceling'];
+/** Well below Prometheus's default timeout of 10 seconds. */
+const leader_timeout_ms = 3_000;
 
-/** Labels are names and fixed words, which JSON quotes as the format does. */
-function family(name: string, help: string, samples: readonly Sample[]): string {
-  const type = name.endsWith('_total') ? 'counter' : 'gauge';
-  const lines = samples.map(([labels, value]) => {
-    const pairs = Object.entries(labels).map(([key, text]) => `${key}=${JSON.stringify(String(text))}`);
-    return `skein_${name}{${pairs.join(',')}} ${Number(value)}\n`;
-  });
-  return `# HELP skein_${name} ${help}\n# TYPE skein_${name} ${type}\n${lines.join('')}`;
+export const node_metrics = [...host_metrics, ...instance_metrics];
+
+async function clusterFacts(
+  { signal }: RapiRequest,
+  cluster: Cluster,
+  stale: boolean,
+): Promise<ClusterFacts> {
+  async function ask(what: keyof typeof cluster_fields) {
+    const fields = cluster_fields[what];
+    const { data, stale_ms } = await cluster.call('query2', { what, fields, ganeti: true, stale }, signal);
+    const rows = data.map((row) =>
+      Object.fromEntries(fields.map((name, at) => [name, row[at]?.[1] ?? null])),
+    );
+    return { rows, stale_ms };
+  }
+  const [nodes, instances, jobs] = await Promise.all([ask('node'), ask('instance'), ask('job')]);
+  return { nodes: nodes.rows, instances: instances.rows, jobs: jobs.rows, stale_ms: nodes.stale_ms };
 }
 
 /** Rejects as queries do. */
-export async function metrics(request: RapiRequest, cluster: Pick<ClusterApi, 'rows'>): Promise<string> {
-  const [nodes, instances, jobs] = await Promise.all([
-    cluster.rows(request, 'node', [
-      'name',
-      'condition',
-      'master',
-      'voter',
-      'drained',
-      'offline',
-      'suspect_cnt',
-      'repaired_cnt',
-    ]),
-    cluster.rows(request, 'instance', ['name', 'pnode', 'status', 'mirror']),
-    cluster.rows(request, 'job', ['status']),
-  ]);
-  const ofNodes = (field: string) => nodes.map((row): Sample => [{ node: row['name'] }, row[field]]);
-  const in_condition = nodes.flatMap(({ name, condition }) =>
-    conditions.map(
-      (one): Sample => [{ node: name, condition: one }, String(condition).split(',').includes(one)],
-    ),
-  );
-  // Not `instance`: Prometheus has that label for what it has asked.
-  const statuses = instances.map(({ name, pnode, status }): Sample => [{ name, node: pnode, status }, 1]);
-  const in_sync = instances
-    .filter(({ mirror }) => mirror !== null)
-    .map(({ name, mirror }): Sample => [{ name }, mirror === 'in sync']);
-  const open = open_states.map(
-    (status): Sample => [{ status }, jobs.filter((job) => job['status'] === status).length],
-  );
-  return [
-    family('node_condition', 'Whether the node is in that condition.', in_condition),
-    family('node_leader', 'Whether the node is the leader.', ofNodes('master')),
-    family('node_voter', 'Whether the node is a Raft voter.', ofNodes('voter')),
-    family('node_drained', 'Whether the node is drained.', ofNodes('drained')),
-    family('node_offline', 'Whether the node is marked offline.', ofNodes('offline')),
-    family('node_suspect_total', 'Number of times the node was recorded as suspect.', ofNodes('suspect_cnt')),
-    family(
-      'node_repaired_total',
-      'Number of failures of the node that were repaired.',
-      ofNodes('repaired_cnt'),
-    ),
-    family('instance_status', 'Primary node and status of the instance.', statuses),
-    family('instance_in_sync', 'Whether all mirrored disks of the instance are in sync.', in_sync),
-    family('jobs', 'Number of unfinished jobs.', open),
-  ].join('');
+export async function clusterMetrics(request: RapiRequest, cluster: Cluster): Promise<string> {
+  const fromReplica = () => clusterFacts(request, cluster, true);
+  // An error that is not about the leader, such as a missing right, occurs again in the second attempt.
+  const facts =
+    typeof request.stale_ms === 'number'
+      ? fromReplica()
+      : within(cluster.after, clusterFacts(request, cluster, false), leader_timeout_ms, 'the leader').catch(
+          fromReplica,
+        );
+  return await exposition(cluster_metrics, await facts);
 }
+
+const nodeMetrics: Resource['answer'] = async ({ signal }, cluster) =>
+  exposition(node_metrics, await cluster.call('metrics.node', {}, signal));
+
+const endpoint = (path: string, about: string, answer: Resource['answer']): Resource => ({
+  ...get(path, about, answer, { access: 'read', result: () => text }),
+  text_type: exposition_type,
+  stale_ok: true,
+});
+
+export const metrics_resources: readonly Resource[] = [
+  endpoint('/skein/v1/metrics', 'Prometheus metrics for nodes, instances and jobs', clusterMetrics),
+  endpoint('/skein/v1/metrics/node', 'Prometheus metrics for this node and its guests', nodeMetrics),
+];

@@ -11,6 +11,7 @@ import { health_resource } from './health.ts';
 import { HttpError } from './http-error.ts';
 import { instance_resources } from './instances.ts';
 import { job_resources } from './jobs.ts';
+import { metrics_resources } from './metrics.ts';
 import { node_resources } from './nodes.ts';
 import { describeApi } from './openapi.ts';
 import { plan_resources } from './plans.ts';
@@ -31,6 +32,7 @@ export const resources: readonly Resource[] = [
   ...job_resources,
   ...query_resources,
   ...filter_resources,
+  ...metrics_resources,
   ...usage_resources,
   ...session_resources,
   ...console_resources,

@@ -3,7 +3,6 @@ import type { ClusterEvent, JobEvent } from '../api/api-types.ts';
 import { having, listOf, streamOf, text } from './answer-schema.ts';
 import { HttpError } from './http-error.ts';
 import { jobRow } from './jobs.ts';
-import { metrics } from './metrics.ts';
 import type { RapiRequest } from './request.ts';
 import { get, type Resource } from './resource.ts';
 
@@ -39,13 +38,6 @@ function resumeAt({ last_event_id, query }: RapiRequest): number | null {
 }
 
 export const own_resources: readonly Resource[] = [
-  {
-    ...get(`${base}/metrics`, 'Prometheus metrics for nodes, instances and jobs', metrics, {
-      access: 'read',
-      result: () => text,
-    }),
-    text_type: 'text/plain; version=0.0.4; charset=utf-8',
-  },
   {
     ...get(
       `${base}/events`,

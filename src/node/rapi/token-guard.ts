@@ -11,7 +11,7 @@ import type { QueryAnswer } from '../query/types.ts';
 import type { Guard } from './cluster-api.ts';
 import { HttpError } from './http-error.ts';
 import { type Bearer, lacks, mayAll, needAll, permitOp, pinned } from './token-ops.ts';
-import { guardHistory, guardUsage } from './usage.ts';
+import { guardHistory, guardNodeFacts, guardUsage } from './usage.ts';
 
 type Params<M extends keyof ApiMethods> = ApiMethods[M]['params'];
 type Pass = Parameters<Guard>[2];
@@ -88,6 +88,8 @@ export function tokenGuard(bearer: () => Bearer): Guard {
         return pass(permitJobs(who, params as Params<'submit'>));
       case 'usage':
         return guardUsage(who, () => pass(params));
+      case 'metrics.node':
+        return guardNodeFacts(who, () => pass(params));
       case 'usage.history':
         return guardHistory(who, params as Params<'usage.history'>, pass);
       case 'query2':

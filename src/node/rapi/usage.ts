@@ -1,6 +1,7 @@
 /** The resources for what hosts and guests use, and how much of that a token may see. */
 import { isAmong, namesAllowed } from '../../config/api-token.ts';
 import type { ApiMethods } from '../api/api-types.ts';
+import type { NodeFacts } from '../monitor/prometheus/fact-types.ts';
 import {
   type History,
   instance_series,
@@ -70,19 +71,33 @@ export const usage_resources: readonly Resource[] = [
   ),
   history('node', node_series),
   history('instance', instance_series),
-];
+].map((resource) => ({ ...resource, stale_ok: true }));
 
-export function mayRead({ token }: Bearer, kind: 'node' | 'instance'): (name: string) => boolean {
+function mayRead({ token }: Bearer, kind: 'node' | 'instance'): (name: string) => boolean {
   const allowed = namesAllowed(token.rights, kind, 'read');
   return (name) => isAmong(name, allowed);
 }
 
 /** @throws HttpError 403 if the token may read neither a node nor an instance */
-export async function guardUsage(who: Bearer, pass: () => Promise<unknown>): Promise<Usage> {
-  if (
-    (['node', 'instance'] as const).every((kind) => namesAllowed(who.token.rights, kind, 'read').length === 0)
-  )
+function needSomething(who: Bearer): void {
+  const kinds = ['node', 'instance'] as const;
+  if (kinds.every((kind) => namesAllowed(who.token.rights, kind, 'read').length === 0))
     throw lacks(who, 'instance', 'read', 'any of them');
+}
+
+export async function guardNodeFacts(who: Bearer, pass: () => Promise<unknown>): Promise<NodeFacts> {
+  needSomething(who);
+  const facts = (await pass()) as NodeFacts;
+  const isInstance = mayRead(who, 'instance');
+  return {
+    ...facts,
+    host: mayRead(who, 'node')(facts.node) ? facts.host : null,
+    instances: facts.instances.filter(({ name }) => isInstance(name)),
+  };
+}
+
+export async function guardUsage(who: Bearer, pass: () => Promise<unknown>): Promise<Usage> {
+  needSomething(who);
   const { time, unreachable, nodes, instances } = (await pass()) as Usage;
   const [isNode, isInstance] = [mayRead(who, 'node'), mayRead(who, 'instance')];
   return {

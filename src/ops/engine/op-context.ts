@@ -180,6 +180,7 @@ function sessionPorts(session: Session): OpContext['ports'] {
     live: (node) => ports.live(node),
     evidence: (node, instance) => ports.evidence(node, instance),
     barLease: (node) => session.barLease(node),
+    measuredLoad: async () => session.wait(ports.measuredLoad?.() ?? Promise.resolve({})),
     removeMember: (member) => session.wait(ports.removeMember(member)),
     voters: () => ports.voters(),
     leader: () => ports.leader(),

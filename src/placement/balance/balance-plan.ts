@@ -25,6 +25,8 @@ export interface BalancePlanRequest {
   readonly gain_per_down_s: number;
   /** false: only what need not be stopped for it, being down or migrated. */
   readonly allow_restart: boolean;
+  /** The number of CPUs that each instance keeps busy, by uuid. An instance that is not named counts as 1. */
+  readonly cpu_load?: Readonly<Record<string, number>>;
 }
 
 export interface PlannedMove {
@@ -58,7 +60,17 @@ const restart_s = 40;
 /** So many instances are passed over, then it is good enough as it is. */
 const most_passed_over = 20;
 
-export function balancePlan(cluster: PlacementCluster, request: BalancePlanRequest): BalancePlan {
+function withCpuLoad(cluster: PlacementCluster, cpu_load: BalancePlanRequest['cpu_load']): PlacementCluster {
+  if (cpu_load === undefined) return cluster;
+  const instances = cluster.instances.map((instance) => {
+    const { utilisation, uuid } = instance;
+    return { ...instance, utilisation: { ...utilisation, cpu: cpu_load[uuid] ?? utilisation.cpu } };
+  });
+  return { ...cluster, instances };
+}
+
+export function balancePlan(given: PlacementCluster, request: BalancePlanRequest): BalancePlan {
+  const cluster = withCpuLoad(given, request.cpu_load);
   const groups = cluster.groups.flatMap(({ name, uuid }, at) =>
     request.group === null || request.group === uuid ? [{ at, named: { name, uuid } }] : [],
   );

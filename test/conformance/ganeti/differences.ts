@@ -124,25 +124,7 @@ export const differences: readonly Difference[] = [
     ],
   },
   {
-    why: 'nodes report their state without data collectors',
-    asked: ['GET /2/info', 'GET /2/info reader'],
-    differs: [
-      'body.enabled_data_collectors.cpu-avg-load: missing',
-      'body.enabled_data_collectors.diskstats: missing',
-      'body.enabled_data_collectors.drbd: missing',
-      'body.enabled_data_collectors.inst-status-xen: missing',
-      'body.enabled_data_collectors.lv: missing',
-      'body.enabled_data_collectors.xen-cpu-avg-load: missing',
-      'body.data_collector_interval.cpu-avg-load: missing',
-      'body.data_collector_interval.diskstats: missing',
-      'body.data_collector_interval.drbd: missing',
-      'body.data_collector_interval.inst-status-xen: missing',
-      'body.data_collector_interval.lv: missing',
-      'body.data_collector_interval.xen-cpu-avg-load: missing',
-    ],
-  },
-  {
-    why: 'nodes report their state without data collectors',
+    why: 'the settings of data collectors are shown by skein cluster list-parameters',
     asked: ['gnt-cluster info'],
     differs: [
       'output."Data collectors: ": missing',

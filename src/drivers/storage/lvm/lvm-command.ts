@@ -5,10 +5,10 @@ import { DriverError } from '../../types.ts';
 
 export interface Lvm {
   change(command: string, ...args: readonly string[]): Promise<void>;
-  /** The rows of `vgs` or `lvs` for one volume group. Sizes are in bytes. */
+  /** The rows of `vgs` or `lvs` for one volume group, or for all if `group` is null. Sizes are in bytes. */
   report<F extends string>(
     command: 'vgs' | 'lvs',
-    group: string,
+    group: string | null,
     fields: readonly F[],
   ): Promise<readonly Readonly<Record<F, string>>[]>;
   /** The sections of `fullreport`, with these fields for each kind of row. No groups means all. */
@@ -91,7 +91,7 @@ export function createLvm(report_timeout_ms = 30_000): Lvm {
   return {
     change: async (command, ...args) => void (await run(command, args, change_timeout_ms)),
     async report(command, group, fields) {
-      const [section] = await read(command, ['-o', fields.join(','), group]);
+      const [section] = await read(command, ['-o', fields.join(','), ...(group === null ? [] : [group])]);
       return section![command === 'vgs' ? 'vg' : 'lv']!;
     },
     fullReport(fields, groups) {

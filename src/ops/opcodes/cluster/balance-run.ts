@@ -26,6 +26,7 @@ const parse = parser({
   gain_per_down_s: optional(number(0, 1_000), 0),
   allow_restart: optional(flag, false),
   skein_moves: given_moves,
+  measured_load: optional(flag, false),
 });
 
 interface BalanceParams {
@@ -38,6 +39,8 @@ interface BalanceParams {
   readonly allow_restart: boolean;
   /** null: the job chooses each move. */
   readonly skein_moves: readonly GivenMove[] | null;
+  /** Instances count with their CPU load of the last ten minutes, instead of all alike. */
+  readonly measured_load: boolean;
 }
 
 export const balanceRun: Opcode<BalanceParams> = {
@@ -61,7 +64,9 @@ export const balanceRun: Opcode<BalanceParams> = {
         if (trouble !== null) return { trouble };
         if (moves >= given.max_moves) return null;
         if (given.skein_moves) return givenMove(ctx, given.skein_moves[moves], given.allow_restart);
+        const cpu_load = given.measured_load ? await ctx.ports.measuredLoad?.() : undefined;
         const request = {
+          ...(cpu_load && { cpu_load }),
           type: 'balance' as const,
           group,
           max_moves: 1,

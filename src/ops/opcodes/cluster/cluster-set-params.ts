@@ -59,6 +59,7 @@ import { image_source } from '../instance/os-image.ts';
 import { readMacPrefix } from '../network/network-spec.ts';
 import { changedSwitches, checkSwitches, createSwitches } from '../node/switch-change.ts';
 import { balancingChange, changedBalancing } from './balancing-change.ts';
+import { changedCollectors, collector_params } from './collector-change.ts';
 import { checkDefaults } from './defaults-check.ts';
 import { checkHa, scalar_parameters } from './parameter-input.ts';
 import { changedPool, uid_ranges } from './uid-pool.ts';
@@ -133,6 +134,7 @@ const parse = parser({
   vg_name: nullable(text),
   reserved_lvs: nullable(listOf(text, 100)),
   ...state_params,
+  ...collector_params,
   ...idle_cluster_params,
 });
 
@@ -253,6 +255,8 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
     uid_pool,
     add_uids,
     remove_uids,
+    enabled_data_collectors,
+    data_collector_interval,
     instance_communication_network: network,
     ...plain
   } = most;
@@ -291,6 +295,7 @@ export function changesOf(cluster: Cluster, given: ClusterParams): Changes {
   if (network || (network === '' && cluster.instance_communication_network))
     changes.instance_communication_network = network;
   if (given.mac_prefix !== null) changes.mac_prefix = readMacPrefix(given.mac_prefix);
+  Object.assign(changes, changedCollectors(cluster, enabled_data_collectors, data_collector_interval));
   if (ha) changes.ha = ha;
   if (balancing) changes.balancing = changedBalancing(cluster.balancing ?? null, balancing);
   if (ipolicy) changes.ipolicy = changedClusterIPolicy(cluster.ipolicy ?? {}, ipolicy);

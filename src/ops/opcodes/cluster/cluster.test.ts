@@ -49,7 +49,6 @@ test('settings without a use here are taken as they are anyway, and refused othe
   const refused: readonly [object, RegExp][] = [
     [{}, /nothing to change/],
     [{ prealloc_wipe_disks: true }, /invalid prealloc_wipe_disks true: expected null or false/],
-    [{ enabled_data_collectors: { lv: false } }, /all true: Skein has no data collectors/],
     [{ hidden_os: [['drop', 'x']] }, /invalid hidden_os .*"add" or "remove"/],
   ];
   for (const [changes, error] of refused) assert.match(String(await set(changes)), error);

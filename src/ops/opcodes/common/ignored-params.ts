@@ -2,22 +2,9 @@
  * Parameters of Ganeti's that mean nothing here, each with the reason. Scripts that set them to what they are anyway
  * go on working; any other value is refused, since it would not have the effect that somebody counts on.
  */
-import { idle, isObject, type Param } from '../../params.ts';
-
-/** An object whose values are all the default, whatever it names. */
-function allOf(value: unknown, why: string): Param<null> {
-  return {
-    ...idle(why, value),
-    expected: `an object whose values are all ${JSON.stringify(value)}: ${why}`,
-    read: (given) =>
-      given === null || (isObject(given) && Object.values(given).every((each) => each === value))
-        ? null
-        : undefined,
-  };
-}
+import { idle } from '../../params.ts';
 
 const no_drbd = 'mirror disks work without DRBD, and for drbd disks Skein sets its own helper';
-const no_collectors = 'Skein has no data collectors; nodes report their own status';
 
 /** Of a new instance, and of a conversion. */
 export const file_driver = idle('blktap and blktap2 belong to Xen', null, 'loop');
@@ -43,6 +30,4 @@ export const idle_cluster_params = {
     [],
     ['gzip', 'gzip-fast', 'gzip-slow'],
   ),
-  enabled_data_collectors: allOf(true, no_collectors),
-  data_collector_interval: allOf(5_000_000, no_collectors),
 };

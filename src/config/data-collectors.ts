@@ -1,0 +1,46 @@
+/** The data collectors of Ganeti's monitoring agent, and the cluster's settings for them. */
+
+export const ganeti_collectors = [
+  ...['cpu-avg-load', 'xen-cpu-avg-load', 'diskstats', 'drbd', 'inst-status-xen', 'lv'],
+] as const;
+export const collector_names = [...ganeti_collectors, 'inst-status-kvm'] as const;
+export type CollectorName = (typeof collector_names)[number];
+
+/** Ganeti's default. */
+export const default_interval_us = 5_000_000;
+export const max_interval_us = 3_600_000_000;
+
+/** The cluster stores only the settings that differ from the defaults. */
+interface Settings {
+  readonly enabled_data_collectors?: Readonly<Record<string, boolean>> | undefined;
+  readonly data_collector_interval?: Readonly<Record<string, number>> | undefined;
+}
+
+export function collectorSetting(
+  cluster: Settings | undefined,
+  name: CollectorName,
+): { readonly active: boolean; readonly interval: number } {
+  return {
+    active: cluster?.enabled_data_collectors?.[name] ?? true,
+    interval: cluster?.data_collector_interval?.[name] ?? default_interval_us,
+  };
+}
+
+/** One setting of each collector that Ganeti has. */
+export function ganetiCollectors<T>(
+  cluster: Settings,
+  read: (setting: ReturnType<typeof collectorSetting>) => T,
+): Readonly<Record<string, T>> {
+  return Object.fromEntries(ganeti_collectors.map((name) => [name, read(collectorSetting(cluster, name))]));
+}
+
+/** The stored form of `before` with the changes. */
+export function changedSettings<T>(
+  before: Readonly<Record<string, T>> | undefined,
+  changes: Readonly<Record<string, T>>,
+  fallback: T,
+): Readonly<Record<string, T>> {
+  return Object.fromEntries(
+    Object.entries({ ...before, ...changes }).filter(([, value]) => value !== fallback),
+  );
+}

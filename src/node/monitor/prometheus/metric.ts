@@ -1,0 +1,43 @@
+/** Metrics as rows of a table, from which both the answer to a scrape and the reference page are made. */
+import { Counter, Gauge, Registry } from 'prom-client';
+
+export const exposition_type = 'text/plain; version=0.0.4; charset=utf-8';
+
+/** The values of the metric's labels in order, and its own value. A sample whose value is unknown is left out. */
+export type Sample = readonly [labels: readonly unknown[], value: unknown];
+
+export interface Metric<Facts> {
+  /** Without the prefix `skein_`. A name that ends in `_total` is a counter. */
+  readonly name: string;
+  readonly help: string;
+  readonly labels: readonly string[];
+  samples(facts: Facts): readonly Sample[];
+}
+
+export const fullName = ({ name }: Metric<never>): string => `skein_${name}`;
+export const isCounter = ({ name }: Metric<never>): boolean => name.endsWith('_total');
+
+export function metric<Facts>(
+  name: string,
+  help: string,
+  labels: readonly string[],
+  samples: Metric<Facts>['samples'],
+): Metric<Facts> {
+  return { name, help, labels, samples };
+}
+
+/**
+ * Prometheus's text format. Each scrape has a registry of its own, so a series ends with its guest, and clients with
+ * different rights share nothing.
+ */
+export function exposition<Facts>(metrics: readonly Metric<Facts>[], facts: Facts): Promise<string> {
+  const registry = new Registry();
+  for (const row of metrics) {
+    const samples = row.samples(facts).filter(([, value]) => value !== null && value !== undefined);
+    if (samples.length === 0) continue;
+    const settings = { name: fullName(row), help: row.help, labelNames: row.labels, registers: [registry] };
+    const family = isCounter(row) ? new Counter(settings) : new Gauge(settings);
+    for (const [labels, value] of samples) family.labels(...labels.map(String)).inc(Number(value));
+  }
+  return registry.metrics();
+}
