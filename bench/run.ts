@@ -8,6 +8,7 @@ import { delimiter, join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { load1 } from './clock.ts';
+import { collection } from './collection.ts';
 import { consensus } from './consensus.ts';
 import { drained } from './drain.ts';
 import { drbd } from './drbd.ts';
@@ -39,6 +40,7 @@ const figures: readonly Figure[] = [
   job,
   consensus,
   idle,
+  collection,
   noElection,
   placement,
   mirror,

@@ -22,3 +22,25 @@ test('--listen refuses names, wrong families and ports without room for the next
   for (const value of ['192.0.2.11:0', '192.0.2.11:65534'])
     assert.throws(() => listen(value), /expected a port from 1 to 65533/, value);
 });
+
+test('the monitoring agent is open to the network only on request', () => {
+  const mond = (line: string, env = {}) => {
+    const address = parseAgentOptions(line.match(/\S+/g) ?? [], env).mond;
+    return address && `${address.host} ${address.port}`;
+  };
+  for (const [line, expected] of [
+    ['', '127.0.0.1 1815'],
+    ['--listen 192.0.2.11', '127.0.0.1 1815'],
+    ['--listen 127.0.0.5', '127.0.0.5 1815'],
+    ['--rapi-require-authentication', undefined],
+    ['--rapi-listen none', undefined],
+    ['--mond-listen none', undefined],
+    ['--mond-listen :1900', '127.0.0.1 1900'],
+    ['--mond-listen ::', ':: 1815'],
+    ['--rapi-listen none --mond-listen [2001:db8::1]:1900', '2001:db8::1 1900'],
+  ] as const)
+    assert.equal(mond(line), expected, line);
+  assert.equal(mond('', { SKEIN_MOND_LISTEN: '192.0.2.11' }), '192.0.2.11 1815');
+  for (const value of ['host1', '192.0.2.11:x', '192.0.2.11:70000'])
+    assert.throws(() => mond(`--mond-listen ${value}`), /--mond-listen .*expected ADDRESS:PORT/, value);
+});

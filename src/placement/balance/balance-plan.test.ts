@@ -36,6 +36,18 @@ const lopsided = (changes: Partial<PlacementInstance> = {}): PlacementCluster =>
 };
 
 describe('balance plan', () => {
+  it('separates the instances that were measured to be busy', () => {
+    const guests = [0, 0, 1, 1].map((at, nth) => on(`i${nth}`, at, { memory_mib: 1_024 }));
+    const free_memory_mib = node('a').free_memory_mib - 2_048;
+    const even = cluster(
+      ['a', 'b'].map((name) => node(name, { free_memory_mib })),
+      guests,
+    );
+    const cpu_load = Object.fromEntries(guests.map(({ uuid }, nth) => [uuid, nth < 2 ? 8 : 0]));
+    assert.deepEqual(balancePlan(even, ask()).groups[0]!.moves, []);
+    assert.equal(balancePlan(even, ask({ cpu_load })).groups[0]!.moves[0]?.from.name, 'a');
+  });
+
   it('leaves alone what runs and cannot be migrated, where restarts are not allowed', () => {
     const mixed = lopsided({ migratable: false });
     const some = {

@@ -346,3 +346,34 @@ test('a helper and the guest itself are never taken for each other', {
   await driver.endHelper?.(guest.name, 'h', 0);
   assert.equal((await driver.list()).length, 1);
 });
+
+test('usage comes from a monitor of its own, and a hung one delays neither a sample nor a pause', {
+  skip,
+}, async (t) => {
+  const rig = await setUp(t);
+  const { driver, guest } = rig;
+  await driver.start(guest, { paused: false });
+  await waitFor('boot', 20_000, hasBooted(rig));
+  const files = guestFiles(join(rig.dir, 'run'), name);
+  const occupied = await connectQmp(files.stats_qmp, { timeout_ms: 5_000 });
+  const [without] = await driver.usage();
+  assert.deepEqual(without?.disks, []);
+  assert.ok(without.cpu_s > 0 && without.steal_s !== null);
+  assert.equal(await driver.pause(name, 20_000), true);
+  occupied.close();
+
+  const main = await connectQmp(files.qmp, { timeout_ms: 5_000 });
+  t.after(() => main.close());
+  await waitFor('the boot sector to be counted', 20_000, async () => {
+    const [disk] = (await driver.usage())[0]?.disks ?? [];
+    return disk?.disk === '0' && disk.read_bytes >= 512 && (disk.requests?.read_s ?? 0) > 0;
+  });
+
+  // A guest of an older release has no such monitor.
+  await rm(files.stats_qmp);
+  const later = createKvmDriver({ run_dir: join(rig.dir, 'run'), keeper: rig.keeper, network: new Map() });
+  assert.deepEqual(
+    (await later.usage())[0]?.disks.map(({ disk }) => disk),
+    ['all'],
+  );
+});

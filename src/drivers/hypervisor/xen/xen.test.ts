@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { default_hvparams } from '../../../config/hypervisors/index.ts';
 import type { GuestSpec } from '../types.ts';
 import { validate } from './checks.ts';
-import { parseDomains, parseInfo } from './xl.ts';
+import { parseDomains, parseDomainTimes, parseInfo } from './xl.ts';
 import { type XenName, xlConfig } from './xl-config.ts';
 
 const uuid = '11111111-2222-4333-8444-555555555555';
@@ -100,6 +100,14 @@ test('a list of domains is read completely or not at all', () => {
   assert.deepEqual(
     parseDomains(`${header}a 1 b   7   128     1     --psrd       1.5 ${uuid}        1                -\n`),
     [{ id: 7, uuid, memory_mib: 128, paused: true, dying: true, shutdown: 'reboot' }],
+  );
+  assert.deepEqual(
+    [
+      ...parseDomainTimes(
+        `${header}a 1 b   7   128     1     r-----      81.5 ${uuid}        -                -\n`,
+      ),
+    ],
+    [[uuid, { id: 7, cpu_s: 81.5 }]],
   );
   assert.throws(() => parseDomains(header), /dom0/);
   assert.throws(() => parseDomains(`${header}web 7 128\n`), /cannot read/);

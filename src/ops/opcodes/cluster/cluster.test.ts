@@ -193,3 +193,25 @@ test('auto_promote finds the last candidate an heir that is not drained', async 
   );
   engine.stop();
 });
+
+test('the settings of data collectors are merged, and a default is not stored', async () => {
+  const world = createFakeWorld();
+  const engine = lead(world, 1);
+  const set = (changes: object) => runOp(world, { OP_ID: 'OP_CLUSTER_SET_PARAMS', ...changes });
+  const stored = () => world.state.list('cluster')[0]!;
+  await set({ enabled_data_collectors: { lv: false }, data_collector_interval: { 'cpu-avg-load': 30e6 } });
+  await set({ enabled_data_collectors: { diskstats: false } });
+  assert.deepEqual(stored().enabled_data_collectors, { lv: false, diskstats: false });
+  assert.deepEqual(stored().data_collector_interval, { 'cpu-avg-load': 30e6 });
+  await set({
+    enabled_data_collectors: { lv: true, diskstats: true },
+    data_collector_interval: { 'cpu-avg-load': 5e6 },
+  });
+  assert.deepEqual(
+    [stored().enabled_data_collectors, stored().data_collector_interval],
+    [undefined, undefined],
+  );
+  for (const wrong of [{ enabled_data_collectors: { other: false } }, { data_collector_interval: { lv: 0 } }])
+    assert.match(String(await set(wrong)), /for any of cpu-avg-load/);
+  engine.stop();
+});
