@@ -2,10 +2,11 @@
 import { z } from 'zod';
 import { expandPresets } from '../../config/api-token.ts';
 import type { Command } from '../../config/commands.ts';
+import { user as user_schema } from '../../config/user-schemas.ts';
 import type { Member } from '../member-types.ts';
 import { hashPassword } from '../users/passwords.ts';
 import { confirmTotp, offerTotp } from '../users/totp.ts';
-import { ApiFailure, type ApiHandler } from './api-server.ts';
+import { ApiFailure, type ApiHandler, toApiError } from './api-server.ts';
 import { propose } from './member-calls.ts';
 import { methodTable, no_params } from './method-table.ts';
 import { readState } from './read-state.ts';
@@ -18,20 +19,38 @@ const set_schema = named.extend({
   totp: z.object({ secret: z.string(), code: z.string() }).nullable().optional(),
 });
 
+/** @throws ApiFailure for a word that is neither a preset nor has the form of a right */
+function readRights(words: readonly string[]): readonly string[] {
+  const rights = expandPresets(words);
+  const unknown = rights.find((right) => !right.includes(':'));
+  if (unknown === undefined) return rights;
+  throw new ApiFailure('invalid', `invalid right ${JSON.stringify(unknown)}: expected admin, operator, read-only or KIND:VERB,…[:NAME]`);
+}
+
 export function userMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   const { state, env } = member;
   const { methods, on } = methodTable();
-  const commit = (command: Command) => propose(member, command).then(() => null);
+  async function commit(command: Command): Promise<null> {
+    try {
+      await propose(member, command);
+      return null;
+    } catch (error) {
+      const { code, message } = toApiError(error);
+      throw code === 'exists' || code === 'not-found' ? new ApiFailure(code, message, 'skein user list') : error;
+    }
+  }
 
   on('user.add', add_schema, async ({ name, password, rights }) => {
+    const wrong = user_schema.shape.name.safeParse(name).error?.issues[0]?.message;
+    if (wrong) throw new ApiFailure('invalid', `invalid user name ${JSON.stringify(name)}: ${wrong}`);
     const password_hash = await hashPassword(password);
-    const user = { name, uuid: env.uuid(), password_hash, rights: expandPresets(rights), totp: null };
+    const user = { name, uuid: env.uuid(), password_hash, rights: readRights(rights), totp: null };
     return commit({ type: 'user-add', time: env.wall_s(), user });
   });
 
   on('user.set', set_schema, async ({ name, password, rights, totp }) => {
     const changes = {
-      ...(rights && { rights: expandPresets(rights) }),
+      ...(rights && { rights: readRights(rights) }),
       ...(password !== undefined && { password_hash: await hashPassword(password) }),
       ...(totp !== undefined && { totp: totp && (await confirmTotp(member, totp.secret, totp.code)) }),
     };
@@ -55,7 +74,7 @@ export function userMethods(member: Member): ReadonlyMap<string, ApiHandler> {
   on('user.totp-offer', named, async ({ name }) => {
     await readState(member, false);
     if (!state.get('users', name))
-      throw new ApiFailure('not-found', `there is no user ${JSON.stringify(name)}`);
+      throw new ApiFailure('not-found', `there is no user ${JSON.stringify(name)}`, 'skein user list');
     return offerTotp(name, state, env);
   });
 
