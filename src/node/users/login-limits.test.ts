@@ -47,3 +47,12 @@ test('an IPv6 network counts as one address', () => {
     ['192.0.2.1', '2001:db8:0:0::/64', '2001:db8:0:0::/64', '2001:db8:0:5::/64', '0:0:0:0::/64'],
   );
 });
+
+test('parallel attempts that are taken back do not make earlier failures expire', () => {
+  const { limits, attempt } = start();
+  const event = { type: 'undecided', name: 'alice', address: '192.0.2.1' } as const;
+  for (let tries = 0; tries < 5; tries += 1) attempt(event.name, event.address);
+  for (let tries = 0; tries < 4; tries += 1) limits.note(event, 0);
+  for (let tries = 0; tries < 4; tries += 1) assert.equal(attempt(event.name, event.address), 0);
+  assert.ok(attempt(event.name, event.address) > 0);
+});

@@ -58,9 +58,9 @@ export class LoginLimits {
       if (wait_ms > 0) return wait_ms;
     }
     for (const key of keys) {
-      const { count, last_ms } = this.#get(key, now_ms);
+      const { count } = this.#get(key, now_ms);
       // After an attempt that did not fail, the next one need not wait.
-      const taken_back = { count: count - 1, last_ms: last_ms - max_wait_ms };
+      const taken_back = { count: count - 1, last_ms: now_ms - max_wait_ms };
       this.#set(key, type === 'attempt' ? { count: count + 1, last_ms: now_ms } : taken_back);
     }
     if (type === 'success') this.#failures.delete(of_pair);
