@@ -24,7 +24,10 @@ function readRights(words: readonly string[]): readonly string[] {
   const rights = expandPresets(words);
   const unknown = rights.find((right) => !right.includes(':'));
   if (unknown === undefined) return rights;
-  throw new ApiFailure('invalid', `invalid right ${JSON.stringify(unknown)}: expected admin, operator, read-only or KIND:VERB,…[:NAME]`);
+  throw new ApiFailure(
+    'invalid',
+    `invalid right ${JSON.stringify(unknown)}: expected admin, operator, read-only or KIND:VERB,…[:NAME]`,
+  );
 }
 
 export function userMethods(member: Member): ReadonlyMap<string, ApiHandler> {
@@ -36,7 +39,9 @@ export function userMethods(member: Member): ReadonlyMap<string, ApiHandler> {
       return null;
     } catch (error) {
       const { code, message } = toApiError(error);
-      throw code === 'exists' || code === 'not-found' ? new ApiFailure(code, message, 'skein user list') : error;
+      throw code === 'exists' || code === 'not-found'
+        ? new ApiFailure(code, message, 'skein user list')
+        : error;
     }
   }
 

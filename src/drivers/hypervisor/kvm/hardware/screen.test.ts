@@ -37,11 +37,15 @@ async function greeting(where: NetConnectOpts): Promise<string> {
   return String(bytes);
 }
 
-test('an ordinary guest has a VNC socket and no port, and one without a graphics card has neither', { skip }, async (t) => {
+test('an ordinary guest has a VNC socket and no port, and one without a graphics card has neither', {
+  skip,
+}, async (t) => {
   const { driver, files, screen } = await start(t, {});
   assert.match(await greeting({ path: screen.path }), /^RFB /);
   const servers = await withMonitor(files, 20_000, (client) => client.execute('query-vnc-servers'));
-  const families = (servers as { server: { family: string }[] }[]).flatMap(({ server }) => server.map(({ family }) => family));
+  const families = (servers as { server: { family: string }[] }[]).flatMap(({ server }) =>
+    server.map(({ family }) => family),
+  );
   assert.deepEqual(families, ['unix']);
   assert.equal(await driver.spice!(name), null);
   assert.equal((await start(t, { vga: 'none' })).screen.kind, 'none');
@@ -52,5 +56,6 @@ test('a guest with its own VNC port keeps it, and gets the socket too', { skip }
   const { files, screen } = await start(t, hvparams);
   const port = await withMonitor(files, 20_000, (client) => screenPort(client, hvparams, 20_000));
   assert.ok(port !== null);
-  for (const where of [{ path: screen.path }, { host: '127.0.0.1', port }]) assert.match(await greeting(where), /^RFB /);
+  for (const where of [{ path: screen.path }, { host: '127.0.0.1', port }])
+    assert.match(await greeting(where), /^RFB /);
 });
