@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
 import { smallCluster } from '../../src/placement/testing/small-cluster.ts';
+import { localUserReason } from '../runtime/local-user.ts';
 import {
   type FakeAgent,
   FakeError,
@@ -110,7 +111,10 @@ test('-X: migrations to the nodes of the plan, with reason and priority, and the
         },
       ],
       priority: 10,
-      reason: [['hbal', 'even it', 1_700_000_000_000_000_000]],
+      reason: [
+        ['hbal', 'even it', 1_700_000_000_000_000_000],
+        localUserReason({ env: {}, now_ms: () => 1_700_000_000_000 }),
+      ],
     },
   ]);
   assert.deepEqual(

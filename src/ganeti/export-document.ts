@@ -137,7 +137,7 @@ function hvParamsThere(hypervisor: string, params: Params, about: string, notes:
 function clusterThere({ cluster }: Present, master: Node, notes: Notes): object {
   notes.add(
     'the cluster',
-    'settings that only Skein has are not exported: HA, admission, balancing, disk parameters, memory-ratio, tokens',
+    'settings that only Skein has are not exported: HA, admission, balancing, disk parameters, memory-ratio, tokens, users',
   );
   notePrivate(Object.values(cluster.osparams_private_cluster ?? {}), 'the cluster', notes);
   const hvparams = cluster.enabled_hypervisors.map((hypervisor) => [
