@@ -18,6 +18,7 @@ import type { Session } from '../runtime/session.ts';
 import { addSubmitOptions, type SubmitOptions, submitJobs } from '../runtime/submit.ts';
 import { addJobCommands } from './backups/backup-jobs.ts';
 import { addListCommand } from './backups/backup-list.ts';
+import { addScheduleCommands } from './backups/backup-schedule.ts';
 import { addTargetCommands } from './backups/backup-target.ts';
 import { disksOf } from './instance/instance-add.ts';
 
@@ -111,6 +112,7 @@ function addCommands(backup: Command, wrap: Wrap): void {
   addJobCommands(backup, wrap);
   addListCommand(backup, wrap);
   addTargetCommands(backup, wrap);
+  addScheduleCommands(backup, wrap);
   addSubmitOptions(addExamples(backup.command('export'), 'skein backup export -n n3 web1'))
     .description('export an instance to a node; a running guest is restarted first')
     .argument('<instance>')

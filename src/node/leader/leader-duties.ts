@@ -16,6 +16,7 @@ import type { ReplicaApi } from '../../consensus/api.ts';
 import { startArchiver } from '../../ops/engine/archiver.ts';
 import { createJobEngine } from '../../ops/engine/engine.ts';
 import { opcodes } from '../../ops/opcodes/registry.ts';
+import { createBackupScheduler } from '../../ops/planning/backup-scheduler.ts';
 import { createBalancer } from '../../ops/planning/balancer.ts';
 import type { PlacementEngine } from '../../ops/planning/placement-queue.ts';
 import type { JobEngine, LiveNode, OpsPorts } from '../../ops/types.ts';
@@ -179,11 +180,13 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
   const engine = createJobEngine({ ...ports, propose: propose_for_jobs }, opcodes);
   engine.start(term);
   const balancer = createBalancer(ports);
+  const scheduler = createBackupScheduler(ports);
   const stopArchiver = startArchiver(ports);
   const unwatch = machine.onChanges((_index, changes) => {
     if (changes.some(({ table }) => table === 'nodes' || table === 'cluster' || table === 'groups'))
       voters.wake();
     if (changes.some(({ table }) => table === 'cluster')) balancer.wake();
+    if (changes.some(({ table }) => table === 'backup_schedules')) scheduler.wake();
   });
 
   return {
@@ -217,6 +220,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
       ha.stop();
       voters.stop();
       balancer.stop();
+      scheduler.stop();
       stopArchiver();
       unwatch();
     },

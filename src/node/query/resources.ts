@@ -18,6 +18,7 @@ import { os_fields, osRows } from './os-fields.ts';
 import { disk_fields, export_fields, exportRows, tag_fields, tagRows } from './other-fields.ts';
 import { provider_fields, providerRows } from './provider-fields.ts';
 import { createResource, type Resource } from './resource.ts';
+import { schedule_fields } from './schedule-fields.ts';
 import { snapshot_fields, snapshotRows } from './snapshot-fields.ts';
 import type { QueryKind } from './types.ts';
 
@@ -126,6 +127,12 @@ export const resources: Readonly<Record<QueryKind, Resource>> = {
     fields: image_fields,
     rows: ({ state }) => imageRows(state),
     names: ({ name, uuid }) => [name, uuid],
+  }),
+  schedule: createResource({
+    what: 'schedule',
+    fields: schedule_fields,
+    rows: ({ state }) => state.list('backup_schedules').map((schedule) => ({ ...schedule, state })),
+    names: ({ name }) => [name],
   }),
   filter: createResource({
     what: 'filter',

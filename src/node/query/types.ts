@@ -25,6 +25,7 @@ export const query_kinds = [
   'disk',
   'snapshot',
   'image',
+  'schedule',
   'tag',
 ] as const;
 export type QueryKind = (typeof query_kinds)[number];

@@ -23,12 +23,14 @@ const most_inherited = 20;
  * Submits one job for each op, or for several that are done one after the other, all or none, once. To their ids, or to
  * none if that was so long ago that they are not known any more.
  * @param name unique within the op
+ * @param at_a_time each job waits for the end of the one that is this many places before it
  */
 export async function submitChildren(
   ctx: RunContext,
   name: string,
   ops: readonly (OpInput | readonly OpInput[])[],
   why: string,
+  at_a_time: number = ops.length,
 ): Promise<readonly number[]> {
   const request_id = `job-${ctx.job}-${ctx.op}-${name}`;
   const parent = ctx.state.get('jobs', jobKey(ctx.job));
@@ -39,7 +41,12 @@ export async function submitChildren(
       type: 'job-submit',
       time: ctx.wall(),
       request_id,
-      jobs: ops.map((op) => ({ ops: [op].flat(), priority: 0, depends: [], reason })),
+      jobs: ops.map((op, at) => ({
+        ops: [op].flat(),
+        priority: 0,
+        depends: at < at_a_time ? [] : [{ job: -at_a_time, states: ['success', 'error', 'canceled'] }],
+        reason,
+      })),
     },
   ]);
   return ctx.learn(`jobs-${name}`, () => ctx.state.get('requests', request_id)?.jobs ?? []);
@@ -78,7 +85,8 @@ export function hasEnded(ctx: RunContext, job: number): boolean {
   return found === undefined || isFinal(found.status);
 }
 
-function problemOf(ctx: RunContext, job: number): string | null {
+/** Null if it has succeeded. */
+export function problemOf(ctx: RunContext, job: number): string | null {
   const found = ctx.state.get('jobs', jobKey(job));
   if (found === undefined) return 'it was archived before its result was read';
   if (found.status === 'success') return null;

@@ -16,6 +16,7 @@ import {
   type ProposalFate,
 } from '../testing/fake-world.ts';
 import { ended, lead, settle } from '../testing/harness.ts';
+import { schedule_scenarios } from '../testing/schedule-scenarios.ts';
 import { snapshot_scenarios } from '../testing/snapshot-scenarios.ts';
 import { takeover_scenarios } from '../testing/takeover-scenarios.ts';
 import { type JobEngine, NodeCallError } from '../types.ts';
@@ -102,6 +103,7 @@ const sendAway: OpInput = {
 /** One representative job of every opcode that does anything. */
 const scenarios: readonly Scenario[] = [
   ...backup_scenarios,
+  ...schedule_scenarios,
   ...drbd_scenarios,
   ...takeover_scenarios,
   ...snapshot_scenarios,

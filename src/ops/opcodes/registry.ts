@@ -90,6 +90,9 @@ import { nodeUndrain } from './node/node-undrain.ts';
 import { nodeQueryVolumes } from './node/node-volumes.ts';
 import { oobCommand } from './node/oob-command.ts';
 import { restrictedCommand } from './node/restricted-command.ts';
+import { backupPrune } from './schedule/backup-prune.ts';
+import { backupScheduleAdd, backupScheduleRemove, backupScheduleSet } from './schedule/schedule-edit.ts';
+import { backupScheduleRun } from './schedule/schedule-run.ts';
 import { instanceClone } from './snapshot/instance-clone.ts';
 import { snapshotCreate } from './snapshot/snapshot-create.ts';
 import { snapshotRemove } from './snapshot/snapshot-remove.ts';
@@ -108,6 +111,11 @@ const all: readonly Opcode<unknown>[] = [
   backupVerify,
   backupTargetAdd,
   backupTargetRemove,
+  backupPrune,
+  backupScheduleAdd,
+  backupScheduleSet,
+  backupScheduleRemove,
+  backupScheduleRun,
   balanceRun,
   clusterDestroy,
   clusterImport,

@@ -1,0 +1,61 @@
+/** The times at which a schedule runs. Times are in seconds. */
+
+import { Cron } from 'croner';
+import { shorten, wrongInput } from '../../params.ts';
+
+export interface Calendar {
+  readonly cron: string;
+  readonly timezone: string;
+}
+
+const named: Readonly<Record<string, string>> = {
+  hourly: '0 * * * *',
+  daily: '0 0 * * *',
+  weekly: '0 0 * * sun',
+  monthly: '0 0 1 * *',
+};
+
+/** Enough for the gaps of a week, such as a night or a weekend, unless it runs every few minutes. */
+const runs_compared = 400;
+
+function nextRuns({ cron, timezone }: Calendar, after_s: number, count: number): readonly number[] {
+  // Without a function, croner sets no timer.
+  const runs = new Cron(cron, { timezone }).nextRuns(count, new Date(after_s * 1000));
+  return runs.map((date) => date.getTime() / 1000).filter((time) => time > after_s);
+}
+
+export const nextRun = (calendar: Calendar, after_s: number): number => nextRuns(calendar, after_s, 3)[0]!;
+
+export function longestGap(calendar: Calendar, after_s: number): number {
+  const runs = nextRuns(calendar, after_s, runs_compared);
+  return Math.max(60, ...runs.slice(1).map((time, at) => time - runs[at]!));
+}
+
+/** @throws OpError unless the name is in the time zone database */
+export function checkTimezone(timezone: string): void {
+  try {
+    new Intl.DateTimeFormat('en', { timeZone: timezone });
+  } catch {
+    throw wrongInput(`unknown time zone ${shorten(timezone)}: expected a name such as UTC or Europe/Berlin`);
+  }
+}
+
+/** Turns `02:30`, `sat,sun 02:30`, `daily` and the like into five cron fields. @throws OpError */
+export function cronOf(given: string): string {
+  const text = given.trim().toLowerCase().replace(/\s+/g, ' ');
+  const word = text.replace(/^@/, '');
+  const [, days = '*', hour, minute] = /^(?:([a-z,-]+) )?(\d\d?):(\d\d)$/.exec(text) ?? [];
+  const clock = hour === undefined ? text : `${Number(minute)} ${Number(hour)} * * ${days}`;
+  const cron = Object.hasOwn(named, word) ? named[word]! : clock;
+  const invalid = (why: string) => wrongInput(`invalid time ${shorten(given)}: ${why}`);
+  const expected = 'expected a time such as 02:30 or "sat,sun 02:30", hourly, or five cron fields';
+  if (!/^[\w*/,-]+( [\w*/,-]+){4}$/.test(cron)) throw invalid(expected);
+  let runs: readonly number[];
+  try {
+    runs = nextRuns({ cron, timezone: 'UTC' }, 0, 2);
+  } catch {
+    throw invalid(expected);
+  }
+  if (runs.length === 0) throw invalid('no date matches it');
+  return cron;
+}

@@ -1,0 +1,109 @@
+/** One run of a schedule. Each instance gets a job of its own, which backs it up and then applies the retention. */
+
+import type { StateView } from '../../../config/api.ts';
+import { covers, retentionOf } from '../../../config/backup-coverage.ts';
+import type { BackupSchedule } from '../../../config/backup-schedule.ts';
+import type { Instance, OpInput } from '../../../config/model.ts';
+import { counted } from '../../../text/quantities.ts';
+import { hasEnded, problemOf, submitChildren } from '../../engine/child-jobs.ts';
+import type { RunContext } from '../../engine/op-context.ts';
+import { OpCanceled } from '../../engine/op-result.ts';
+import { cancelWanted } from '../../maintenance/hold.ts';
+import { name, parser } from '../../params.ts';
+import { summary } from '../../summary.ts';
+import { type Opcode, OpError } from '../../types.ts';
+import { needSchedule } from './schedule-edit.ts';
+
+const parse = parser({ schedule_name: name });
+
+/** So many jobs are in the queue at a time. */
+const batch_size = 100;
+const failures_named = 10;
+
+/** Takes the nodes in turn, so that backups which run at the same time read from different hosts. */
+function spreadOverNodes(instances: readonly Instance[]): readonly Instance[] {
+  const by_node = [...Map.groupBy(instances, ({ owner }) => owner.node).values()];
+  return by_node
+    .flatMap((own) => own.map((instance, turn) => ({ instance, turn })))
+    .sort((a, b) => a.turn - b.turn || a.instance.name.localeCompare(b.instance.name))
+    .map(({ instance }) => instance);
+}
+
+function jobOf(
+  state: StateView,
+  { target, timezone }: BackupSchedule,
+  instance: Instance,
+): readonly OpInput[] {
+  const about = { instance_name: instance.name, target };
+  const create = { OP_ID: 'OP_BACKUP_CREATE', ...about };
+  const keep = retentionOf(state, instance, target);
+  if (keep === null) return [create];
+  const rules = Object.fromEntries(Object.entries(keep).map(([rule, count]) => [`keep_${rule}`, count]));
+  return [create, { OP_ID: 'OP_BACKUP_PRUNE', ...about, ...rules, timezone }];
+}
+
+/** Resolves with the names of the instances whose job did not succeed. */
+async function runBatch(
+  ctx: RunContext,
+  step: string,
+  schedule: BackupSchedule,
+  uuids: readonly string[],
+): Promise<readonly string[]> {
+  const jobs = await ctx.learn(`instances-${step}`, () =>
+    uuids
+      .flatMap((uuid) => ctx.state.get('instances', uuid) ?? [])
+      .map((one) => jobOf(ctx.state, schedule, one)),
+  );
+  if (jobs.length === 0) return [];
+  const ids = await submitChildren(ctx, step, jobs, `backup schedule ${schedule.name}`, schedule.parallel);
+  const allEnded = (): boolean => ids.every((id) => hasEnded(ctx, id));
+  await ctx.until(
+    () => allEnded() || cancelWanted(ctx),
+    undefined,
+    `the backups in jobs ${ids[0]} to ${ids.at(-1)}`,
+  );
+  if (await ctx.learn(`canceled-${step}`, () => cancelWanted(ctx))) {
+    const time = ctx.wall();
+    await ctx.commit(
+      `cancel-${step}`,
+      ids.map((job) => ({ type: 'job-cancel', time, job, or_ended: true })),
+    );
+    throw new OpCanceled();
+  }
+  const problems = await ctx.learn(`ends-${step}`, () => ids.map((id) => problemOf(ctx, id)));
+  const failed: string[] = [];
+  for (const [at, problem] of problems.entries()) {
+    if (problem === null) continue;
+    const instance = String(jobs[at]![0]!['instance_name']);
+    failed.push(instance);
+    await ctx.log(`job ${ids[at]} for ${instance} failed: ${problem}`);
+  }
+  return failed;
+}
+
+export const backupScheduleRun: Opcode<ReturnType<typeof parse>> = {
+  id: 'OP_BACKUP_SCHEDULE_RUN',
+  version: 1,
+  waits_for_jobs: true,
+  parse,
+  summary: ({ schedule_name }) => summary('OP_BACKUP_SCHEDULE_RUN', schedule_name),
+  locks: ({ schedule_name }) => [{ name: `schedule-run/${schedule_name}`, exclusive: true }],
+  async run(ctx: RunContext, { schedule_name }) {
+    const { schedule, uuids } = await ctx.learn('instances', () => {
+      const found = needSchedule(ctx.state, schedule_name);
+      const covered = ctx.state.list('instances').filter((instance) => covers(ctx.state, found, instance));
+      return { schedule: found, uuids: spreadOverNodes(covered).map(({ uuid }) => uuid) };
+    });
+    ctx.pointOfNoReturn();
+    await ctx.log(`backing up ${counted(uuids.length, 'instance')} to ${schedule.target}`);
+    const failed: string[] = [];
+    for (let first = 0; first < uuids.length; first += batch_size)
+      failed.push(...(await runBatch(ctx, String(first), schedule, uuids.slice(first, first + batch_size))));
+    if (failed.length === 0) return { instances: uuids.length };
+    const names = `${failed.slice(0, failures_named).join(', ')}${failed.length > failures_named ? ', …' : ''}`;
+    throw new OpError(
+      'OpExecError',
+      `${failed.length} of ${counted(uuids.length, 'backup')} failed: ${names}`,
+    );
+  },
+};

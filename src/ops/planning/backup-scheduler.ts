@@ -1,0 +1,86 @@
+/** The leader's clock for the schedules of backups. Without schedules it sets no timer. */
+
+import type { BackupSchedule } from '../../config/backup-schedule.ts';
+import { isFinal } from '../../config/job-status.ts';
+import { jobKey } from '../../config/keys.ts';
+import { nextRun } from '../opcodes/schedule/calendar.ts';
+import type { OpsPorts } from '../types.ts';
+
+export type SchedulerDeps = Pick<OpsPorts, 'state' | 'propose' | 'wall_s' | 'after' | 'log'>;
+
+export interface BackupScheduler {
+  /** A schedule has changed. */
+  wake(): void;
+  stop(): void;
+}
+
+/** The wall clock may jump, and a run that was late waits for its predecessor. */
+const longest_sleep_s = 30;
+
+/**
+ * Runs that were missed, while no host led or an earlier run lasted, are made up for by one run.
+ * @returns the next due time, and whether to start a run now; null: nothing changes
+ */
+export function decideRun(
+  schedule: BackupSchedule,
+  now_s: number,
+  is_running: boolean,
+): { readonly due: number; readonly run: boolean } | null {
+  if (schedule.paused) return null;
+  const due = nextRun(schedule, now_s);
+  if (schedule.due <= now_s) return is_running ? null : { due, run: true };
+  // A former leader's clock was far ahead. A small difference must not repeat the run that it has started.
+  return schedule.due > nextRun(schedule, due) ? { due, run: false } : null;
+}
+
+export function createBackupScheduler(deps: SchedulerDeps): BackupScheduler {
+  const { state } = deps;
+  let stopped = false;
+  let looking = false;
+  let cancel: (() => void) | null = null;
+
+  async function look(): Promise<void> {
+    for (const schedule of state.list('backup_schedules')) {
+      const { name, due: if_due, last_run } = schedule;
+      const last = last_run && state.get('jobs', jobKey(last_run.job));
+      const time = deps.wall_s();
+      const decision = decideRun(schedule, time, last ? !isFinal(last.status) : false);
+      if (decision === null || stopped) continue;
+      await deps
+        .propose({ type: 'backup-schedule-due', time, name, if_due, ...decision })
+        .catch((error: Error) =>
+          deps.log('warn', 'cannot start a scheduled backup', { schedule: name, error: error.message }),
+        );
+    }
+  }
+
+  function sleep(): void {
+    cancel?.();
+    cancel = null;
+    const active = state.list('backup_schedules').filter(({ paused }) => !paused);
+    if (stopped || active.length === 0) return;
+    const left_s = Math.min(longest_sleep_s, ...active.map(({ due }) => due - deps.wall_s()));
+    cancel = deps.after(left_s > 0 ? left_s * 1000 + 10 : 5_000, () => {
+      looking = true;
+      look()
+        .catch((error: Error) =>
+          deps.log('error', 'cannot evaluate the backup schedules', { error: error.message }),
+        )
+        .finally(() => {
+          looking = false;
+          sleep();
+        });
+    });
+  }
+
+  sleep();
+  return {
+    wake() {
+      if (!looking) sleep();
+    },
+    stop() {
+      stopped = true;
+      cancel?.();
+    },
+  };
+}
