@@ -8,7 +8,7 @@ test('LVM snapshots of a running guest roll back', { skip: await whyNoUmlHosts()
   const host = (await withUmlHosts(t, 1))[0]!;
   const { sh, skein, fails, output } = commandsOn(host);
   await sh(
-    `vgcreate xenvg ${host.disks[0]}; lvcreate --type thin-pool --errorwhenfull y -L 64m -n pool xenvg`,
+    `vgcreate xenvg ${host.disks[0]}; lvcreate --type thin-pool -L 64m -n pool xenvg; lvchange --errorwhenfull y xenvg/pool`,
   );
   await skein(`cluster init c1 --primary-ip ${host.address} --vg-name xenvg --enabled-disk-templates plain`);
 

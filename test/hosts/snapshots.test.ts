@@ -1,6 +1,6 @@
 /** Snapshots and clones of a guest that writes numbered records hold an unbroken sequence, also after agents and hosts died. */
 import assert from 'node:assert/strict';
-import { renameSync, truncateSync, writeFileSync } from 'node:fs';
+import { renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
@@ -80,16 +80,17 @@ test('snapshots of local disks roll back and clone, also after the leader or the
   await s.run('snapshot rollback -f web1 first');
   await s.assertHolds('web1', first);
 
-  // A rollback that cannot read all of its snapshot leaves disks that must not boot.
+  // A damaged snapshot is found before anything is written. A rollback that fails later keeps the guest from starting.
   const damaged = s.filesOn(home, 'web1').map((file) => join(dirname(records), file));
   for (const path of damaged) renameSync(path, `${path}.kept`);
-  await refused(s, 'snapshot rollback -f web1 second', /is missing on node/);
-  for (const path of damaged) writeFileSync(path, '');
-  for (const path of damaged) truncateSync(path, 1 << 20);
-  await refused(s, 'snapshot rollback -f web1 second', /before its recorded size/);
+  for (const path of damaged) writeFileSync(path, Buffer.alloc(1 << 20));
+  await refused(s, 'snapshot rollback -f web1 second', /is missing or truncated on node/);
+  for (const path of damaged) renameSync(`${path}.kept`, path);
+  renameSync(grown, `${grown}.kept`);
+  await refused(s, 'snapshot rollback -f web1 second', /disk 1 of web1 is missing/);
+  renameSync(`${grown}.kept`, grown);
   await refused(s, 'instance startup web1', /the rollback to snapshot second has not finished/);
   await refused(s, 'snapshot create web1', /has not finished/);
-  for (const path of damaged) renameSync(`${path}.kept`, path);
   await s.run('snapshot rollback -f web1 second');
   const last = await s.assertHolds('web1', second);
   await s.run('instance startup web1');

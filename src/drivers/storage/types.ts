@@ -198,7 +198,7 @@ export interface Snapshots {
   finish?(pair: SnapshotPair): Promise<void>;
   /** For storage whose snapshots are part of the disk's volume. */
   readonly in_disk?: {
-    info(pair: SnapshotPair): Promise<Pick<VolumeInfo, 'exists' | 'path'>>;
+    info(pair: SnapshotPair): Promise<VolumeInfo>;
     /** For reading only. */
     access(pair: SnapshotPair): DiskAccess;
     remove(pair: SnapshotPair): Promise<void>;

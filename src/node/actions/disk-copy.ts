@@ -23,6 +23,8 @@ const patience_ms = 120_000;
 
 export interface CopyOptions {
   readonly compress?: boolean;
+  /** Whether a range is known to be equal on both hosts, so that neither has to read it. */
+  isEqual?(offset: number, length: number): Promise<boolean>;
   /** To the other host. */
   ask(params: ReadAsk): Promise<unknown>;
   now_ms(): number;
@@ -48,6 +50,11 @@ export async function copyDiskHere(
       const offset = next;
       const length = Math.min(chunk_bytes, size_bytes - offset);
       next += length;
+      if (options.isEqual !== undefined && (await options.isEqual(offset, length))) {
+        done_bytes += length;
+        options.progress(done_bytes);
+        continue;
+      }
       const [hash = ''] = await storage.hash(disk, offset, length, length);
       const ask: ReadAsk = {
         disk: disk.uuid,

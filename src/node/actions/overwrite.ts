@@ -2,6 +2,7 @@
 
 import type { Instance } from '../../config/model.ts';
 import { withSource } from '../../drivers/storage/copy-source.ts';
+import { holesBy, readHoles } from '../../drivers/storage/holes.ts';
 import type { DiskAccess, DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { evictClients, hasClients } from './disk-clients.ts';
@@ -11,7 +12,9 @@ import { needNoGuest, ownDisks } from './instance.ts';
 import { type ActionContext, type ActionWorld, instanceOf } from './types.ts';
 
 const bytes_per_mib = 1 << 20;
-const zeros = Buffer.alloc(chunk_bytes);
+/** This much is read at a time. It is compared and written in chunks. */
+const block_bytes = 8 * chunk_bytes;
+const zeros = Buffer.alloc(block_bytes);
 
 /** Makes sure that no guest and no former owner can write the instance's disks, and that the secondary replicas are out of sync. */
 export async function claimDisks(world: ActionWorld, instance: Instance, signal: AbortSignal): Promise<void> {
@@ -45,25 +48,32 @@ async function overwriteRange(
   storage: StorageDriver,
   disk: DiskSpec,
   [from_mib, to_mib]: readonly [number, number],
-  read: (offset: number) => Promise<Buffer>,
+  read: (length: number, offset: number) => Promise<Buffer>,
   ctx: ActionContext,
 ): Promise<void> {
-  const total = disk.size * bytes_per_mib;
-  for (let at = from_mib * bytes_per_mib; at < to_mib * bytes_per_mib; at += chunk_bytes) {
-    const [wanted, present] = await Promise.all([read(at), storage.read(disk, at, chunk_bytes)]);
-    ctx.signal.throwIfAborted();
-    if (wanted.length !== chunk_bytes)
+  if (from_mib >= to_mib) return;
+  const [text, total, end] = [
+    `writing disk ${disk.index}`,
+    disk.size * bytes_per_mib,
+    to_mib * bytes_per_mib,
+  ];
+  const isHole = holesBy(readHoles(await storage.activate(disk, 'exclusive'), ctx.signal));
+  const readPresent = async (length: number, offset: number): Promise<Uint8Array> =>
+    (await isHole(offset, length)) ? zeros : await storage.read(disk, offset, length);
+  for (let at = from_mib * bytes_per_mib; at < end; at += block_bytes) {
+    const length = Math.min(block_bytes, end - at);
+    const [wanted, present] = await Promise.all([read(length, at), readPresent(length, at)]);
+    if (wanted.length !== length)
       throw new Error(
         `the data for disk ${disk.index} ends at offset ${at + wanted.length}, before its recorded size`,
       );
-    if (!wanted.equals(present)) await storage.write(disk, at, wanted);
-    ctx.progress({
-      text: `writing disk ${disk.index}`,
-      done: at + chunk_bytes,
-      total,
-      unit: 'bytes',
-      eta_s: null,
-    });
+    for (let from = 0; from < length; from += chunk_bytes) {
+      ctx.signal.throwIfAborted();
+      const chunk = wanted.subarray(from, from + chunk_bytes);
+      if (!chunk.equals(present.subarray(from, from + chunk_bytes)))
+        await storage.write(disk, at + from, chunk);
+    }
+    ctx.progress({ text, done: at + length, total, unit: 'bytes', eta_s: null });
   }
   await storage.sync(disk);
 }
@@ -75,7 +85,13 @@ export function zeroBeyond(
   size_mib: number,
   ctx: ActionContext,
 ): Promise<void> {
-  return overwriteRange(storage, disk, [size_mib, disk.size], () => Promise.resolve(zeros), ctx);
+  return overwriteRange(
+    storage,
+    disk,
+    [size_mib, disk.size],
+    async (length) => zeros.subarray(0, length),
+    ctx,
+  );
 }
 
 /** Durably replaces the data of a disk with `size_mib` of raw data from `source`, followed by zeros. */
@@ -89,7 +105,7 @@ export async function overwriteDisk(
   if (size_mib > disk.size)
     throw new Error(`disk ${disk.index} has ${disk.size} MiB, but its new data has ${size_mib} MiB`);
   await withSource(source, ctx.signal, (from) =>
-    overwriteRange(storage, disk, [0, size_mib], (offset) => from.read(chunk_bytes, offset), ctx),
+    overwriteRange(storage, disk, [0, size_mib], (length, offset) => from.read(length, offset), ctx),
   );
   await zeroBeyond(storage, disk, size_mib, ctx);
 }

@@ -71,6 +71,8 @@ export interface PeerMethods {
   /** These return null if the range matches the caller's hash. */
   'disk.read': { params: ReadAsk; result: Uint8Array | null };
   'snapshot.read': { params: ReadAsk & { snapshot: string; index: number }; result: Uint8Array | null };
+  /** See `WindowReader`. */
+  'snapshot.holes': { params: { snapshot: string; index: number; window: number }; result: Uint8Array };
   'backup.read': { params: BackupReadAsk; result: Uint8Array | null };
   'backup.directory': { params: DirectoryCall; result: unknown };
   /** These write an export on the node that stores it. `export.finish` makes one file durable. */

@@ -2,15 +2,24 @@
 
 import type { StateView } from '../../config/api.ts';
 import type { Snapshot } from '../../config/model.ts';
+import { holesBy, readHoles } from '../../drivers/storage/holes.ts';
 import type { DiskSpec, StorageDriver } from '../../drivers/storage/types.ts';
 import { isReachable, nodeName } from '../../ops/opcodes/snapshot/snapshot-lookup.ts';
 import { copying } from '../actions/disk.ts';
 import { catchUpToJudge, copyDiskHere, readRange } from '../actions/disk-copy.ts';
 import type { ActionContext, Actions, ActionWorld } from '../actions/types.ts';
 import type { Mesh } from '../mesh/mesh-types.ts';
-import { hostVolumes, missingVolume, snapshotOf, type VolumeDeps, writeOrRemove } from './volumes.ts';
+import {
+  type HostVolume,
+  hostVolumes,
+  missingVolume,
+  snapshotOf,
+  type VolumeDeps,
+  writeOrRemove,
+} from './volumes.ts';
 
 const read_method = 'snapshot.read';
+const holes_method = 'snapshot.holes';
 const bytes_per_mib = 1 << 20;
 
 /**
@@ -34,7 +43,7 @@ export function yieldingToFailover(
   };
 }
 
-/** Makes `target`, which is active and has the volume's size, equal to the volume at `index` on the node `from`. */
+/** Makes `target`, which has the volume's size, equal to the volume at `index` on the node `from`. */
 export async function fetchVolume(
   world: ActionWorld,
   { snapshot, from, index }: { readonly snapshot: string; readonly from: string; readonly index: number },
@@ -43,7 +52,14 @@ export async function fetchVolume(
   ctx: ActionContext,
 ): Promise<void> {
   const name = nodeName(world.state, from);
+  const isHoleHere = holesBy(readHoles(await storage.activate(target, 'exclusive'), ctx.signal));
+  // If the other node does not answer, the ranges are asked for one by one, with retries.
+  const isHoleThere = holesBy((window) =>
+    world.ask(from, holes_method, { snapshot, index, window }).catch(() => new Uint8Array()),
+  );
   await copyDiskHere(storage, target, {
+    isEqual: async (offset, length) =>
+      (await isHoleHere(offset, length)) && (await isHoleThere(offset, length)),
     ...copying(world, ctx, `copying disk ${index} of the snapshot from ${name}`, target.size * bytes_per_mib),
     ask(range) {
       ctx.signal.throwIfAborted();
@@ -60,7 +76,6 @@ export const copySnapshot: Actions['snapshot.copy'] = (world, args, ctx) => {
   return writeOrRemove(world, snapshot, ctx.signal, async () => {
     for (const [index, { storage, snapshot: volume }] of hostVolumes(world, snapshot).entries()) {
       await storage.create(volume);
-      await storage.activate(volume, 'exclusive');
       await fetchVolume(world, { ...args, index }, storage, volume, yielding);
     }
     return null;
@@ -86,7 +101,7 @@ export function serveSnapshotReads(
   },
 ): void {
   const { state, mesh, node_uuid } = deps;
-  mesh.handle(read_method, async (member, { snapshot, index, ...range }) => {
+  async function volumeFor(member: number, snapshot: string, index: number): Promise<HostVolume> {
     const isAsked = (): boolean =>
       state.list('steps').some(({ verb, status, args, node }) => {
         if (status !== 'open' || (verb !== 'snapshot.copy' && verb !== 'snapshot.restore')) return false;
@@ -99,6 +114,14 @@ export function serveSnapshotReads(
     const volume = isAsked() ? hostVolumes(deps, snapshotOf(deps, snapshot))[index] : undefined;
     if (volume === undefined)
       throw new Error(`member ${member} is not copying snapshot ${snapshot} from here`);
+    return volume;
+  }
+  mesh.handle(holes_method, async (member, { snapshot, index, window }) => {
+    const volume = await volumeFor(member, snapshot, index);
+    return readHoles(await volume.storage.activate(volume.snapshot, 'exclusive'))(window);
+  });
+  mesh.handle(read_method, async (member, { snapshot, index, ...range }) => {
+    const volume = await volumeFor(member, snapshot, index);
     return readRange(volume.storage, volume.snapshot, range).catch(async () => {
       // A logical volume may be inactive after a reboot. Activating it for every range would be slow.
       await volume.storage.activate(volume.snapshot, 'exclusive');

@@ -37,11 +37,11 @@ export function hostVolumes(
 const inDisk = ({ method }: Snapshot, { storage }: HostVolume) =>
   method === 'native' ? storage.snapshots?.in_disk : undefined;
 
-/** The path of the volume if it is missing here; otherwise null. */
+/** The path of the volume if it is missing here, or too small; otherwise null. */
 export async function missingVolume(snapshot: Snapshot, volume: HostVolume): Promise<string | null> {
-  const { exists, path } = await (inDisk(snapshot, volume)?.info(volume) ??
+  const { size, path } = await (inDisk(snapshot, volume)?.info(volume) ??
     volume.storage.info(volume.snapshot));
-  return exists ? null : path;
+  return size >= volume.snapshot.size ? null : path;
 }
 
 export async function withOpenVolume<T>(

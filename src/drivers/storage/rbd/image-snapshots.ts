@@ -21,7 +21,10 @@ export function createImageSnapshots(imageFor: (disk: DiskSpec) => Image): Snaps
     isPossible: async ({ disk, snapshot }) => ((await sizeOf(imageFor(disk))) ?? 0) >= snapshot.size,
     create: (pair) => run('create', pair),
     in_disk: {
-      info: async (pair) => ({ exists: (await sizeOf(named(pair))) !== null, path: imageSpec(named(pair)) }),
+      async info(pair) {
+        const size = await sizeOf(named(pair));
+        return { exists: size !== null, size: size ?? 0, path: imageSpec(named(pair)) };
+      },
       access: (pair) => ({ kind: 'uri', uri: imageUri(named(pair)) }),
       remove: (pair) => run('rm', pair),
     },

@@ -65,7 +65,7 @@ export async function findSource(ctx: RunContext, uuid: string, preferred: strin
   for (const node of candidates) {
     const { missing } = await ctx.step('snapshot-find', node, 'snapshot.find', { snapshot: uuid });
     if (missing === null) return node;
-    problems.push(`${missing} is missing on node ${nodeName(ctx.state, node)}`);
+    problems.push(`${missing} is missing or truncated on node ${nodeName(ctx.state, node)}`);
   }
   throw new OpError(
     'OpPrereqError',
