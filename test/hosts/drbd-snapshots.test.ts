@@ -11,16 +11,20 @@ test('DRBD disks roll back on their other node', { skip: await whyNoDrbd() }, as
   const [h1, h2] = hosts as [UmlHost, UmlHost];
   const { skein } = commandsOn(h1);
   const onBoth = (script: string) => Promise.all(hosts.map((host) => commandsOn(host).sh(script)));
-  const sums = (volume: string) => onBoth(`dd if=$(ls /dev/xenvg/*.${volume}) bs=1M count=8 iflag=direct status=none | md5sum`);
+  const sums = (volume: string) =>
+    onBoth(`dd if=$(ls /dev/xenvg/*.${volume}) bs=1M count=8 iflag=direct status=none | md5sum`);
   const field = (name: string) => skein(`instance list --no-headers -o ${name} a`);
-  const inSync = () => waitUntil(async () => /^in.sync/.test(await field('mirror')), 'the resync', 60_000, 500);
+  const inSync = () =>
+    waitUntil(async () => /^in.sync/.test(await field('mirror')), 'the resync', 60_000, 500);
   async function fill(): Promise<void> {
     await skein('instance activate-disks a');
     await ok(h1.sh(`dd if=/dev/urandom of=${await field('disk.paths')} bs=1M seek=1 count=7 oflag=direct`));
     await skein('instance deactivate-disks a');
   }
   await onBoth('vgcreate xenvg /dev/ubdb');
-  await skein(`cluster init c1 --primary-ip ${h1.address} --vg-name xenvg --ha lease_ms=60s --drbd-enabled yes --enabled-disk-templates drbd`);
+  await skein(
+    `cluster init c1 --primary-ip ${h1.address} --vg-name xenvg --ha lease_ms=60s --drbd-enabled yes --enabled-disk-templates drbd`,
+  );
   await ok(h2.skein('join', JSON.parse(await skein('--json node add')).token));
   await skein('instance add -t drbd --ignore-ipolicy -B memory=64m -s 8m -n h1:h2 --no-install a');
   await inSync();

@@ -21,7 +21,8 @@ test('LVM snapshots of a running guest roll back', { skip: await whyNoUmlHosts()
       const devices = (await skein('instance list --no-headers -o disk.paths a')).replace(',', ' ');
       const fill = () =>
         sh(`for d in ${devices}; do dd if=/dev/urandom of=$d bs=1M seek=1 count=7 oflag=direct; done`);
-      const checksum = () => sh(`for d in ${devices}; do dd if=$d bs=1M count=8 iflag=direct; done | md5sum`);
+      const checksum = () =>
+        sh(`for d in ${devices}; do dd if=$d bs=1M count=8 iflag=direct status=none; done | md5sum`);
       await fill();
       const sum = await checksum();
       await skein('instance start a');

@@ -183,9 +183,11 @@ export function permitOp(who: Bearer, op: OpInput): OpInput {
   if (isDict(op['osparams']) && String(op['osparams'][os_image_param] ?? '').includes('/'))
     needAll(who, 'cluster', 'modify', `the OS parameter ${os_image_param}`);
   if (op.OP_ID === 'OP_INSTANCE_REINSTALL') pinned(who, kind, 'power', op[key]);
+  if (op.OP_ID === 'OP_INSTANCE_CLONE' && !isEmpty(findNamedInstance(who.state, String(op[key]))?.tags))
+    needName(who, kind, 'tag', op['new_name']);
   // Or it would come under other rights of this token.
   if ('new_name' in op) {
-    if (op.OP_ID !== 'OP_INSTANCE_CLONE') pinned(who, kind, 'remove', op[key]);
+    pinned(who, kind, op.OP_ID === 'OP_INSTANCE_CLONE' ? 'export' : 'remove', op[key]);
     needName(who, kind, 'create', op['new_name']);
   }
   if (op.OP_ID === 'OP_INSTANCE_SET_PARAMS' && 'disks' in op)

@@ -1,4 +1,5 @@
 /** Tokens over a real socket, a real state and real queries; what would change something is only noted. */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { Command } from '../../config/commands.ts';
@@ -119,6 +120,25 @@ test('a token for instances cannot adopt a volume or choose where a disk is stor
     submit('CREATE', [fields], 'instance:*', 'cluster:modify');
   }
   submit('CREATE', [{ size: 64, mode: 'rw', name: 'root', adopt: null }], 'instance:*');
+});
+
+test('a token clones only what it may export, and sees only the snapshots of its instances', async (t) => {
+  const { state, grant } = await start(t);
+  const clone = (right: string, new_name: string) => () =>
+    permitOp(
+      { token: { name: 'a', rights: [right] } as never, state },
+      { OP_ID: 'OP_INSTANCE_CLONE', instance_name: 'web.shop', new_name },
+    );
+  assert.throws(clone('instance:modify,create:*.shop', 'b.shop'), /instance:export/);
+  assert.throws(clone('instance:modify,create,export:*.shop', 'b.bank'), /instance:create/);
+  assert.doesNotThrow(clone('instance:modify,create,export:*.shop', 'b.shop'));
+  for (const { uuid, name } of state.list('instances')) {
+    const volumes = [{ uuid, disk: uuid, origin: [], dev_type: 'file', size: 1, logical_id: [] }];
+    const snapshot = { uuid, name, description: '', instance: uuid, method: 'copy', volumes } as const;
+    accept(state, { type: 'snapshot-add', time: 1, snapshot, if_epoch: 1 });
+  }
+  const answer = await grant('shop', 'instance:read:*.shop').json('GET /2/query/snapshot?fields=name');
+  assert.deepEqual((answer as { data: unknown }).data, [[[0, 'web.shop']]]);
 });
 
 test('metrics are a text, of what the token may read', async (t) => {

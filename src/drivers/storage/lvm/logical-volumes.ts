@@ -200,11 +200,15 @@ export function createLogicalVolumeDriver(
     await lvm.change('lvchange', ...former, '--addtag', wanted, idOf(nameOf(disk)));
   }
 
+  /** What {@link canSnapshot} has found, by volume, so that a paused guest does not wait for another report. */
+  const known_thin = new Map<string, boolean>();
+
   async function canSnapshot({ disk, snapshot }: SnapshotPair): Promise<boolean> {
     const { group, name } = nameOf(disk);
     const origin = (await volumesOf(group)).get(name);
     if (origin === undefined || !origin.active || origin.growing || origin.size_mib < snapshot.size)
       return false;
+    known_thin.set(`${group}/${name}`, origin.thin);
     if (origin.thin) return true;
     const { exclusive, thick_snapshots = false } = defaults();
     if (exclusive || !thick_snapshots) return false;
@@ -217,7 +221,8 @@ export function createLogicalVolumeDriver(
   function createSnapshot({ disk, snapshot }: SnapshotPair): Promise<void> {
     return changing(snapshot, async ({ name }) => {
       const origin = nameOf(disk);
-      const thin = (await volumesOf(origin.group)).get(origin.name)?.thin;
+      const thin = known_thin.get(idOf(origin)) ?? (await volumesOf(origin.group)).get(origin.name)?.thin;
+      known_thin.delete(idOf(origin));
       const kind = thin ? ['--setactivationskip', 'n'] : ['--extents', '100%ORIGIN'];
       const named = ['--yes', '--snapshot', '--name', name, '--addtag', ownerTag(snapshot)];
       await changingSpace(lvm.change('lvcreate', ...named, ...kind, idOf(origin)));
