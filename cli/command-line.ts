@@ -65,6 +65,11 @@ export const groups: readonly Group[] = [
     load: async () => (await import('./commands/token.ts')).register,
   },
   {
+    name: 'alert',
+    summary: 'show problems, and send alerts by webhook or mail',
+    load: async () => (await import('./commands/alert/alert.ts')).register,
+  },
+  {
     name: 'repair',
     summary: 'show, suspend and resume automatic repair',
     load: async () => (await import('./commands/repair.ts')).register,

@@ -44,6 +44,7 @@ const commander_alone = {
 /** Much is behind these commands, and whoever types others would pay for loading it. */
 const rare = [
   'completion/completion',
+  'commands/alert/alert',
   'commands/htools',
   'commands/import',
   'lab/command',

@@ -5,6 +5,7 @@
  */
 
 import * as z from 'zod';
+import * as alerts from './alert-schemas.ts';
 import { refuse, shown } from './apply/refused.ts';
 import { backupSchedule } from './backup-schedule.ts';
 import { backupSuccess, backupTarget } from './backups.ts';
@@ -167,6 +168,15 @@ const fields = {
   'snapshot-copy': { uuid: is.id, node: is.id, status: z.nullable(copyStatus) },
   /** Marks all copies as stale. The snapshot is forgotten with the last one. */
   'snapshot-remove': { uuid: is.id },
+  'alert-target-add': { target: alerts.newAlertTarget },
+  'alert-target-remove': { name: is.name },
+  /** An alert that is raised replaces the one with the same id. */
+  'alerts-change': {
+    raised: z.array(alerts.newAlert).max(limits.alerts_per_change),
+    resolved: z.array(alerts.alertId).max(limits.alerts_per_change),
+  },
+  /** The target with this uuid is owed nothing up to `serial`. `sent` says whether that took a message. */
+  'alerts-delivered': { uuid: is.id, serial: is.count, sent: z.boolean() },
   'token-revoke': { id: is.id },
   /**
    * Consumes the token if it is unused, has not expired by `time`, and matches `secret_hash`. If the same peer has

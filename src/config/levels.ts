@@ -68,6 +68,10 @@ const since: { readonly [type in Feature]?: number } = {
   'session-remove': 3,
   'node-cpus': 3,
   'node-ballooned': 3,
+  'alert-target-add': 3,
+  'alert-target-remove': 3,
+  'alerts-change': 3,
+  'alerts-delivered': 3,
   'devices-retire': 3,
   'devices-release': 3,
   'instance-overwrite': 3,
@@ -94,6 +98,7 @@ const since: { readonly [type in Feature]?: number } = {
 /** Tables that are empty below a level, or have no object with that field. */
 const tables_since: readonly (readonly [table: TableName, level: number, what: string, field?: string])[] = [
   ['networks', 2, 'networks'],
+  ['alert_targets', 3, 'alert targets'],
   ['api_tokens', 2, 'API tokens'],
   ['backup_schedules', 3, 'backup schedules'],
   ['backup_targets', 3, 'backup targets'],

@@ -55,6 +55,13 @@ export const limits = {
   backup_schedules: 64,
   images: 1_000,
   snapshots_per_instance: 32,
+  alert_targets: 20,
+  /** Active alerts, and resolved ones that a target has not been told of. */
+  alerts: 5_000,
+  /** Raised by one command, and resolved by one. */
+  alerts_per_change: 500,
+  /** Of the text of an alert. */
+  alert_chars: 1_000,
   /** OS definitions that are hidden, or blacklisted. */
   os_names: 1_000,
   /** Min-max pairs of an instance policy. */

@@ -4,8 +4,9 @@
  *
  * Fields that a command can carry are described in object-schemas.ts. Fields that only `apply` writes are added here.
  */
-import type { BackupSchedule } from './backup-schedule.ts';
 
+import type { Alert, AlertTarget } from './alert-schemas.ts';
+import type { BackupSchedule } from './backup-schedule.ts';
 import type { BackupStatus, BackupTarget } from './backups.ts';
 import type { Failover } from './failovers.ts';
 import type * as is from './object-schemas.ts';
@@ -253,6 +254,8 @@ export interface Tables {
   users: User;
   sessions: Session;
   api_tokens: ApiToken;
+  alert_targets: AlertTarget;
+  alerts: Alert;
   backup_targets: BackupTarget;
   backup_status: BackupStatus;
   backup_schedules: BackupSchedule;

@@ -40,6 +40,8 @@ function emptyTables(): TableSet {
     requests: new Table<Tables['requests']>('requests', undefined, ({ index }) => index),
     meta: new Table('meta'),
     networks: new Table('networks'),
+    alert_targets: new Table('alert_targets'),
+    alerts: new Table('alerts'),
     users: new Table('users'),
     sessions: new Table('sessions'),
     api_tokens: new Table('api_tokens'),

@@ -1,15 +1,15 @@
 /** The life of an agent: it starts its member if this host is in a cluster, and serves the APIs either way. */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { notify } from '../drivers/notify/notify.ts';
 import type { AgentOptions } from './agent-options.ts';
+import { type Alerting, startAlerting } from './alerts/alerting.ts';
 import { agentStatus, haNotice, startStatusPage } from './api/agent-status.ts';
 import { memberMethods } from './api/api-methods.ts';
 import { type ApiHandler, startApiServer } from './api/api-server.ts';
 import { hostCheckMethod } from './api/host-methods.ts';
 import { logMethod } from './api/log-methods.ts';
 import { membershipMethods, withoutCluster } from './api/membership-methods.ts';
-import { createFactCollector } from './health/collect-facts.ts';
-import { healthMethods } from './health/health-methods.ts';
 import { keepSsconf, removeSsconf } from './hooks/ssconf-files.ts';
 import type { CrashPoint } from './host/crash-point.ts';
 import type { Env } from './host/env.ts';
@@ -56,6 +56,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   await mkdir(options.data_dir, { recursive: true, mode: 0o700 });
   let member: Member | null = null;
   let rapi: Rapi | null = null;
+  let alerting: Alerting | null = null;
   let monitor: Monitor | null = null;
   let endSsconf: () => void = () => undefined;
   /** The membership of a host that stands down: its cluster was recovered without it. */
@@ -83,6 +84,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
       // No other membership may begin here until the agent has restarted.
       restarting = true;
       endSsconf();
+      alerting?.stop();
       await rapi?.close();
       await monitor?.close();
       await stopped?.close(false);
@@ -123,13 +125,8 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     });
     monitor = startMonitor(member);
     member.mesh.handle('rapi.certificate', async () => rapi?.certificate() ?? null);
-    const facts = createFactCollector(member);
-    methods = new Map([
-      ...host_methods,
-      ...memberMethods(member),
-      ...monitor.methods,
-      ...healthMethods(member, facts),
-    ]);
+    alerting = startAlerting(member, notify);
+    methods = new Map([...host_methods, ...memberMethods(member), ...monitor.methods, ...alerting.methods]);
     endSsconf = keepSsconf(member);
     if (!options.rapi?.ssl) keepAuthority(member, join(options.data_dir, 'rapi'));
     if (options.rapi) rapi = runRapi(member, options.rapi, current, deps.version);
@@ -139,6 +136,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
   /** Guests first, membership after: a host that dies in between is still a member, and ends them when asked again. */
   async function leave(reason: string, tries: number): Promise<void> {
     env.log('warn', 'leaving the cluster', { reason });
+    alerting?.stop();
     await member?.retire(reason);
     await endGuests({ env, hypervisors: deps.drivers.hypervisors }, tries);
     await removeMemberFile(host.membership);
@@ -192,6 +190,7 @@ export async function startAgent(deps: AgentDeps): Promise<Agent> {
     async close() {
       await status_page?.close();
       endSsconf();
+      alerting?.stop();
       await rapi?.close();
       await server.close();
       await Promise.all([monitor?.close(), member?.close(true)]);

@@ -14,6 +14,12 @@ import type { Command } from '../commands.ts';
 import { checkLevel } from '../levels.ts';
 import { limits } from '../limits.ts';
 import {
+  applyAlertsChange,
+  applyAlertsDelivered,
+  applyAlertTargetAdd,
+  applyAlertTargetRemove,
+} from './apply-alert.ts';
+import {
   applyBackupFailed,
   applyBackupSucceeded,
   applyBackupTargetAdd,
@@ -204,6 +210,14 @@ function dispatch(
       return applySessionAdd(draft, command);
     case 'session-remove':
       return applySessionRemove(draft, command);
+    case 'alert-target-add':
+      return applyAlertTargetAdd(draft, command);
+    case 'alert-target-remove':
+      return applyAlertTargetRemove(draft, command);
+    case 'alerts-change':
+      return applyAlertsChange(draft, command);
+    case 'alerts-delivered':
+      return applyAlertsDelivered(draft, command);
     case 'token-revoke':
       return applyTokenRevoke(draft, command);
     case 'node-join':

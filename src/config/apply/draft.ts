@@ -47,6 +47,8 @@ export const table_names: readonly TableName[] = [
   'backup_status',
   'backup_schedules',
   'failovers',
+  'alert_targets',
+  'alerts',
 ];
 
 /** Tables that states of early versions lack: an empty one is as none, or those would not hash to what they did. */
@@ -54,6 +56,8 @@ export const later_tables: ReadonlySet<TableName> = new Set([
   'snapshots',
   'failovers',
   'filters',
+  'alert_targets',
+  'alerts',
   'networks',
   'api_tokens',
   'users',

@@ -17,6 +17,7 @@ import type { BalancePlan } from '../../placement/balance/balance-plan.ts';
 import type { ClusterReport } from '../../placement/capacity/cluster-report.ts';
 import type { MaintenancePlan } from '../../placement/maintenance/maintenance-plan.ts';
 import type { PlacementCluster } from '../../placement/model/cluster.ts';
+import type { AlertMethods } from '../alerts/alert-types.ts';
 import type { Health, Readable } from '../health/health-types.ts';
 import type { NodeFacts } from '../monitor/prometheus/fact-types.ts';
 import type { History, Usage } from '../monitor/usage-types.ts';
@@ -58,7 +59,7 @@ export const default_host_settings = {
   qemu: true,
 } as const satisfies HostCheckSettings;
 
-export interface ApiMethods {
+export interface ApiMethods extends AlertMethods {
   /** Whether this host is ready to run guests. What is not given comes from the cluster, or from the defaults. */
   'host.check': { params: Partial<HostCheckSettings>; result: { findings: readonly Finding[] } };
   /** The last `lines` JSON lines of an agent's log, or those after `cursor`. Needs no leader. */

@@ -17,7 +17,9 @@ import { type BackgroundValue, backgroundValue } from './background-value.ts';
 import { type Facts, isReachable, timeScale } from './facts.ts';
 
 export interface FactCollector {
-  /** The facts as this member has them now. @param led whether a leader has just confirmed them */
+  /** Only what this member knows without any work. @param led whether a leader has just answered */
+  basic(led: boolean): Facts;
+  /** The same, with the last results of the slow parts. */
   now(led: boolean): Facts;
   /** Asks the leader first, and falls back to the local replica. */
   read(): Promise<Facts>;
@@ -101,7 +103,7 @@ export function createFactCollector(member: Member): FactCollector {
   const certificates = watchCertificates(member);
   const shared_directory = watchSharedDirectory(member);
 
-  function now(led: boolean): Facts {
+  function basic(led: boolean): Facts {
     const cluster = state.get('cluster', cluster_key);
     const self = state.get('nodes', member.node_uuid);
     if (!cluster || !self)
@@ -110,7 +112,7 @@ export function createFactCollector(member: Member): FactCollector {
     const nodes = state.list('nodes');
     const leader = (led && nodes.find((node) => node.member === status.leader)) || null;
     const connected = nodes.filter((node) => node === self || mesh.isUp(node.member));
-    const facts: Facts = {
+    return {
       ...{ state, cluster, self, leader, wall_s: env.wall_s(), busy: jobs.busy() },
       voters: nodes
         .filter((node) => status.configuration.voters.includes(node.member))
@@ -120,8 +122,12 @@ export function createFactCollector(member: Member): FactCollector {
       held: leader ? member.repairHeld() : '',
       ...{ stranded: null, certificates: new Map(), shared_directory: null },
     };
-    if (leader === null) return facts;
-    const scale = timeScale(cluster);
+  }
+
+  function now(led: boolean): Facts {
+    const facts = basic(led);
+    if (facts.leader === null) return facts;
+    const scale = timeScale(facts.cluster);
     return {
       ...facts,
       stranded: redundancy.get(facts),
@@ -146,5 +152,5 @@ export function createFactCollector(member: Member): FactCollector {
     return now(led);
   }
 
-  return { now, read };
+  return { basic, now, read };
 }

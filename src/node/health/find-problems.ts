@@ -1,4 +1,5 @@
 /** The one definition of what is wrong with a cluster. Alerts, the health route and `skein alert list` all use it. Pure. */
+import { backupProblems } from './backup-problems.ts';
 import { clusterProblems } from './cluster-problems.ts';
 import type { Facts, Finding } from './facts.ts';
 import type { Problem } from './health-types.ts';
@@ -6,7 +7,7 @@ import { instanceProblems } from './instance-problems.ts';
 import { nodeProblems } from './node-problems.ts';
 import { storageProblems } from './storage-problems.ts';
 
-const finders = [clusterProblems, nodeProblems, instanceProblems, storageProblems];
+const finders = [clusterProblems, nodeProblems, instanceProblems, storageProblems, backupProblems];
 
 const rank = ({ severity }: Finding): number => (severity === 'critical' ? 0 : 1);
 const scope = ({ subject }: Finding): number => ['cluster', 'node', 'instance'].indexOf(subject.type);

@@ -16,6 +16,7 @@ import type { OsDefinition } from '../../drivers/os/types.ts';
 import type { ProviderReport } from '../../drivers/storage/types.ts';
 import type { CertificateReport, NodeVerifyReport, VerbName } from '../../ops/node-verbs.ts';
 import type { LiveNode, Progress, StepKey } from '../../ops/types.ts';
+import type { DeliveryFailure } from '../alerts/alert-types.ts';
 import type { RaftStatus } from '../api/api-types.ts';
 import type { LeaseGrant, LeaseRenewal } from '../ha/ha-types.ts';
 import type { Grid } from '../monitor/history.ts';
@@ -100,6 +101,8 @@ export interface PeerMethods {
   /** Returns base64. */
   'console.log': { params: OfInstance; result: string };
   'guest.details': { params: None; result: readonly GuestDetails[] };
+  /** The deliveries that fail on this node as the leader, by the UUID of the target. */
+  'alerts.failures': { params: None; result: readonly (readonly [string, DeliveryFailure])[] };
   'os.list': { params: None; result: readonly OsDefinition[] };
   'log.read': { params: { lines: number; cursor?: LogCursor | undefined }; result: LogPage };
   'command.run': {

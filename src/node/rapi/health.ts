@@ -51,4 +51,5 @@ export const health_resource: Resource = {
     (request, cluster) => cluster.call('health', {}, request.signal),
     { access: 'read', result: () => having(health) },
   ),
+  stale_ok: true,
 };

@@ -1,0 +1,49 @@
+/** What `skein alert list` and `skein alert target list` print. */
+import type { ApiMethods } from '../../../src/node/api/api-types.ts';
+import { formatTable } from '../../output/table.ts';
+
+type Listing = ApiMethods['alert.list']['result'];
+
+const timeText = (time: number): string => `${new Date(time * 1000).toISOString().slice(0, 19)}Z`;
+
+function table(titles: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
+  const columns = titles.map((title) => ({ title, align: 'left' as const }));
+  return formatTable(columns, rows, { headers: true, separator: null });
+}
+
+export function targetLines({ targets }: Listing): readonly string[] {
+  const rows = targets.map(({ name, kind, min_severity, destination }) => [
+    name,
+    kind,
+    min_severity,
+    destination,
+  ]);
+  return table(['Target', 'Type', 'MinSeverity', 'Destination'], rows);
+}
+
+export function problemLines({ problems, problems_omitted, raised }: Listing): readonly string[] {
+  if (problems.length === 0) return ['The cluster has no problems.', ''];
+  const lines = problems.flatMap(({ id, kind, severity, since, text, next, command }) => [
+    `${severity.toUpperCase()} ${kind}${since === null ? '' : ` since ${timeText(since)}`}${raised.includes(id) ? ' (alert raised)' : ''}`,
+    `  ${text}`,
+    `  ${next}`,
+    ...(command === null ? [] : [`  Try: ${command}`]),
+    '',
+  ]);
+  return problems_omitted === 0
+    ? lines
+    : [...lines, `Further problems that are not shown: ${problems_omitted}`, ''];
+}
+
+export function deliveryLines({ targets }: Listing): readonly string[] {
+  if (targets.length === 0) return ['No alerts are sent. To add a target: skein alert target add --help'];
+  const rows = targets.map(({ name, pending, sent_at, failure }) => [
+    name,
+    String(pending),
+    sent_at === null ? 'never' : timeText(sent_at),
+    failure === null
+      ? 'ok'
+      : `attempt ${failure.attempts} failed, next in ${failure.retry_in_s} s: ${failure.error}`,
+  ]);
+  return table(['Target', 'Pending', 'LastSent', 'Delivery'], rows);
+}

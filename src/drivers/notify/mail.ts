@@ -1,0 +1,49 @@
+/** Sends a message through an SMTP server. */
+import { Socket } from 'node:net';
+import type { MailSettings, Message } from './types.ts';
+
+/** Resolves with the recipients that the server refused, if it accepted at least one. */
+export async function sendMail(
+  settings: MailSettings,
+  message: Message,
+  timeout_ms: number,
+): Promise<readonly string[]> {
+  const { host, port, tls, from, to, login, ca } = settings;
+  // Most agents never send a mail, and need not load the library.
+  const { createTransport } = await import('nodemailer');
+  // The library limits only the time between two packets. With our own socket we can end the whole exchange.
+  const socket = new Socket();
+  const transport = createTransport({
+    ...{
+      host,
+      port,
+      socket,
+      secure: tls === 'implicit',
+      requireTLS: tls === 'starttls',
+      ignoreTLS: tls === 'none',
+    },
+    ...{ connectionTimeout: timeout_ms, greetingTimeout: timeout_ms, socketTimeout: timeout_ms },
+    ...(login && { auth: { user: login.user, pass: login.password } }),
+    ...(ca && { tls: { ca } }),
+  });
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(
+    () => late.reject(new Error(`the server did not accept the mail within ${timeout_ms / 1000} s`)),
+    timeout_ms,
+  );
+  try {
+    const headers = { 'Auto-Submitted': 'auto-generated' };
+    const sent = transport.sendMail({
+      from,
+      to: [...to],
+      subject: message.subject,
+      text: message.body,
+      headers,
+    });
+    const { rejected } = await Promise.race([sent, late.promise]);
+    return rejected.map(String);
+  } finally {
+    clearTimeout(timer);
+    socket.destroy();
+  }
+}

@@ -1,0 +1,37 @@
+/** How a message reaches people: by webhook or by mail. */
+
+export interface WebhookSettings {
+  readonly kind: 'webhook';
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  /** PEM certificates to trust instead of the usual CAs. */
+  readonly ca?: string | undefined;
+}
+
+export interface MailSettings {
+  readonly kind: 'mail';
+  readonly host: string;
+  readonly port: number;
+  /** `starttls` fails if the server does not offer it. */
+  readonly tls: 'starttls' | 'implicit' | 'none';
+  readonly from: string;
+  readonly to: readonly string[];
+  readonly login?: { readonly user: string; readonly password: string } | undefined;
+  readonly ca?: string | undefined;
+}
+
+export type NotifySettings = WebhookSettings | MailSettings;
+
+export interface Message {
+  readonly subject: string;
+  /** Plain text. */
+  readonly body: string;
+  /** Further fields of a webhook's JSON. */
+  readonly fields: Readonly<Record<string, unknown>>;
+}
+
+/**
+ * Resolves when the other side has accepted the message, with the recipients that it refused.
+ * It settles in bounded time, and its errors contain no secret.
+ */
+export type Notify = (settings: NotifySettings, message: Message) => Promise<readonly string[]>;

@@ -1,0 +1,108 @@
+/** The methods of the local API behind `skein alert`. */
+import { z } from 'zod';
+import { type AlertTarget, severity } from '../../config/alert-schemas.ts';
+import { most_secret_bytes } from '../../config/limits.ts';
+import type { Message } from '../../drivers/notify/types.ts';
+import { ApiFailure, type ApiHandler } from '../api/api-server.ts';
+import { propose } from '../api/member-calls.ts';
+import { methodTable, no_params } from '../api/method-table.ts';
+import { readState } from '../api/read-state.ts';
+import type { FactCollector } from '../health/collect-facts.ts';
+import { readHealth } from '../health/health-methods.ts';
+import type { Member } from '../member-types.ts';
+import type { DeliveryFailure, TargetStatus, TestResult } from './alert-types.ts';
+import { owedTo, type Sender, testMessage } from './message.ts';
+import { destinationOf, target_settings } from './target-settings.ts';
+
+/** Resolves with the recipients that were refused. */
+type Post = (target: AlertTarget, write: (sender: Sender) => Message) => Promise<readonly string[]>;
+
+const add_schema = z.object({ name: z.string(), min_severity: severity, settings: target_settings });
+const leader_timeout_ms = 2_000;
+
+async function targetStatus(
+  { state, leader }: Member,
+  has_leader: boolean,
+): Promise<readonly TargetStatus[]> {
+  const targets = state.list('alert_targets');
+  const options = { timeout_ms: leader_timeout_ms, repeat: true };
+  const failures = new Map<string, DeliveryFailure>(
+    has_leader && targets.length > 0 ? await leader.call('alerts.failures', {}, options).catch(() => []) : [],
+  );
+  return targets.map((target) => {
+    const { name, kind, destination, min_severity, sent_at, delivered, uuid } = target;
+    const pending = owedTo(target, delivered, state.list('alerts')).length;
+    return { name, kind, destination, min_severity, sent_at, pending, failure: failures.get(uuid) ?? null };
+  });
+}
+
+async function testTarget(post: Post, target: AlertTarget): Promise<TestResult> {
+  const error = await post(target, testMessage).then(
+    (refused) => (refused.length === 0 ? null : `the server refused ${refused.join(', ')}`),
+    (failure: Error) => failure.message,
+  );
+  return { name: target.name, error };
+}
+
+export function alertMethods(
+  member: Member,
+  collector: FactCollector,
+  post: Post,
+): ReadonlyMap<string, ApiHandler> {
+  const { env, state } = member;
+  const { methods, on } = methodTable();
+
+  on('alert.target-add', add_schema, async ({ name, min_severity, settings }) => {
+    const json = JSON.stringify(settings);
+    if (Buffer.byteLength(json) > most_secret_bytes)
+      throw new ApiFailure(
+        'invalid',
+        `the settings and the CA certificate together exceed ${most_secret_bytes} bytes`,
+      );
+    await readState(member, false);
+    const target = {
+      ...{ name, uuid: env.uuid(), min_severity, kind: settings.kind },
+      destination: destinationOf(settings),
+      settings: await member.seal(json),
+    };
+    await propose(member, { type: 'alert-target-add', time: env.wall_s(), target });
+    return null;
+  });
+
+  on('alert.target-remove', z.object({ name: z.string() }), async ({ name }) => {
+    await propose(member, { type: 'alert-target-remove', time: env.wall_s(), name });
+    return null;
+  });
+
+  on('alert.list', no_params, async () => {
+    const { problems, problems_omitted, stale_s } = await readHealth(member, collector);
+    const raised = problems.map(({ id }) => id).filter((id) => state.get('alerts', id)?.resolved_at === null);
+    return {
+      problems,
+      problems_omitted,
+      stale_s,
+      raised,
+      targets: await targetStatus(member, stale_s === null),
+    };
+  });
+
+  on('alert.test', z.object({ names: z.array(z.string()).max(100) }), async ({ names }) => {
+    // This waits for a target that was just added, but needs no leader.
+    const { self } = await collector.read();
+    const unknown = names.find((name) => state.get('alert_targets', name) === undefined);
+    if (unknown !== undefined)
+      throw new ApiFailure(
+        'not-found',
+        `there is no alert target ${JSON.stringify(unknown)}`,
+        'skein alert target list',
+      );
+    const targets = state
+      .list('alert_targets')
+      .filter(({ name }) => names.length === 0 || names.includes(name));
+    if (targets.length === 0)
+      throw new ApiFailure('not-found', 'there is no alert target', 'skein alert target add --help');
+    return { node: self.name, results: await Promise.all(targets.map((target) => testTarget(post, target))) };
+  });
+
+  return methods;
+}

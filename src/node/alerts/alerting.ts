@@ -1,0 +1,76 @@
+/**
+ * Starts the health report and alerting of a member. Both run beside the HA loop and share nothing with it, so a slow
+ * target cannot delay a failover. While there is no target, the two timers here only count the targets.
+ */
+import type { AlertTarget } from '../../config/alert-schemas.ts';
+import { cluster_key } from '../../config/keys.ts';
+import type { Message, Notify, NotifySettings } from '../../drivers/notify/types.ts';
+import type { ApiHandler } from '../api/api-server.ts';
+import { createFactCollector } from '../health/collect-facts.ts';
+import { timeScale } from '../health/facts.ts';
+import { healthMethods } from '../health/health-methods.ts';
+import type { Member } from '../member-types.ts';
+import { alertMethods } from './alert-methods.ts';
+import type { CourierPorts } from './courier.ts';
+import { createLeaderAlerts, type LeaderAlerts } from './leader-alerts.ts';
+import { alertMessage, type Sender } from './message.ts';
+import { createOutageWatch } from './outage-watch.ts';
+
+export interface Alerting {
+  readonly methods: ReadonlyMap<string, ApiHandler>;
+  stop(): void;
+}
+
+const look_every_ms = 2_000;
+
+/** Calls `look` again and again while there are targets. Returns what stops it. */
+function whileTargets({ env, state }: Member, look: () => Promise<void>): () => void {
+  let stopped = false;
+  let cancel = env.after(look_every_ms, run);
+  async function run(): Promise<void> {
+    const cluster = state.count('alert_targets') > 0 ? state.get('cluster', cluster_key) : undefined;
+    if (cluster !== undefined)
+      await look().catch((error: Error) =>
+        env.log('info', 'cannot update the alerts; retrying', { error: error.message }),
+      );
+    if (!stopped) cancel = env.after(look_every_ms * (cluster ? timeScale(cluster) : 1), run);
+  }
+  return () => {
+    stopped = true;
+    cancel();
+  };
+}
+
+export function startAlerting(member: Member, notify: Notify): Alerting {
+  const { env, state, replica } = member;
+  const collector = createFactCollector(member);
+  let leading: LeaderAlerts | null = null;
+
+  async function post(target: AlertTarget, write: (sender: Sender) => Message): Promise<readonly string[]> {
+    const settings = JSON.parse(member.unseal(target.settings)) as NotifySettings;
+    const node = state.get('nodes', member.node_uuid)?.name ?? member.options.name;
+    return notify(settings, write({ cluster: member.file.cluster_name, node, time: env.wall_s() }));
+  }
+  const send: CourierPorts['send'] = async (target, alerts) => {
+    // Another attempt would repeat the mail for the recipients that have it.
+    const refused = await post(target, (sender) => alertMessage(sender, alerts));
+    if (refused.length > 0)
+      env.log('warn', 'the mail server refused some recipients', { target: target.name, refused });
+  };
+
+  async function lead(): Promise<void> {
+    const { role, established, term } = replica.status();
+    if (role !== 'leader' || !established) leading = null;
+    else if (leading?.term !== term) leading = createLeaderAlerts(member, collector, send, term);
+    await leading?.look();
+  }
+
+  member.mesh.handle('alerts.failures', async () => leading?.courier.failures() ?? []);
+  const stops = [lead, createOutageWatch(member, collector, send)].map((look) => whileTargets(member, look));
+  return {
+    methods: new Map([...healthMethods(member, collector), ...alertMethods(member, collector, post)]),
+    stop() {
+      for (const stop of stops) stop();
+    },
+  };
+}

@@ -1,0 +1,54 @@
+/** Checks the settings of a new alert target. No message repeats a value, because any of them may be a secret. Pure. */
+import { z } from 'zod';
+import type { NotifySettings } from '../../drivers/notify/types.ts';
+
+const ca = z
+  .string()
+  .includes('-----BEGIN CERTIFICATE-----', 'expected a CA certificate in PEM format')
+  .optional();
+const address = z
+  .string()
+  .max(254)
+  .regex(/^[^\s@<>,;:"()\\]+@[^\s@<>,;:"()\\]+$/, 'expected a mail address such as ops@example.org');
+const isHttpUrl = (text: string): boolean => /^https?:\/\/\S+$/i.test(text) && URL.canParse(text);
+const isHeader = ([name, value]: [string, string]): boolean =>
+  /^[\w!#$%&'*+.^`|~-]+$/.test(name) && /^[\t -~]*$/.test(value);
+
+const webhook = z.object({
+  kind: z.literal('webhook'),
+  url: z.string().refine(isHttpUrl, 'expected one URL that begins with http:// or https://'),
+  headers: z
+    .record(z.string(), z.string())
+    .refine(
+      (headers) => Object.entries(headers).every(isHeader),
+      'expected headers of the form NAME: VALUE, in ASCII',
+    ),
+  ca,
+});
+
+const mail = z
+  .object({
+    kind: z.literal('mail'),
+    host: z.string().regex(/^[\w.:-]{1,253}$/, 'expected the name or the IP address of the SMTP server'),
+    port: z.int().min(1).max(65_535),
+    tls: z.enum(['starttls', 'implicit', 'none']),
+    from: address,
+    to: z.array(address).min(1).max(15),
+    login: z
+      .object({ user: z.string().min(1), password: z.string().min(1, 'the password is empty') })
+      .optional(),
+    ca,
+  })
+  .refine(
+    ({ tls, login }) => tls !== 'none' || login === undefined,
+    'a login needs TLS, or the password would be sent unencrypted',
+  );
+
+export const target_settings: z.ZodType<NotifySettings> = z.discriminatedUnion('kind', [webhook, mail]);
+
+/** What lists show. The path of a webhook's URL is often its secret. */
+export function destinationOf(settings: NotifySettings): string {
+  if (settings.kind === 'webhook') return new URL(settings.url).origin;
+  const host = settings.host.includes(':') ? `[${settings.host}]` : settings.host;
+  return `${settings.to.join(', ')} via ${host}:${settings.port}`;
+}

@@ -1,0 +1,20 @@
+/** A problem that cannot be seen is not gone: a full pool is not resolved by the death of its node. Pure. */
+import type { Alert } from '../../config/alert-schemas.ts';
+import { type Facts, instanceState, reportOf } from '../health/facts.ts';
+
+export function isUndecided(facts: Facts, { kind, subject }: Pick<Alert, 'kind' | 'subject'>): boolean {
+  const { state } = facts;
+  if (kind === 'redundancy-lost') return facts.stranded === null && state.count('nodes') > 1;
+  if (kind === 'instance-down' || kind === 'instance-disk-full') {
+    const [instance] = state.find('instances', `name ${subject.name}`);
+    return (
+      instance !== undefined &&
+      (facts.busy.has(instance.uuid) || instanceState(facts, instance) === 'unknown')
+    );
+  }
+  const node =
+    subject.type === 'node' ? state.list('nodes').find(({ name }) => name === subject.name) : undefined;
+  if (node === undefined || node.offline) return false;
+  if (kind === 'certificate-expiring') return !facts.certificates.has(node.uuid);
+  return (kind === 'pool-nearly-full' || kind === 'storage-failing') && reportOf(facts, node) === undefined;
+}
