@@ -18,7 +18,8 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
 const bin = fileURLToPath(new URL('../bin/', import.meta.url));
-const build = fileURLToPath(new URL('../scripts/build.mjs', import.meta.url));
+const scripts = fileURLToPath(new URL('../scripts/', import.meta.url));
+const build_files = ['build.mjs', 'build-ui.mjs', 'put-whole.mjs'];
 let dir: string;
 /** A package with a space in its path, whose bundles only say what they were given. */
 let root: string;
@@ -213,7 +214,7 @@ test('skeind: a bad value exits before a keeper is started', () => {
 
 test('the build fails without esbuild', () => {
   mkdirSync(join(root, 'scripts'));
-  copyFileSync(build, join(root, 'scripts/build.mjs'));
+  for (const file of build_files) copyFileSync(join(scripts, file), join(root, 'scripts', file));
   const { status, err } = start(process.execPath, [join(root, 'scripts/build.mjs')]);
   assert.equal(status, 1);
   assert.match(err, /esbuild is not installed/);
@@ -251,5 +252,10 @@ test('skeind: what is mistyped, or a question, starts nothing', () => {
 });
 
 test('the build is plain JavaScript for old Nodes: it parses as a module without type stripping', () => {
-  assert.equal(spawnSync(process.execPath, ['--check', build], { timeout: 20_000 }).status, 0);
+  for (const file of build_files) {
+    assert.equal(
+      spawnSync(process.execPath, ['--check', join(scripts, file)], { timeout: 20_000 }).status,
+      0,
+    );
+  }
 });

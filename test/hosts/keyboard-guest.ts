@@ -1,9 +1,11 @@
 /**
  * A guest of one boot sector that shows whether console input arrives. It copies each key from the keyboard to the screen
  * and to the serial port. It answers each letter from the serial port in the other case, so an answer is never an echo.
+ * It writes @ to the serial port when it boots.
  */
 
 const code = [
+  'b040 baf803 ee', // write @ to the serial port
   'fb', //          sti
   'b401 cd16', //   loop:   is a key waiting?
   '740c', //        jz serial

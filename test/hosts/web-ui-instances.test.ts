@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, test } from 'node:test';
+import { after, afterEach, before, describe, test } from 'node:test';
 import { TOTP } from 'otpauth';
 import type { Browser, Page } from 'playwright-core';
 import { labWeb } from '../../cli/lab/web.ts';
@@ -62,6 +62,8 @@ describe('the instance pages', { skip: no_browser }, () => {
     page = await visitAs('alice');
   });
   after(() => browser?.close());
+  // Open pages keep polling, which slows the later tests down.
+  afterEach(() => Promise.all(visits.slice(1).map((visit) => visit.page.close())));
 
   test('a bulk action applies only to the rows that the search shows', async () => {
     await field('Select all').check();

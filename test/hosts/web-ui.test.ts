@@ -90,6 +90,14 @@ describe('a session in the web interface', { skip: no_browser }, () => {
     await guestSaid(other, text);
   });
 
+  test('Ctrl+Alt+Del reboots the guest', async () => {
+    const rebooted = () => consoleLog(theLab(), other, 'web1').endsWith('@');
+    assert.ok(!rebooted());
+    await button('Ctrl+Alt+Del').click();
+    await button('Send').click();
+    await waitUntil(rebooted, 'the guest to boot again');
+  });
+
   test('the graphical console reconnects after a migration', async () => {
     await migrateTo(served);
     await waitUntil(async () => {

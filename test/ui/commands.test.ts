@@ -5,6 +5,7 @@ import { rowsHandler, startFakeAgent } from '../../cli/testing/fake-agent.ts';
 import type { Action } from '../../ui/actions/action.ts';
 import { createAction, type NewInstance } from '../../ui/create/create-action.ts';
 import { cloneAction, moveAction, powerAction, removeAction, tagAction } from '../../ui/instances/actions.ts';
+import * as backups from '../../ui/instances/backup-actions.ts';
 import * as hardware from '../../ui/instances/hardware-actions.ts';
 import type { InstanceRow } from '../../ui/instances/instance.ts';
 import * as snapshots from '../../ui/instances/snapshot-actions.ts';
@@ -18,9 +19,11 @@ const web1: InstanceRow = {
   ...{ addresses: [], 'be/vcpus': 1, 'be/maxmem': 512, 'disk.sizes': [1024], disk_template: 'mirror' },
 };
 
+const backup = { instance: 'web1', target: 'vault', id: '20260301T021500Z-4f9a1c', time: 1 };
+
 const form: NewInstance = {
   ...{ name: 'web3', kind: 'image', source: 'debian13', vcpus: 2, memory_mib: 1536, disk_mib: 10_240 },
-  ...{ template: '', node: '', network: '', ssh_keys: [], tags: [], graphics: false, start: true },
+  ...{ template: '', node: '', network: '', ssh_keys: [], tags: [], tablet: false, start: true },
 };
 
 const actions: readonly Action[] = [
@@ -36,12 +39,12 @@ const actions: readonly Action[] = [
     ...form,
     ssh_keys: [`ssh-ed25519 AAAAC3 ${awkward}`, 'ssh-rsa AAAAB3=='],
     network: 'lan',
-    graphics: true,
+    tablet: true,
   }),
   createAction({
     ...form,
     kind: 'iso',
-    graphics: true,
+    tablet: true,
     source: 'installer',
     template: 'mirror',
     node: 'n2',
@@ -69,6 +72,12 @@ const actions: readonly Action[] = [
   snapshots.createSnapshotAction('web1', 'before', awkward),
   snapshots.rollbackAction('web1', 'before', 1),
   snapshots.removeSnapshotAction('web1', 'before'),
+  backups.createBackupAction('web1', 'vault', false),
+  backups.createBackupAction('web1', 'vault', true),
+  backups.verifyBackupAction(backup),
+  backups.restoreBackupAction(backup, null),
+  backups.restoreBackupAction(backup, 'web3'),
+  backups.deleteBackupAction(backup),
 ];
 
 const agent = await startFakeAgent();
@@ -77,6 +86,9 @@ agent.handle(
   'query',
   rowsHandler({ instance: [{ ...web1 }, { ...web1, name: 'web2' }], node: [{ name: 'n2' }] }),
 );
+
+agent.handle('backup.list', () => ({ backups: [backup], targets: [{ name: 'vault', error: null }] }));
+agent.handle('query2', () => ({ fields: [], data: [[[0, 'web1']]], stale_ms: null }));
 
 for (const action of actions) test(action.title, () => assertEquivalent(agent, action));
 

@@ -89,7 +89,8 @@ export function ActionDialog({ action, incomplete = false, onSuccess, children }
       </Dialog>
     );
   }
-  const blocked = incomplete || run.busy.value || (action.confirm ?? '') !== typed.value.trim();
+  const unconfirmed = action.confirm !== undefined && action.confirm !== typed.value.trim();
+  const blocked = incomplete || run.busy.value || unconfirmed;
   const footer = (
     <>
       <Button onClick={closeDialog}>{run.busy.value ? 'Close' : 'Cancel'}</Button>

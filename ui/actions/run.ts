@@ -23,15 +23,13 @@ export function createRun() {
   async function start(jobs: Action['jobs']): Promise<'success' | 'error'> {
     reset();
     busy.value = true;
-    try {
-      await submitJobs(jobs, (accepted) => (ids.value = accepted));
-      await waitForJobs(ids.value, (id, status) => {
-        finished.value += 1;
-        if (status !== 'success') failed.value = [...failed.value, id];
-      });
-    } catch (reason) {
-      error.value = (reason as Error).message;
-    }
+    const report = (reason: Error) => (error.value = reason.message);
+    // If one job is refused, those that were accepted before it still run.
+    await submitJobs(jobs, (accepted) => (ids.value = accepted)).catch(report);
+    await waitForJobs(ids.value, (id, status) => {
+      finished.value += 1;
+      if (status !== 'success') failed.value = [...failed.value, id];
+    }).catch(report);
     busy.value = false;
     resync();
     return error.value === null && failed.value.length === 0 ? 'success' : 'error';

@@ -62,7 +62,9 @@ export function useResource<T>(key: string, load: () => Promise<T>, refresh: Ref
       active: true,
       reload,
     };
+    let retry: ReturnType<typeof setTimeout> | undefined;
     const run = createLoader(async () => {
+      clearTimeout(retry);
       if (!state.active) return;
       try {
         state.data = await latest.current.load();
@@ -70,7 +72,7 @@ export function useResource<T>(key: string, load: () => Promise<T>, refresh: Ref
         if (state.active) remember(key, state.data);
       } catch (error) {
         state.error = error as Error;
-        if (error instanceof ApiError && error.temporary) setTimeout(reload, retry_ms);
+        if (error instanceof ApiError && error.temporary) retry = setTimeout(reload, retry_ms);
       }
       if (state.active) redraw({});
     });

@@ -10,6 +10,8 @@ const frame_bytes = 16 * 1024;
 /** Output beyond this backlog is dropped, so that a guest cannot exhaust the browser's memory. */
 const max_backlog_bytes = 8 * 1024 * 1024;
 
+const refusal_wait_ms = 300;
+
 export function createDisplay(parent: HTMLElement): Display {
   const styled = createStyledDocument();
   const style = getComputedStyle(parent);
@@ -24,7 +26,7 @@ export function createDisplay(parent: HTMLElement): Display {
   });
   const fit = new FitAddon();
   terminal.loadAddon(fit);
-  terminal.open(parent);
+  styled.during(() => terminal.open(parent));
   const observer = new ResizeObserver(() => fit.fit());
   observer.observe(parent);
 
@@ -43,7 +45,9 @@ export function createDisplay(parent: HTMLElement): Display {
   return {
     attach(next, onReady) {
       socket = next;
-      socket.addEventListener('open', onReady);
+      // The server refuses a console by closing the socket right after the handshake.
+      const confirm = () => next.readyState === WebSocket.OPEN && onReady();
+      socket.addEventListener('open', () => setTimeout(confirm, refusal_wait_ms));
       socket.addEventListener('message', show);
     },
     type: async (text) => terminal.paste(text),

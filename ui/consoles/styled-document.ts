@@ -3,7 +3,15 @@
  * the document applies the same rules through the CSS object model, which the policy allows.
  */
 
-export function createStyledDocument(): { readonly document: Document; dispose(): void } {
+export interface StyledDocument {
+  readonly document: Document;
+  /** Makes the real document behave the same during the call. The scroll bar of xterm.js 6.0 ignores the stand-in. */
+  during(call: () => void): void;
+  dispose(): void;
+}
+
+export function createStyledDocument(): StyledDocument {
+  const createPlain = document.createElement.bind(document);
   const sheets: CSSStyleSheet[] = [];
 
   function createStyle(): HTMLElement {
@@ -11,7 +19,7 @@ export function createStyledDocument(): { readonly document: Document; dispose()
     sheets.push(sheet);
     document.adoptedStyleSheets.push(sheet);
     const set = (rules: string) => sheet.replaceSync(rules);
-    return Object.defineProperty(document.createElement('template'), 'textContent', { set });
+    return Object.defineProperty(createPlain('template'), 'textContent', { set });
   }
 
   function setAttribute(this: HTMLElement, name: string, value: string): void {
@@ -20,7 +28,7 @@ export function createStyledDocument(): { readonly document: Document; dispose()
   }
 
   const createElement = (tag: string) =>
-    tag === 'style' ? createStyle() : Object.assign(document.createElement(tag), { setAttribute });
+    tag === 'style' ? createStyle() : Object.assign(createPlain(tag), { setAttribute });
 
   return {
     document: new Proxy(document, {
@@ -30,6 +38,14 @@ export function createStyledDocument(): { readonly document: Document; dispose()
         return typeof value === 'function' ? value.bind(target) : value;
       },
     }),
+    during(call) {
+      Object.assign(document, { createElement });
+      try {
+        call();
+      } finally {
+        Reflect.deleteProperty(document, 'createElement');
+      }
+    },
     dispose() {
       document.adoptedStyleSheets = document.adoptedStyleSheets.filter((sheet) => !sheets.includes(sheet));
     },

@@ -22,8 +22,8 @@ export interface NewInstance {
   readonly network: string | null;
   readonly ssh_keys: readonly string[];
   readonly tags: readonly string[];
-  /** Whether to add a graphics card. */
-  readonly graphics: boolean;
+  /** Whether an installer gets a USB tablet, with which the guest's pointer follows the user's. */
+  readonly tablet: boolean;
   readonly start: boolean;
 }
 
@@ -40,11 +40,11 @@ function sourcePart({ kind, source, ssh_keys }: NewInstance): Part {
   ];
 }
 
-function graphicsPart({ kind, graphics }: NewInstance): Part {
-  if (!graphics) return [[], {}];
-  // `--iso` opens a VNC port unless this address is given. The web interface needs no port.
-  const hvparams = { vga: 'std', ...(kind === 'iso' && { vnc_bind_address: '' }) };
-  return [['-H', keyValues(hvparams)], { hvparams }];
+/** `--iso` opens a VNC port unless its address is given as empty. The web interface needs no port. */
+function installerPart({ kind, tablet }: NewInstance): Part {
+  if (kind !== 'iso') return [[], {}];
+  const hvparams = { ...(tablet && { usb_mouse: 'tablet' }), vnc_bind_address: '' };
+  return [['-H', keyValues(hvparams)], tablet ? { hvparams } : {}];
 }
 
 function networkPart(network: string | null): Part {
@@ -65,7 +65,7 @@ export function createAction(form: NewInstance): Action {
       ['-B', keyValues({ memory: sizeArgument(memory_mib), vcpus })],
       { beparams: { memory: memory_mib, vcpus } },
     ],
-    graphicsPart(form),
+    installerPart(form),
     networkPart(form.network),
     node ? [['-n', node], { pnode: node }] : nothing,
     tags.length > 0 ? [['--tags', tags.join(',')], { tags }] : nothing,

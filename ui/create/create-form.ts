@@ -9,7 +9,7 @@ export const no_network = ' none';
 
 export type Form = ReturnType<typeof newForm>;
 
-export const newForm = (kind: SourceKind, source: string, template: string, graphics: boolean) => ({
+export const newForm = (kind: SourceKind, source: string, template: string, tablet: boolean) => ({
   name: signal(''),
   kind: signal(kind),
   source: signal(source),
@@ -21,7 +21,7 @@ export const newForm = (kind: SourceKind, source: string, template: string, grap
   network: signal(''),
   ssh_keys: signal(''),
   tags: signal(''),
-  graphics: signal(graphics),
+  tablet,
   start: signal(true),
 });
 
@@ -46,7 +46,7 @@ export function readForm(form: Form): NewInstance | null {
     network: form.network.value === no_network ? null : form.network.value,
     ssh_keys: sshKeysOf(keys),
     tags: parseWords(form.tags.value),
-    graphics: form.graphics.value,
+    tablet: form.tablet,
     start: form.start.value,
   };
 }

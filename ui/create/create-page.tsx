@@ -22,8 +22,8 @@ interface Catalog {
   readonly sources: Readonly<Record<SourceKind, readonly string[]>>;
   readonly images: readonly ImageRow[];
   readonly templates: readonly string[];
-  /** Whether the user can add a graphics card. It is a parameter of KVM, so it needs `cluster:modify`. */
-  readonly graphics: boolean;
+  /** Whether the user can add a USB tablet. It is a parameter of KVM, so it needs `cluster:modify`. */
+  readonly tablet: boolean;
 }
 
 interface SectionProps {
@@ -62,16 +62,16 @@ async function loadCatalog(): Promise<Catalog> {
   const templates = (cluster?.['enabled_disk_templates'] ?? []).filter(
     (name) => templateOf(name).adoption !== 'only',
   );
-  const graphics = cluster?.['enabled_hypervisors']?.[0] === 'kvm' && may('cluster', 'modify');
-  return { sources: { image: names(false), iso: names(true), os }, images, templates, graphics };
+  const tablet = cluster?.['enabled_hypervisors']?.[0] === 'kvm' && may('cluster', 'modify');
+  return { sources: { image: names(false), iso: names(true), os }, images, templates, tablet };
 }
 
-function initialForm({ sources, templates, graphics }: Catalog): Form {
+function initialForm({ sources, templates, tablet }: Catalog): Form {
   const wanted = search_params.value.get('image') ?? '';
   const all = Object.keys(kinds) as SourceKind[];
   const preset = all.find((kind) => sources[kind].includes(wanted));
   const kind = preset ?? all.find((each) => sources[each].length > 0) ?? 'image';
-  return newForm(kind, preset ? wanted : (sources[kind][0] ?? ''), templates[0] ?? '', graphics);
+  return newForm(kind, preset ? wanted : (sources[kind][0] ?? ''), templates[0] ?? '', tablet);
 }
 
 function Source({ form, catalog: { sources } }: SectionProps) {
@@ -115,7 +115,7 @@ function Source({ form, catalog: { sources } }: SectionProps) {
   );
 }
 
-function Resources({ form, catalog: { images, templates, graphics } }: SectionProps) {
+function Resources({ form, catalog: { images, templates } }: SectionProps) {
   const needed =
     form.kind.value === 'image' && images.find(({ name }) => name === form.source.value)?.disk_size;
   const storage = templates.map(
@@ -147,19 +147,6 @@ function Resources({ form, catalog: { images, templates, graphics } }: SectionPr
         value={form.node}
         options={[['', 'Chosen automatically'], ...useNodeOptions()]}
       />
-      {graphics && (
-        <CheckField
-          label="Add a graphics card"
-          hint="The graphical console needs one."
-          value={form.graphics}
-        />
-      )}
-      {!may('cluster', 'modify') && form.kind.value === 'iso' && (
-        <Notice>
-          Most installers need a graphics card. Unless the cluster gives every guest one, ask an administrator
-          to add it.
-        </Notice>
-      )}
     </Card>
   );
 }

@@ -1,4 +1,5 @@
 /** The buttons that act on the selected instances. Each one skips the instances that it does not apply to. */
+import { isLocal } from '../../src/config/disk-templates.ts';
 import { confirmAction } from '../actions/action-dialog.tsx';
 import { may } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
@@ -31,7 +32,7 @@ const bulk_actions: readonly BulkAction[] = [
   {
     label: 'Migrate',
     right: 'move',
-    applies: isRunning,
+    applies: (each) => isRunning(each) && !isLocal(each.disk_template),
     open: (rows) => openDialog(<MoveDialog kind="migrate" instances={rows} />),
   },
   { label: 'Tag', right: 'tag', open: (rows) => openDialog(<TagDialog instances={rows} />) },

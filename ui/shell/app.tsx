@@ -55,7 +55,8 @@ function CurrentPage() {
 }
 
 function LoggedIn() {
-  useEffect(followEvents, []);
+  // A session that began without a leader gains its rights once there is one.
+  useEffect(followEvents, [session.value?.overview_only]);
   return (
     <Layout>
       <CurrentPage />
