@@ -148,6 +148,29 @@ test('exports of running guests', { timeout: 900_000 }, async (t) => {
   );
 
   await t.test(
+    'UEFI variables and a TPM stay raw beside a script, and Ganeti’s format keeps the firmware',
+    async () => {
+      const add = 'instance add -t file -s 8m -o records --no-nics -B memory=128m --ignore-ipolicy';
+      await run(`${add} -H uefi=true,tpm=true -n n2 efi`, 'n3');
+      await run('backup export -f --shutdown-timeout 0 --dumps auto -n n3 efi', 'n3');
+      await run('instance remove -f --shutdown-timeout 0 efi', 'n3');
+      const own = join(lab.node('n3').data_dir, 'export', 'efi');
+      const by_script = globSync(join(own, '*-*')).map((file) =>
+        readFileSync(file, 'latin1').startsWith('disk '),
+      );
+      assert.deepEqual(by_script.sort(), [false, false, true]);
+      await run('backup import --ignore-ipolicy -n n2 efi', 'n3');
+      rmSync(join(own, 'instance.json'));
+      await run('backup import --ignore-ipolicy -n n2 --src-dir efi fresh', 'n3');
+      for (const name of ['efi', 'fresh']) {
+        await run(`instance startup ${name}`, 'n3');
+        assert.equal(readdirSync(join(lab.node('n2').disk_dir!, name)).length, 3);
+        await run(`instance remove -f --shutdown-timeout 0 ${name}`, 'n3');
+      }
+    },
+  );
+
+  await t.test(
     'an OVA of a running Linux guest is written on another node, imports again and boots',
     async () => {
       await addGuest(lab, 'n3', 'linux', 'n2', { template: 'file' });

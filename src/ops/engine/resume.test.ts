@@ -297,9 +297,9 @@ const scenarios: readonly Scenario[] = [
       assert.deepEqual(
         [...new Set(w.calls.map(({ verb }) => verb))],
         [
-          'export.discard',
           'node.check',
           'disk.info',
+          'export.discard',
           'instance.stop',
           'helper.run',
           'instance.start',

@@ -19,7 +19,7 @@ test('its guests outlive the agent, not the boot of the host', async (t) => {
   const driver = createFakeDriver({ dir, boot_id: 'one' });
   assert.deepEqual(await driver.list(), []);
   await driver.start(guest, { paused: true });
-  await driver.start(guest, { paused: false }); // Twice is once: it stays paused.
+  await driver.start(guest, { paused: true });
   const next_agent = createFakeDriver({ dir, boot_id: 'one' });
   const row = {
     name: guest.name,
@@ -35,6 +35,17 @@ test('its guests outlive the agent, not the boot of the host', async (t) => {
   assert.deepEqual(await driver.list(), [{ ...row, state: 'running' }]);
   assert.deepEqual(await createFakeDriver({ dir, boot_id: 'two' }).list(), []);
   await createFakeDriver({ dir, boot_id: 'two' }).start({ ...guest, epoch: 2 }, { paused: false });
+});
+
+test('another start lets a guest run that was started paused, but not one that was paused later', async (t) => {
+  const driver = createFakeDriver({ dir: await setUp(t) });
+  const stateAfterStart = async (paused: boolean) => {
+    await driver.start(guest, { paused });
+    return (await driver.list())[0]!.state;
+  };
+  assert.deepEqual([await stateAfterStart(true), await stateAfterStart(false)], ['paused', 'running']);
+  await driver.pause(guest.name, 1_000);
+  assert.equal(await stateAfterStart(false), 'paused');
 });
 
 test('refuses another epoch or uuid, and acts on what does not run', async (t) => {

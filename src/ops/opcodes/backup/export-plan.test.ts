@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createFakeWorld } from '../../testing/fake-world.ts';
 import { lead, runOp } from '../../testing/harness.ts';
+import { NodeCallError } from '../../types.ts';
 import { exportMethod } from './export-plan.ts';
 
 const instance = { name: 'web', os: 'image+a', osparams: {}, hypervisor: 'kvm', admin_state: 'up' } as const;
@@ -52,4 +53,27 @@ test('below feature level 3 an export uses only the steps of the former release'
     'backup.write',
     'instance.start',
   ]);
+});
+
+test('a guest is not stopped for a missing export script, and is let run if its export fails', async () => {
+  const world = createFakeWorld();
+  const uuid = world.addInstance('web', { template: 'file' });
+  lead(world, 1, {
+    call({ verb, node, args, key: { job, op, step, undo } }) {
+      if (verb === 'node.check' && JSON.stringify(args).includes('missing'))
+        world.nodes.get(node)!.done.set(JSON.stringify([job, op, step, undo]), { os_problem: 'no such OS' });
+      if (verb === 'export.send') throw new NodeCallError('failed', 'no capture');
+    },
+  });
+  const op = { OP_ID: 'OP_BACKUP_EXPORT', instance_name: 'web', target_node: 'n2' };
+  world.apply({ type: 'instance-set', time: 1, uuid, if_epoch: null, changes: { os: 'missing' } });
+  assert.match(String(await runOp(world, { ...op, skein_dumps: 'script' })), /use --dumps raw/);
+  assert.ok(!world.calls.some(({ verb }) => verb === 'instance.stop'));
+  assert.match(String(await runOp(world, op)), /no capture/);
+  const starts = world.calls.filter(({ verb }) => verb === 'instance.start');
+  assert.deepEqual(
+    starts.map(({ args }) => (args as { paused: boolean }).paused),
+    [true, false],
+  );
+  assert.equal(world.calls.at(-1)!.verb, 'export.discard');
 });

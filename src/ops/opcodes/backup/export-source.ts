@@ -37,15 +37,17 @@ export function exportFacts({ state }: RunContext, { instance }: ExportSource): 
   return facts;
 }
 
-/** Stops it, and zeroes its free space if that is asked for. Answers the facts that hold then. */
+/** Stops it, and zeroes its free space if that is asked for. Answers the facts that hold then. @param prepare runs after the checks */
 export async function readyForExport(
   ctx: RunContext,
   facts: InstanceFacts,
   given: ExportSource,
+  prepare?: () => Promise<unknown>,
 ): Promise<InstanceFacts> {
   await needRecordedSizes(ctx, facts);
   const zeroing = given.zero_free_space && (await ctx.learn('zeroing', () => planZeroing(ctx, facts, given)));
   if (facts.admin_state === 'up' && !given.remove_instance) await checkRestart(ctx, facts);
+  await prepare?.();
   await stopForExport(ctx, facts, given.shutdown_timeout);
   if (!zeroing) return facts;
   await zeroFreeSpace(ctx, facts, zeroing, given.shutdown_timeout);

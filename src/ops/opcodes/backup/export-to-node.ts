@@ -8,6 +8,7 @@ import { type InstanceFacts, needInstance, needNode } from '../common/lookup.ts'
 import { needRecordedSizes } from '../disk/whole-volumes.ts';
 import { removeStopped } from '../instance/instance-remove.ts';
 import { startGuest } from '../instance/instance-steps.ts';
+import { neededOs, osRefused } from '../instance/os-check.ts';
 import { type ExportMethod, type ExportWishes, exportMethod, hasExportVerbs } from './export-plan.ts';
 import {
   type ExportSource,
@@ -22,11 +23,13 @@ export interface LocalExport extends ExportSource, ExportWishes {
   readonly export_name: string | null;
 }
 
+type Method = ExportMethod & { readonly os: string };
+
 interface Plan {
   readonly facts: InstanceFacts;
   readonly target: { readonly uuid: string; readonly name: string };
   /** Absent below feature level 3, and in the jobs of earlier releases. */
-  readonly method?: ExportMethod;
+  readonly method?: Method;
 }
 
 interface Written {
@@ -43,7 +46,8 @@ function plan(ctx: RunContext, given: LocalExport, node: string): Plan {
   const facts = exportFacts(ctx, given);
   const instance = needInstance(ctx.state, facts.uuid);
   const method = exportMethod(instance, given, ctx.ports.live(facts.owner.node)?.os ?? []);
-  if (hasExportVerbs(ctx.state)) return { facts, target: { uuid, name }, method };
+  if (hasExportVerbs(ctx.state))
+    return { facts, target: { uuid, name }, method: { ...method, os: instance.os } };
   if (method.guest === 'up' || given.dumps === 'script' || given.export_name !== null)
     throw wrongInput('this kind of export needs feature level 3; run skein cluster upgrade');
   return { facts, target: { uuid, name } };
@@ -75,23 +79,27 @@ async function writeStopped(ctx: RunContext, given: LocalExport, planned: Plan):
   return { facts, copied_bytes };
 }
 
+async function checkScript(ctx: RunContext, facts: InstanceFacts, os: string): Promise<void> {
+  const { hypervisor, disk_template, owner, node_name } = facts;
+  const args = { hypervisor, disk_template, os: neededOs(os, true), memory_mib: 0, hvparams: {}, nics: [] };
+  const { os_problem } = await ctx.step('check-os', owner.node, 'node.check', args);
+  if (os_problem) throw osRefused(node_name, `${os_problem}; to export raw images, use --dumps raw`);
+}
+
 async function write(
   ctx: RunContext,
   given: LocalExport,
   planned: Plan,
-  { guest, by_script }: ExportMethod,
+  { guest, by_script, os }: Method,
 ): Promise<Written> {
   const to = planned.target.uuid;
   const name = given.export_name ?? planned.facts.name;
-  await ctx.step(
-    'prepare',
-    to,
-    'export.discard',
-    { name },
-    { undo: { verb: 'export.discard', args: { name } } },
-  );
-  if (guest === 'up') await needRecordedSizes(ctx, planned.facts);
-  const facts = guest === 'up' ? planned.facts : await readyForExport(ctx, planned.facts, given);
+  // It shows that the target answers before the guest is stopped, and has it clean up if the export fails.
+  const discard = { verb: 'export.discard', args: { name } } as const;
+  const prepare = () => ctx.step('prepare', to, discard.verb, discard.args, { undo: discard });
+  if (by_script) await checkScript(ctx, planned.facts, os);
+  if (guest === 'up') await needRecordedSizes(ctx, planned.facts).then(prepare);
+  const facts = guest === 'up' ? planned.facts : await readyForExport(ctx, planned.facts, given, prepare);
   const { uuid: instance, owner } = facts;
   // The disks are captured before the new guest has written to them. If that fails, undoing the stop lets it run.
   if (guest === 'restart')
