@@ -7,6 +7,7 @@ import { appendFileSync, existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { backup } from './backup.ts';
 import { load1 } from './clock.ts';
 import { collection } from './collection.ts';
 import { consensus } from './consensus.ts';
@@ -54,6 +55,7 @@ const figures: readonly Figure[] = [
   ganeti,
   lvmCreate,
   imageImport,
+  backup,
   snapshot,
   nicRate,
 ];

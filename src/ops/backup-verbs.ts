@@ -20,8 +20,14 @@ export type CreatedBackup = Pick<BackupEntry, 'id' | 'time' | 'kind' | 'size_byt
 type Recorded = { not_recorded: string | null };
 
 export interface BackupVerbs {
-  /** Fails unless this node can use a new target. With `create` it prepares the target, and otherwise it must find it prepared. */
-  'backup.probe': { args: { target: Omit<BackupTarget, 'ctime'>; create: boolean }; result: null };
+  /**
+   * Fails unless this node can use a new target. `create` marks the target, `check` must find the marker, and `undo` removes
+   * the marker if it was written with this `token`.
+   */
+  'backup.probe': {
+    args: { target: Omit<BackupTarget, 'ctime'>; mode: 'create' | 'check' | 'undo'; token: string };
+    result: null;
+  };
   /** Oldest first. */
   'backup.list': { args: SeriesRef; result: readonly BackupEntry[] };
   'backup.create': { args: SeriesRef & { instance: string; full: boolean }; result: CreatedBackup };

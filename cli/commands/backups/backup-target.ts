@@ -29,7 +29,7 @@ function readSecretKey(path: string): string {
     throw usageError(`--secret-key-file ${path}: ${(error as Error).message}`, hint);
   }
   if (/^\S+$/.test(key)) return key;
-  throw usageError(`--secret-key-file ${path}: expected only the key, without spaces`, hint);
+  throw usageError(`--secret-key-file ${path}: expected the key and nothing else`, hint);
 }
 
 function s3Params({ node, shared, accessKey, secretKeyFile, region }: TargetOptions): object {

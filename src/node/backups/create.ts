@@ -11,6 +11,7 @@ import {
   diskFileName,
   type Manifest,
   manifestName,
+  max_manifest_bytes,
   newBackupId,
   ownBytes,
   parseManifest,
@@ -80,7 +81,10 @@ async function publish(
   signal: AbortSignal,
 ): Promise<void> {
   const text = `${JSON.stringify(manifest, null, 2)}\n`;
-  const again = parseManifest(manifest.id, text);
+  const again =
+    Buffer.byteLength(text) > max_manifest_bytes
+      ? 'its manifest is too large'
+      : parseManifest(manifest.id, text);
   const problem =
     typeof again === 'string' ? again : chainProblem(sizesByName(await store.files(folder)), manifest);
   if (problem !== null) throw new Error(`the backup is not complete: ${problem}`);
@@ -92,7 +96,7 @@ export const createBackup: Actions['backup.create'] = async (world, args, ctx) =
   const { env, state } = world;
   const started_s = env.wall_s();
   const instance = instanceOf(world, args.instance);
-  const series = openSeries(world, args, ctx);
+  const series = await openSeries(world, args, ctx);
   const { store, folder } = series;
   const catalog = await readCatalog(series);
   ctx.signal.throwIfAborted();

@@ -10,6 +10,7 @@ import { methodTable } from '../api/method-table.ts';
 import { readState } from '../api/read-state.ts';
 import type { Member } from '../member-types.ts';
 import { entriesOf, readCatalog } from './catalog.ts';
+import { needMounted } from './marker.ts';
 import { openStore, type StoreWorld } from './stores.ts';
 
 const list_schema = z.object({
@@ -28,6 +29,7 @@ async function listTarget(
   name: string | undefined,
 ): Promise<readonly BackupEntry[]> {
   const store = openStore(world, { ...target, timeout_s: Math.min(target.timeout_s, listing_timeout_s) });
+  await needMounted(store, target);
   const folders =
     name === undefined
       ? (await store.folders()).filter((each) => checkInstanceName(each) === null).sort()

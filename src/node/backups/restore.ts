@@ -20,7 +20,10 @@ const bytes_per_mib = 1 << 20;
 const boot_poll_ms = 1_000;
 
 export const findBackup: Actions['backup.find'] = async (world, args, ctx) => {
-  const { id, instance, cluster_uuid } = needBackup(await readCatalog(openSeries(world, args, ctx)), args.id);
+  const { id, instance, cluster_uuid } = needBackup(
+    await readCatalog(await openSeries(world, args, ctx)),
+    args.id,
+  );
   return {
     id,
     settings: instance,
@@ -34,7 +37,7 @@ function record({ store, folder }: Series, id: string, verification: Verificatio
 }
 
 export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) => {
-  const series = openSeries(world, args, ctx);
+  const series = await openSeries(world, args, ctx);
   const manifest = needBackup(await readCatalog(series), args.id);
   // A target that is mounted read-only can still be verified.
   const note = (error: string | null) =>
@@ -54,7 +57,7 @@ export const verifyBackup: Actions['backup.verify'] = async (world, args, ctx) =
 
 /** A repeated call starts from the beginning. */
 export const loadBackup: Actions['backup.load'] = async (world, args, ctx) => {
-  const series = openSeries(world, args, ctx);
+  const series = await openSeries(world, args, ctx);
   const saved = disksOf(needBackup(await readCatalog(series), args.id));
   const instance = instanceOf(world, args.instance);
   const indexes = matchDisks(
@@ -116,14 +119,18 @@ export const awaitBoot: Actions['backup.await-boot'] = async (world, args, ctx) 
     ended: 'the restored copy stopped while it was booting',
     booting: `the restored copy did not boot: it wrote nothing to its disks in ${args.timeout_s} s`,
   }[found];
-  const not_recorded = await record(openSeries(world, args, ctx), args.id, {
-    time: env.wall_s(),
-    booted: true,
-    error,
-  }).then(
-    () => null,
-    (failure: Error) => failure.message,
-  );
+  const not_recorded = await openSeries(world, args, ctx)
+    .then((series) =>
+      record(series, args.id, {
+        time: env.wall_s(),
+        booted: true,
+        error,
+      }),
+    )
+    .then(
+      () => null,
+      (failure: Error) => failure.message,
+    );
   if (error !== null) throw new Error(error);
   return { not_recorded };
 };

@@ -3,6 +3,7 @@
 import type { Series, TransferTask } from '../../drivers/backup-store/types.ts';
 import type { SeriesRef } from '../../ops/backup-verbs.ts';
 import type { ActionContext, ActionWorld } from '../actions/types.ts';
+import { needMounted } from './marker.ts';
 import { needTarget, openStore } from './stores.ts';
 
 export interface OpenSeries extends Series {
@@ -10,10 +11,16 @@ export interface OpenSeries extends Series {
   task(text: string): TransferTask;
 }
 
-export function openSeries(world: ActionWorld, { target, name }: SeriesRef, ctx: ActionContext): OpenSeries {
+export async function openSeries(
+  world: ActionWorld,
+  { target, name }: SeriesRef,
+  ctx: ActionContext,
+): Promise<OpenSeries> {
   const found = needTarget(world.state, target);
+  const store = openStore(world, found);
+  await needMounted(store, found);
   return {
-    store: openStore(world, found),
+    store,
     folder: name,
     task: (text) => ({
       signal: ctx.signal,

@@ -1,5 +1,7 @@
 /** Restores a backup: over the disks of its stopped instance, or, with `new_name`, as a new instance. */
 
+import type { StateView } from '../../../config/api.ts';
+import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import { flag, name, nullable, optional, parser, wrongInput } from '../../params.ts';
 import { summary } from '../../summary.ts';
@@ -55,6 +57,13 @@ async function restoreInPlace(ctx: RunContext, { backup, node, settings }: Locat
   );
 }
 
+function locks({ instance_name, target, request }: RestoreParams, state: StateView): readonly LockWish[] {
+  return [
+    ...(request === null ? diskLocks(state, instance_name) : copyLocks(request, state)),
+    ...seriesLocks(state, target, instance_name, false),
+  ];
+}
+
 export const backupRestore: Opcode<RestoreParams> = {
   id: 'OP_BACKUP_RESTORE',
   version: 1,
@@ -73,10 +82,8 @@ export const backupRestore: Opcode<RestoreParams> = {
     return { ...given, request: null };
   },
   summary: ({ instance_name }) => summary('OP_BACKUP_RESTORE', instance_name),
-  locks: ({ instance_name, target, request }, state) => [
-    ...(request === null ? diskLocks(state, instance_name) : copyLocks(request, state)),
-    ...seriesLocks(state, target, instance_name, false),
-  ],
+  locks,
+  locksLeft: locks,
   async run(ctx: RunContext, { instance_name, target, id, request, trust_settings }) {
     const located = await locateBackup(ctx, target, instance_name, id);
     if (request === null) await restoreInPlace(ctx, located);

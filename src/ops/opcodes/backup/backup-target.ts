@@ -66,9 +66,11 @@ export const backupTargetAdd: Opcode<AddParams> = {
       ...(kind === 's3' && { s3: { region, access_key: access_key!, secret_key: s3_key_secret! } }),
       timeout_s: given.timeout,
     };
-    await ctx.step('prepare', first!, 'backup.probe', { target, create: true });
+    const probe = { target, token: await ctx.uuid('token') };
+    const undo = { verb: 'backup.probe', args: { ...probe, mode: 'undo' } } as const;
+    await ctx.step('prepare', first!, 'backup.probe', { ...probe, mode: 'create' }, { undo });
     await Promise.all(
-      others.map((node, at) => ctx.step(`check-${at}`, node, 'backup.probe', { target, create: false })),
+      others.map((node, at) => ctx.step(`check-${at}`, node, 'backup.probe', { ...probe, mode: 'check' })),
     );
     const time = ctx.wall();
     await ctx.commit(

@@ -36,7 +36,7 @@ export function matchDisks(saved: Sized, present: Sized): readonly number[] {
 /** Free text that only the guest sees. */
 const guest_texts =
   /^(kernel_args|root_path|boot_order|cpu_type|cpu_mask|machine_version|keymap|soundhw|vga)$/;
-const confinement = /^(sandbox|security_|use_chroot|use_bootloader)/;
+const unconfined = /^(sandbox=false|use_chroot=false|use_bootloader=true|security_model=.*)$/;
 
 /**
  * The hypervisor parameters of a backup that can give its guest files, devices or privileges of the host. Whoever can
@@ -49,6 +49,6 @@ export function hostSettings({ hypervisor, hvparams }: InstanceBackup, trusted: 
     const value = hvparams[name];
     if (value === trusted[name] || !Object.hasOwn(table, name)) return false;
     const is_free_text = typeof value === 'string' && value !== '' && table[name]!.choices === undefined;
-    return confinement.test(name) || (is_free_text && !guest_texts.test(name));
+    return unconfined.test(`${name}=${value}`) || (is_free_text && !guest_texts.test(name));
   });
 }

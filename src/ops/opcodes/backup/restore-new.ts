@@ -2,7 +2,8 @@
 
 import type { StateView } from '../../../config/api.ts';
 import { template_names } from '../../../config/disk-templates.ts';
-import type { LockRequest, OpInput } from '../../../config/model.ts';
+import type { OpInput } from '../../../config/model.ts';
+import type { LockWish } from '../../engine/locks.ts';
 import type { RunContext } from '../../engine/op-context.ts';
 import type { InstanceBackup } from '../../node-verbs.ts';
 import { flag, name, nullable, oneOf, optional, type Parsed, shorten, wrongInput } from '../../params.ts';
@@ -39,8 +40,10 @@ export function copyRequest(
   });
 }
 
-export const copyLocks = (request: CreateParams, state: StateView): readonly LockRequest[] =>
-  instanceCreate.locks(request, state) as readonly LockRequest[];
+/** The locks of OP_INSTANCE_CREATE. Those of the nodes that were not chosen are given up once the instance exists. */
+export function copyLocks(request: CreateParams, state: StateView): readonly LockWish[] {
+  return instanceCreate.locksLeft?.(request, state, null) ?? instanceCreate.locks(request, state);
+}
 
 function refuseHostSettings({ state }: RunContext, name: string, settings: InstanceBackup): void {
   const found = hostSettings(settings, findInstance(state, name)?.hvparams ?? {});

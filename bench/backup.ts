@@ -1,0 +1,144 @@
+/** Full and incremental backups of a running guest, and a restore, beside `qemu-img convert` on the same file system. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import process from 'node:process';
+import { hostProcesses, packageRoot } from '../cli/lab/host.ts';
+import type { Lab, LabNode } from '../cli/lab/lab.ts';
+import { connectApi } from '../src/node/api/api-client.ts';
+import { waitUntil } from '../test/cluster/support.ts';
+import { imagesOf } from '../test/long/add-record-guest.ts';
+import type { BenchContext, Figure } from './figure.ts';
+import { timed } from './list.ts';
+import { emitRatio, measureSeries } from './measure.ts';
+import { settled, withLab } from './skein-lab.ts';
+
+const blocks_per_mib = 16;
+
+/** For each byte on its serial port, it overwrites every hundredth block of 64 KiB and then prints a `D`. */
+function changingGuest(size_mib: number): Buffer {
+  const code = [
+    'fa31c08ed88ed0bc007cfb', // cli; xor ax,ax; mov ds,ax; mov ss,ax; mov sp,0x7c00; sti
+    'f4bafd03eca80174f7', // wait: hlt; mov dx,0x3fd; in al,dx; test al,1; jz wait
+    'baf803ecb90000', // mov dx,0x3f8; in al,dx; mov cx,COUNT
+    '66c706887c80000000', // mov dword [lba],128
+    'b80043b280be807ccd13', // next: mov ax,0x4300; mov dl,0x80; mov si,dap; int 0x13
+    '668106887c00320000e2eb', // add dword [lba],12800; loop next
+    'baf803b044eeebca', // mov dx,0x3f8; mov al,'D'; out dx,al; jmp wait
+  ];
+  const sector = Buffer.alloc(512);
+  sector.write(code.join(''), 'hex');
+  sector.writeUInt16LE(Math.floor((size_mib * blocks_per_mib) / 100), 0x19);
+  // dap: 127 sectors from 0x7c00
+  sector.write('10007f00007c0000', 0x80, 'hex');
+  sector.writeUInt16LE(0xaa55, 510);
+  return sector;
+}
+
+async function changeOnePercent(node: LabNode): Promise<void> {
+  const client = await connectApi(node.socket);
+  try {
+    const { stream } = await client.attachConsole('web', 10_000);
+    let said = '';
+    stream.onData((bytes) => {
+      said += Buffer.from(bytes);
+    });
+    stream.write(Buffer.from('x'));
+    await waitUntil(() => said.includes('D'), 'the guest to change its disk');
+    stream.close();
+  } finally {
+    client.close();
+  }
+}
+
+/** The peak resident memory of the transfer process while `work` runs. */
+async function peakMib(node: LabNode, work: () => Promise<unknown>): Promise<number> {
+  let peak_kib = 0;
+  const timer = setInterval(() => {
+    for (const { pid } of hostProcesses(node)) {
+      try {
+        if (!readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('backup-transfer')) continue;
+        const [, kib = 0] = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
+        peak_kib = Math.max(peak_kib, Number(kib));
+      } catch {
+        // The process has ended.
+      }
+    }
+  }, 100);
+  await work().finally(() => clearInterval(timer));
+  return peak_kib / 1024;
+}
+
+async function measure(context: BenchContext, lab: Lab): Promise<void> {
+  const { leader } = await settled(lab);
+  const size_mib = context.quick ? 256 : 4_096;
+  const env = { PATH: process.env.PATH, SKEIN_SOCKET: leader.socket };
+  const time = async (...argv: string[]): Promise<number> => (await timed(argv, env))[0];
+  const skein = (line: string) => time(join(packageRoot(), 'bin', 'skein'), ...line.split(' '));
+  // With this cache mode the copy is durable when the command ends, as Skein's is.
+  const convert = (...args: string[]) => time('qemu-img', 'convert', '-U', '-t', 'writeback', ...args);
+  const lastBytes = async () =>
+    (await leader.call('backup.list', { instance: 'web' })).backups.at(-1)!.size_bytes;
+
+  await skein(
+    `instance add -t sharedfile -s ${size_mib} -n ${leader.name} --no-nics --no-install --no-start -B memory=32 web`,
+  );
+  const [disk = ''] = await imagesOf(lab, leader.name, 'web');
+  execFileSync('dd', [
+    'if=/dev/urandom',
+    `of=${disk}`,
+    'bs=1M',
+    `count=${size_mib}`,
+    'conv=notrunc,fsync',
+    'status=none',
+  ]);
+  writeFileSync(disk, changingGuest(size_mib), { flag: 'r+' });
+  await skein('instance startup web');
+  await skein(`backup target add vault ${lab.dir}/vault --shared`);
+
+  const series = (name: string) => measureSeries(context, `backup/${name}`, 'ms');
+  const [to_qcow2, full, incremental] = [series('qemu-img to qcow2'), series('full'), series('incremental')];
+  const [to_raw, restore] = [series('qemu-img to raw'), series('restore')];
+  const bytes = measureSeries(context, 'backup/incremental bytes', '%', { kind: 'below', value: 5 });
+  const [qcow2, raw] = [join(lab.dir, 'copy.qcow2'), join(lab.dir, 'copy.raw')];
+  for (let round = 0; round < context.trials; round++) {
+    context.signal.throwIfAborted();
+    to_qcow2.add(await convert('-f', 'raw', '-O', 'qcow2', disk, qcow2));
+    to_raw.add(await convert('-f', 'qcow2', '-O', 'raw', qcow2, raw));
+    for (const path of [qcow2, raw]) rmSync(path);
+    full.add(await skein('backup create web --full'));
+    const full_bytes = await lastBytes();
+    restore.add(await skein(`backup restore web --as copy -n ${leader.name}`));
+    await changeOnePercent(leader);
+    incremental.add(await skein('backup create web'));
+    bytes.add((100 * (await lastBytes())) / full_bytes);
+    await skein('instance remove -f copy');
+    await skein('backup delete web --all -f');
+  }
+  const memory = measureSeries(context, 'backup/peak memory', 'MiB');
+  memory.add(await peakMib(leader, () => skein('backup create web --full')));
+  memory.emit(`of the transfer process, for a disk of ${size_mib} MiB`);
+  const full_ms = full.emit('the whole command');
+  emitRatio(context, 'backup/speed of full ÷ qemu-img', to_qcow2.emit() / full_ms, {
+    kind: 'at-least',
+    value: 0.8,
+  });
+  emitRatio(context, 'backup/time of incremental ÷ full', incremental.emit() / full_ms, {
+    kind: 'below',
+    value: 0.05,
+  });
+  bytes.emit('of the full backup');
+  emitRatio(context, 'backup/speed of restore ÷ qemu-img', to_raw.emit() / restore.emit(), null);
+}
+
+export const backup: Figure = {
+  name: 'backup',
+  summary: 'backups and a restore of a running guest with 4 GiB of data, beside qemu-img convert',
+  root: false,
+  needs: [
+    ['qemu-img', 'qemu-utils'],
+    ['qemu-system-x86_64', 'qemu-system-x86'],
+  ],
+  usual_trials: 3,
+  run: (context) => withLab((lab) => measure(context, lab), 'kvm', undefined, 1),
+};

@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { OpInput } from '../../../config/model.ts';
+import type { InstanceBackup } from '../../node-verbs.ts';
+import { addVault } from '../../testing/backup-scenarios.ts';
+import {
+  createFakeWorld,
+  type FakeWorld,
+  type Hooks,
+  leftovers,
+  node_uuid,
+} from '../../testing/fake-world.ts';
+import { ended, lead, settle } from '../../testing/harness.ts';
+import { NodeCallError } from '../../types.ts';
+import { hostSettings, matchDisks } from './restore-checks.ts';
+
+const of_web = { instance_name: 'web', target: 'vault' };
+const create = { OP_ID: 'OP_BACKUP_CREATE', ...of_web };
+const restore = { OP_ID: 'OP_BACKUP_RESTORE', ...of_web };
+
+function worldWithWeb(up: boolean): FakeWorld {
+  const world = createFakeWorld();
+  addVault(world);
+  world.addInstance('web', { up });
+  return world;
+}
+
+let term = 0;
+
+async function run(world: FakeWorld, op: OpInput, hooks: Hooks = {}): Promise<string> {
+  const engine = lead(world, ++term, hooks);
+  const [id] = world.submit([op]);
+  await settle(world, () => ended(world, id!));
+  engine.stop();
+  return `${world.job(id!).status} ${JSON.stringify(world.job(id!).ops[0]!.result)}`;
+}
+
+const failing = (verb: string): Hooks => ({
+  call(call) {
+    if (call.verb === verb) throw new NodeCallError('failed', 'the target is full');
+  },
+});
+const status = (world: FakeWorld) => world.state.list('backup_status')[0];
+
+test('a failed backup stays recorded with its error, beside the last success', async () => {
+  const world = worldWithWeb(true);
+  await run(world, create);
+  assert.match(await run(world, create, failing('backup.create')), /^error/);
+  assert.deepEqual([status(world)?.last, status(world)?.success?.job], ['failure', 1]);
+  assert.match(status(world)!.failure!.error, /the target is full/);
+  await run(world, create);
+  assert.deepEqual([status(world)?.last, status(world)?.failure?.job], ['success', 2]);
+  await run(world, { OP_ID: 'OP_INSTANCE_REMOVE', instance_name: 'web' });
+  assert.equal(status(world), undefined);
+});
+
+test('a backup that is canceled, or whose target is offline, is recorded as failed', async () => {
+  const world = worldWithWeb(true);
+  const cancel: Hooks['call'] = () => {
+    world.apply({ type: 'job-cancel', time: 2, job: 1 });
+    throw new NodeCallError('canceled', 'canceled');
+  };
+  assert.match(await run(world, create, { call: cancel }), /^canceled/);
+  assert.match(status(world)!.failure!.error, /canceled/);
+
+  await run(world, { OP_ID: 'OP_BACKUP_TARGET_REMOVE', target: 'vault' });
+  await run(world, {
+    OP_ID: 'OP_BACKUP_TARGET_ADD',
+    target: 'vault',
+    kind: 'local',
+    location: '/a',
+    node_name: 'n3',
+  });
+  world.apply({ type: 'node-set', time: 1, uuid: node_uuid(3), changes: { offline: true } });
+  assert.match(await run(world, create), /^error/);
+  assert.match(status(world)!.failure!.error, /on node n3, which is offline/);
+});
+
+test('a guest starts after a restore that failed its check, but not after one that was interrupted', async () => {
+  const start = { OP_ID: 'OP_INSTANCE_STARTUP', instance_name: 'web' };
+  const checked = worldWithWeb(false);
+  assert.match(await run(checked, restore, failing('backup.verify')), /^error/);
+  assert.match(await run(checked, start), /^success/);
+
+  const interrupted = worldWithWeb(false);
+  await run(interrupted, restore, failing('backup.load'));
+  assert.match(await run(interrupted, start), /^error.*the restore of backup/);
+  await run(interrupted, restore);
+  assert.match(await run(interrupted, start), /^success/);
+});
+
+test('a copy that does not boot is removed', async () => {
+  const world = worldWithWeb(true);
+  const verify = { OP_ID: 'OP_BACKUP_VERIFY', ...of_web, boot: true, pnode: 'n2' };
+  assert.match(await run(world, verify, failing('backup.await-boot')), /^error.*await-boot/);
+  assert.deepEqual([world.state.count('instances'), leftovers(world)], [1, []]);
+});
+
+test('data disks are matched in order, and state disks by their role', () => {
+  const [small, large, tpm] = [{ size: 8 }, { size: 16 }, { size: 1, role: 'tpm' }] as const;
+  assert.deepEqual(matchDisks([small, tpm, large], [large, large, tpm]), [0, 2, 1]);
+  assert.deepEqual(matchDisks([small], [tpm, small]), [1]);
+  assert.throws(() => matchDisks([large], [small]), /disk 0 has 8 MiB, but the backup needs 16/);
+  assert.throws(() => matchDisks([small], [small, small]), /has 1 disk, but the instance has 2/);
+  assert.throws(() => matchDisks([small, tpm], [small]), /tpm state disk/);
+});
+
+test('saved settings that reach the host are found, unless the instance has them too', () => {
+  const hvparams = {
+    kernel_args: 'ro',
+    disk_cache: 'none',
+    acpi: true,
+    initrd_path: '',
+    kernel_path: '/boot/k',
+    kvm_extra: '-S',
+    sandbox: false,
+  };
+  const saved = { hypervisor: 'kvm', hvparams } as unknown as InstanceBackup;
+  assert.deepEqual(hostSettings({ ...saved, hvparams: { sandbox: true } }, {}), []);
+  assert.deepEqual(hostSettings(saved, {}), ['kernel_path', 'kvm_extra', 'sandbox']);
+  assert.deepEqual(hostSettings(saved, { kernel_path: '/boot/k', kvm_extra: '' }), ['kvm_extra', 'sandbox']);
+});
