@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { type FakeAgent, runCli } from '../../cli/testing/fake-agent.ts';
-import { type Action, commandLine } from '../../ui/actions/action.ts';
+import { type Action, commandLine, type Op } from '../../ui/actions/action.ts';
 
 /** The arguments that `skein` gets when the displayed line is pasted into a real shell. */
 export function argumentsInShell(args: readonly string[]): readonly string[] {
@@ -11,10 +11,14 @@ export function argumentsInShell(args: readonly string[]): readonly string[] {
 }
 
 /** Runs the action's commands with the real CLI, and compares the opcodes that it submits with those of the action. */
-export async function assertEquivalent(agent: FakeAgent, action: Action): Promise<void> {
-  const submitted: unknown[] = [];
+export async function assertEquivalent(
+  agent: FakeAgent,
+  action: Action,
+  normalize = (op: Op): unknown => op,
+): Promise<void> {
+  const submitted: Op[] = [];
   agent.handle('submit', ({ params }) => {
-    const jobs = params['jobs'] as { ops: unknown[] }[];
+    const jobs = params['jobs'] as { ops: Op[] }[];
     submitted.push(...jobs.flatMap(({ ops }) => ops));
     return { jobs: jobs.map((_, at) => at + 1) };
   });
@@ -26,5 +30,5 @@ export async function assertEquivalent(agent: FakeAgent, action: Action): Promis
     });
     assert.equal(status, 0, `${commandLine(command)}: ${err}`);
   }
-  assert.deepEqual(submitted, action.jobs.flat());
+  assert.deepEqual(submitted.map(normalize), action.jobs.flat().map(normalize));
 }

@@ -93,11 +93,9 @@ export function followPlan(shown: readonly PlanStep[] | null, run: Run): Followe
   return rows.map((row) => {
     const status = row.step.kind === 'reboot' ? rebootStatus(row.step, rows, run) : row.status;
     if (status !== 'planned' || !finished) return { ...row, status };
-    return {
-      ...row,
-      status: 'skipped',
-      change: run.status === 'success' ? 'This step was no longer needed.' : null,
-    };
+    // A node that is already drained is left as it is, which the plan does not tell.
+    const is_change = run.status === 'success' && !['drain', 'undrain'].includes(row.step.kind);
+    return { ...row, status: 'skipped', change: is_change ? 'This step was no longer needed.' : null };
   });
 }
 

@@ -6,8 +6,6 @@ export interface PlanRequest {
   readonly verb: string;
   /** The title that is shown if the plan has no steps. */
   readonly no_steps: string;
-  /** Whether a plan without steps can be run. */
-  readonly runs_empty: boolean;
   /** Whether the job makes the shown moves and no others, so that the plan need not be checked before it starts. */
   readonly exact?: true;
   /** Parameters of the opcode that do not affect the plan. */
@@ -29,7 +27,6 @@ export const drainRequest = (node: string, allow_restart: boolean): PlanRequest 
   url: planUrl('drain', { node, allow_restart }),
   verb: `Drain ${node}`,
   no_steps: 'There is nothing to move',
-  runs_empty: true,
   parameters: {},
   command: () => ['node', 'drain', ...option('--allow-restart', allow_restart), node],
 });
@@ -39,7 +36,6 @@ export const balanceRequest = (group: string, allow_restart: boolean): PlanReque
   verb: 'Rebalance',
   exact: true,
   no_steps: 'No move would improve the balance',
-  runs_empty: false,
   parameters: {},
   command: ({ op }) => [
     ...['cluster', 'balance', '--run', '--max-moves', `${op['max_moves']}`],
@@ -69,7 +65,6 @@ export const rebootRequest = ({
   url: planUrl('maintenance', { nodes: nodes.join(), group, parallel, offline }),
   verb: 'Start the rolling reboot',
   no_steps: 'There is no node to reboot',
-  runs_empty: false,
   parameters: { reboot_by: reboot_methods[reboot_by] },
   command: () => [
     ...['maintenance', 'run', '--reboot-by', reboot_by],

@@ -108,7 +108,7 @@ export function PlanReview({ request }: { readonly request: PlanRequest }) {
     step,
     badge: interrupts(step) && <Badge tone="warn">Downtime</Badge>,
   }));
-  const runnable = refused === null && (steps.length > 0 || request.runs_empty);
+  const runnable = refused === null && steps.length > 0;
   return (
     <div class="stack">
       <Findings plan={shown} />
@@ -117,11 +117,7 @@ export function PlanReview({ request }: { readonly request: PlanRequest }) {
         actions={again}
         flush
       >
-        {steps.length > 0 ? (
-          <StepList items={items} />
-        ) : (
-          <Empty title={refused === null ? request.no_steps : 'No instance can be moved'} />
-        )}
+        {steps.length > 0 ? <StepList items={items} /> : <Empty title={request.no_steps} />}
       </Card>
       {runnable && <Command commands={[request.command(shown)]} />}
       {changed.value && (

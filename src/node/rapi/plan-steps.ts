@@ -13,7 +13,8 @@ export function drainSteps({ node, moves, stuck }: NodeEvacuation, refused: stri
     ...{ batch: 1, note: warning },
   }));
   const unmovable = stuck.map(({ instance, reason }) => ({ instance: instance.name, reason }));
-  return { ...no_findings, steps, stuck: unmovable, refused };
+  const drain = { kind: 'drain', instance: null, node: node.name, to: null, batch: 1, note: null } as const;
+  return { ...no_findings, steps: [drain, ...steps], stuck: unmovable, refused };
 }
 
 export function balanceSteps({ groups }: BalancePlan): Omit<Plan, 'op'> {

@@ -35,7 +35,10 @@ function count(query: QueryArgs, name: string): number | null {
 
 /** Targets that are equally good change with each report of free memory, so the job is told which ones were shown. */
 const movesOf = ({ steps }: Pick<Plan, 'steps'>) =>
-  steps.slice(0, max_given_moves).map(({ instance, node, to }) => [instance, node, to]);
+  steps
+    .filter(({ to }) => to !== null)
+    .slice(0, max_given_moves)
+    .map(({ instance, node, to }) => [instance, node, to]);
 
 const drain: Resource['answer'] = async ({ query, signal }, cluster): Promise<Plan> => {
   const to = query.text('to');
