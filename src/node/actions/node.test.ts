@@ -7,7 +7,7 @@ import type { DiskSpec } from '../../drivers/storage/types.ts';
 import { verifyNodes } from '../../ops/opcodes/verify/verify-checks.ts';
 import { aCluster, aNode, sceneState } from '../../ops/testing/placement-state.ts';
 import { ballooning_off } from '../memory/testing/off.ts';
-import { checkNode, verifyReport } from './node.ts';
+import { checkNode, storageOfNode, verifyReport } from './node.ts';
 import type { ActionContext, ActionWorld } from './types.ts';
 
 const detached = (uuid: string, node: string | null): Disk => ({
@@ -98,4 +98,11 @@ test('a node refuses new disks whose volumes it could not create with exactly th
     {} as ActionContext,
   );
   assert.deepEqual(problems, ['not whole extents']);
+});
+
+test("the directory of one instance reports its file system's space, although it is not a pool", async () => {
+  const measures = { disk: async () => ({ total: 900, free: 700 }), usedBy: async () => 16 };
+  const world = { state, drivers: { storage: new Map() }, measures } as unknown as ActionWorld;
+  const space = await storageOfNode(world, { directory: '/srv/web1' }, {} as ActionContext);
+  assert.deepEqual(space, { size: 900, used: 16, free: 700 });
 });

@@ -14,7 +14,7 @@ import { DriverError } from '../../drivers/types.ts';
 import { diskSpecs } from '../guests/guest-spec.ts';
 import { defaultHypervisor, hostAccelerator, hostResources } from '../guests/host-resources.ts';
 import { switchProblem } from '../guests/host-switch.ts';
-import { spaceOfPool } from '../guests/pools.ts';
+import { driverOfPool, spaceOfPool } from '../guests/pools.ts';
 import { hypervisorOf, storageOf } from '../host/drivers.ts';
 import { checkLink, isUntrusted, lacksOf, osProblem } from './lacks.ts';
 import { lookAtDirectories } from './node-storage.ts';
@@ -180,6 +180,14 @@ export const storageOfNode: Actions['node.storage'] = async (world, { directory,
       throw new DriverError('failed', usage?.problem ?? `disk template ${template} reports no space`);
     const { location, total_mib, free_mib } = usage;
     return { location, size: total_mib, used: total_mib - free_mib, free: free_mib };
+  }
+  // Before a shared disk grows, the directory of its instance is asked for. That is not a pool.
+  if (directory !== '' && driverOfPool(world, directory) === undefined) {
+    const [{ total, free }, used] = await Promise.all([
+      world.measures.disk(directory),
+      world.measures.usedBy(directory),
+    ]);
+    return { size: total, used, free };
   }
   const [space, used] = await Promise.all([spaceOfPool(world, directory), world.measures.usedBy(directory)]);
   return { size: space.total_mib, used, free: space.free_mib };
