@@ -60,6 +60,11 @@ async function scrolling(context: BenchContext, page: Page): Promise<void> {
   })()`);
   for (const time_ms of frames) times.add(time_ms);
   times.emit('60 pixels a frame, without a GPU');
+  // The figure means nothing unless the rows follow the scroll bar.
+  await page.evaluate('scrollTo(0, document.body.scrollHeight)');
+  await page.locator(`tr[aria-rowindex="${instances + 1}"]`).waitFor();
+  await page.evaluate('scrollTo(0, 0)');
+  await page.locator('tr[aria-rowindex="2"]').waitFor();
 }
 
 async function changeShown(context: BenchContext, page: Page, leader: LabNode): Promise<void> {

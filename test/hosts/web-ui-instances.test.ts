@@ -100,10 +100,8 @@ describe('the instance pages', { skip: no_browser }, () => {
     await button('Remove interface 0').click();
     await confirm(page, 'Remove');
     const row = await instance('web1');
-    assert.deepEqual(
-      [row['be/vcpus'], row['be/maxmem'], row['disk.sizes'], row['nic.count']],
-      [2, 256, [32], 0],
-    );
+    const { vcpus, maxmem } = row['beparams'] as Record<string, number>;
+    assert.deepEqual([vcpus, maxmem, row['disk.sizes'], row['nic.count']], [2, 256, [32], 0]);
   });
 
   test('takes a snapshot whose description stays text, rolls back and clones', async () => {
