@@ -26,7 +26,10 @@ async function runningOn(
 }
 
 export const chooseMethod: Actions['snapshot.method'] = async (world, args) => {
-  const driver = await runningOn(world, instanceOf(world, args.instance));
+  const instance = instanceOf(world, args.instance);
+  // The volumes for DRBD disks belong to another driver, which knows nothing of those disks.
+  if (args.volumes.some(({ dev_type }) => dev_type !== instance.disk_template)) return { method: 'copy' };
+  const driver = await runningOn(world, instance);
   if (driver !== null && args.volumes.length > 1 && driver.whilePaused === undefined)
     return { method: 'copy' };
   for (const volume of hostVolumes(world, args))

@@ -97,6 +97,8 @@ test('snapshots follow a new secondary node, and the old one keeps them until th
   assert.deepEqual([copies(), findings()], [{ 'node-1': 'complete', 'node-3': 'complete' }, '']);
   const holders = [...world.nodes].filter(([, { disks }]) => disks.has('volume-1')).map(([uuid]) => uuid);
   assert.deepEqual(holders, ['node-1', 'node-3']);
+  await run('INSTANCE_REPLACE_DISKS', { mode: 'replace_new_secondary', remote_node: 'n2' });
+  assert.deepEqual(copies(), { 'node-1': 'complete', 'node-2': 'complete' });
 });
 
 test('a node can be removed unless a snapshot would be lost with it', async () => {
