@@ -1,13 +1,13 @@
 /** Serves a disk that no guest is using over NBD, so that files, block devices and URIs are all handled alike. */
 
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { accessPath, type DiskAccess } from '../storage/types.ts';
 import { uriFileName } from '../storage/uri/disk-uri.ts';
-import { open_timeout_ms, startQemuTool } from '../storage/uri/open-uri.ts';
+import { close_timeout_ms, open_timeout_ms, startQemuTool } from '../storage/uri/open-uri.ts';
 import type { NbdExport } from './transfer/nbd-connection.ts';
 
 export interface ServeOptions {
@@ -58,7 +58,12 @@ export async function withServedDisk<T>(
   }
   try {
     await tool.within(open_timeout_ms, untilReady());
-    return await use({ socket, name: '' });
+    const value = await use({ socket, name: '' });
+    // A qemu-nbd that is killed leaves its lock and its watch on an RBD image.
+    const pid = tool.isRunning() ? Number(readFileSync(ready, 'utf8')) : 0;
+    if (pid > 0) process.kill(pid, 'SIGTERM');
+    await tool.within(close_timeout_ms, tool.ended);
+    return value;
   } finally {
     stop.abort();
     await tool.ended;
