@@ -27,8 +27,7 @@ const unreachable = (node: Node, error: unknown) =>
   new ApiFailure('unavailable', `node ${node.name} does not answer: ${(error as Error).message}`);
 
 async function survey(member: Member, instance: Instance, node: Node): Promise<ConsoleSurvey | null> {
-  if (node.member === member.file.member)
-    return surveyLocalConsoles(member.env, hypervisorOf(member.drivers, instance.hypervisor), instance.name);
+  if (node.member === member.file.member) return surveyLocalConsoles(member, instance);
   await awaitLink(member, node.member);
   return member.mesh
     .call(node.member, 'console.survey', { instance: instance.uuid }, { timeout_ms: read_timeout_ms })

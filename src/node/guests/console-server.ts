@@ -37,9 +37,7 @@ export function serveConsoles({ env, state, drivers, mesh }: ConsoleServerDeps):
   });
   mesh.handle('console.survey', async (_from, params) => {
     const instance = named(params);
-    return instance
-      ? surveyLocalConsoles(env, hypervisorOf(drivers, instance.hypervisor), instance.name)
-      : null;
+    return instance ? surveyLocalConsoles({ env, state, drivers }, instance) : null;
   });
   mesh.handleStream('screen', (_from, hello, stream) => {
     const instance = named(hello);

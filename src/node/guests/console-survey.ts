@@ -1,5 +1,9 @@
 /** Which consoles a guest on this host has, and what to do about those that it lacks. */
-import type { HypervisorDriver } from '../../drivers/hypervisor/types.ts';
+import type { StateView } from '../../config/api.ts';
+import { cluster_key } from '../../config/keys.ts';
+import type { Instance } from '../../config/model.ts';
+import { fillHvParams } from '../../config/params.ts';
+import { type Drivers, hypervisorOf } from '../host/drivers.ts';
 import type { Env } from '../host/env.ts';
 import { within } from '../host/within.ts';
 import type { ConsoleSurvey } from '../mesh/methods.ts';
@@ -8,24 +12,30 @@ const timeout_ms = 5_000;
 
 export const not_running = 'The instance is not running.';
 
-/** Each text fits into the 123 bytes of a WebSocket's close reason. */
+/** It does not disturb the guest, which may be frozen or in a backup. Each text fits into a WebSocket's close reason. */
 export async function surveyLocalConsoles(
-  env: Pick<Env, 'after'>,
-  driver: Pick<HypervisorDriver, 'name' | 'list' | 'describe' | 'console' | 'screen' | 'spice'>,
-  name: string,
+  {
+    env,
+    state,
+    drivers,
+  }: { readonly env: Pick<Env, 'after'>; readonly state: StateView; readonly drivers: Drivers },
+  instance: Instance,
 ): Promise<ConsoleSurvey | null> {
+  const { name } = instance;
+  const driver = hypervisorOf(drivers, instance.hypervisor);
   const guests = await within(env.after, driver.list(), timeout_ms, 'listing guests');
   const serial = driver.console(name);
   if (serial.kind === 'starting' || !guests.some((guest) => guest.name === name)) return null;
-  const { hvparams } = await driver.describe(name);
+  const cluster = state.get('cluster', cluster_key);
+  const hvparams = cluster ? fillHvParams(cluster, instance) : instance.hvparams;
   const no_serial =
     hvparams['serial_console'] === false
       ? 'The instance has no serial port. Set the hypervisor parameter serial_console=true and restart it.'
-      : `The ${driver.name} hypervisor has no serial console for this instance.`;
+      : `This ${driver.name} guest was started without a serial console.`;
   const no_screen =
     hvparams['vga'] === 'none'
       ? 'The instance has no graphics card. Set the hypervisor parameter vga=std and restart it.'
-      : 'The instance was started without a graphical console. Set the hypervisor parameter vga=std and restart it.';
+      : 'The instance was started without a graphical console. Restart it, with the hypervisor parameter vga=std if needed.';
   const has_screen = driver.screen?.(name).kind === 'unix';
   // The other consoles work even if QEMU's monitor is busy.
   const spice =
