@@ -1,6 +1,6 @@
 /** Alerts of a real cluster reach a real SMTP server and a webhook. It needs python3-aiosmtpd and openssl. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { labPowerOff, labPowerOn } from '../../cli/lab/faults.ts';
@@ -111,6 +111,16 @@ test('a lost quorum is reported without a leader, and resolved although the agen
   await gotPost('resolved', 'quorum-lost/n3');
   await gotMail('RESOLVED: Node n3 has no quorum');
   assert.equal(posted('resolved', 'quorum-lost/n3').length, 1);
+});
+
+test('a guest that crashes is reported', async (t) => {
+  const { lab, gotPost } = await alertingLab(t);
+  await cliOk(lab, 'n1', words('instance add -t sharedfile -s 16M -o noop -n n1 web1'));
+  // A fake guest is only a file.
+  const guests = join(lab.node('n1').run_dir, 'fake');
+  for (const name of readdirSync(guests)) rmSync(join(guests, name), { recursive: true });
+  const { text } = await gotPost('firing', 'instance-crashed/web1');
+  assert.match(text, /WARNING: Instance web1 stopped unexpectedly and was restarted/);
 });
 
 test('mail needs a trusted server, the right password and the encryption that was asked for', async (t) => {

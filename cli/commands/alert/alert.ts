@@ -21,10 +21,12 @@ async function add(
 ): Promise<void> {
   const settings = targetSettings(options, (path, option) => {
     try {
-      return readTextFileSync(
+      const text = readTextFileSync(
         path === '-' ? 0 : resolve(session.terminal.cwd, path),
         input_limits.small_file,
       );
+      if (text.trim() === '') throw new Error('it is empty');
+      return text;
     } catch (error) {
       throw usageError(`${option}: cannot read ${path}: ${(error as Error).message}`, '');
     }
@@ -89,7 +91,7 @@ function addCommand(parent: Command): Command {
     .option('--from <address>', 'sender of the mail')
     .option('--to <address>', 'recipient of the mail; may be repeated', collect)
     .option('--user <name>', 'user name for the mail server')
-    .option('--password-file <file>', 'file with the password (- for standard input)')
+    .option('--password-file <file>', 'file with the password on its first line (- for standard input)')
     .option('--ca-file <file>', 'CA certificate (PEM) to trust for this server')
     .addOption(
       new Option('--min-severity <severity>', 'lowest severity to send')

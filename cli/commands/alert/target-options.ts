@@ -57,7 +57,7 @@ function mailSettings(options: TargetOptions, read: ReadFile): Settings {
     throw usageError('--user and --password-file must be given together', help);
   const tls = options.tls ?? (port === '465' ? 'implicit' : 'starttls');
   const password =
-    passwordFile === undefined ? '' : read(passwordFile, '--password-file').replace(/[\r\n]+$/, '');
+    passwordFile === undefined ? '' : read(passwordFile, '--password-file').replace(/[\r\n].*/s, '');
   return {
     ...{ kind: 'mail', host, tls, from },
     port: port === undefined ? default_ports[tls] : Number(port),

@@ -12,12 +12,12 @@ import { readHealth } from '../health/health-methods.ts';
 import type { Member } from '../member-types.ts';
 import type { DeliveryFailure, TargetStatus, TestResult } from './alert-types.ts';
 import { owedTo, type Sender, testMessage } from './message.ts';
-import { destinationOf, target_settings } from './target-settings.ts';
+import { destinationOf, parseSettings } from './target-settings.ts';
 
 /** Resolves with the recipients that were refused. */
 type Post = (target: AlertTarget, write: (sender: Sender) => Message) => Promise<readonly string[]>;
 
-const add_schema = z.object({ name: z.string(), min_severity: severity, settings: target_settings });
+const add_schema = z.object({ name: z.string(), min_severity: severity, settings: z.unknown() });
 const leader_timeout_ms = 2_000;
 
 async function targetStatus(
@@ -52,7 +52,8 @@ export function alertMethods(
   const { env, state } = member;
   const { methods, on } = methodTable();
 
-  on('alert.target-add', add_schema, async ({ name, min_severity, settings }) => {
+  on('alert.target-add', add_schema, async ({ name, min_severity, settings: given }) => {
+    const settings = parseSettings(given);
     const json = JSON.stringify(settings);
     if (Buffer.byteLength(json) > most_secret_bytes)
       throw new ApiFailure(

@@ -1,6 +1,7 @@
 /** Checks the settings of a new alert target. No message repeats a value, because any of them may be a secret. Pure. */
 import { z } from 'zod';
 import type { NotifySettings } from '../../drivers/notify/types.ts';
+import { ApiFailure } from '../api/api-server.ts';
 
 const ca = z
   .string()
@@ -30,10 +31,12 @@ const mail = z
   .object({
     kind: z.literal('mail'),
     host: z.string().regex(/^[\w.:-]{1,253}$/, 'expected the name or the IP address of the SMTP server'),
-    port: z.int().min(1).max(65_535),
+    port: z
+      .number()
+      .refine((port) => Number.isInteger(port) && port >= 1 && port <= 65_535, 'expected 1 to 65535'),
     tls: z.enum(['starttls', 'implicit', 'none']),
     from: address,
-    to: z.array(address).min(1).max(15),
+    to: z.array(address).min(1).max(15, 'expected at most 15 recipients'),
     login: z
       .object({ user: z.string().min(1), password: z.string().min(1, 'the password is empty') })
       .optional(),
@@ -44,7 +47,16 @@ const mail = z
     'a login needs TLS, or the password would be sent unencrypted',
   );
 
-export const target_settings: z.ZodType<NotifySettings> = z.discriminatedUnion('kind', [webhook, mail]);
+const target_settings: z.ZodType<NotifySettings> = z.discriminatedUnion('kind', [webhook, mail]);
+
+/** @throws ApiFailure `invalid`, which names the first wrong setting */
+export function parseSettings(given: unknown): NotifySettings {
+  const parsed = target_settings.safeParse(given);
+  if (parsed.success) return parsed.data;
+  const { path, message } = parsed.error.issues[0]!;
+  const what = path.length === 0 ? 'settings' : `setting "${String(path[0])}"`;
+  throw new ApiFailure('invalid', `invalid ${what}: ${message}`, 'skein alert target add --help');
+}
 
 /** What lists show. The path of a webhook's URL is often its secret. */
 export function destinationOf(settings: NotifySettings): string {

@@ -71,7 +71,9 @@ function redundancyLost(facts: Facts): Finding | null {
   const nodes = facts.state.list('nodes');
   const more =
     others.length === 0 ? '' : ` Instances of ${counted(others.length, 'more node')} would not fit either.`;
-  const has_failure = nodes.some((node) => isLost(node) && !isInMaintenance(facts, node));
+  // After a failure, it belongs in the same message as its cause.
+  const has_failure =
+    facts.held !== '' || nodes.some((node) => isLost(node) && !isInMaintenance(facts, node));
   const has_maintenance = nodes.some((node) => !node.offline && isInMaintenance(facts, node));
   const unplanned_s = has_failure ? 0 : 5 * 60;
   return {

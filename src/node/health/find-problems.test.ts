@@ -44,6 +44,13 @@ const stranded = { time: now_s, nodes: [{ node_name: 'n2', reasons: ['db needs m
 /** Each expected line is: kind, subject, severity, and seconds until the alert. */
 const cases: readonly (readonly [string, Scene, ...string[]])[] = [
   ['a healthy cluster', withWeb({})],
+  [
+    'a mass failure that takes a voter',
+    { reports: { n3: silent }, facts: { held: 'too many' } },
+    'failover-held cluster critical 0',
+    'redundancy-lost cluster warning 0',
+    'node-unreachable n3 warning 0',
+  ],
   ['a new leader without reports', withWeb({ reports: { n1: null, n2: null, n3: null, n4: null } })],
   ['a silent node', withWeb({ reports: { n4: silent } }), 'node-unreachable n4 warning 60'],
   [
