@@ -1,6 +1,6 @@
 /**
  * The CPU time that collecting the figures of 50 guests costs. The agent's sampler and history run in this process,
- * against real QEMU processes with two vCPUs and a disk each. Those are paused, so all of their time is for the queries.
+ * against real QEMU processes with two vCPUs and a disk each. Those are paused, and what they use without queries is subtracted.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,8 @@ import { nowMs, sleep } from './clock.ts';
 import type { BenchContext, Figure, Goal } from './figure.ts';
 import { measureSeries } from './measure.ts';
 
-const guest_count = 50;
+const usual_guests = 50;
+const quick_guests = 5;
 
 /** In nanoseconds from the scheduler, because the ticks of /proc/PID/stat are too coarse. */
 function cpuMs(pids: readonly number[]): number {
@@ -30,8 +31,8 @@ function cpuMs(pids: readonly number[]): number {
   );
 }
 
-async function startGuests(driver: KvmDriver, dir: string): Promise<void> {
-  for (let nth = 0; nth < guest_count; nth++) {
+async function startGuests(driver: KvmDriver, dir: string, count: number): Promise<void> {
+  for (let nth = 0; nth < count; nth++) {
     const path = join(dir, `disk${nth}`);
     writeFileSync(path, Buffer.alloc(1 << 16));
     const disks = [{ path, mode: 'rw', uuid: randomUUID() }] as const;
@@ -39,8 +40,17 @@ async function startGuests(driver: KvmDriver, dir: string): Promise<void> {
   }
 }
 
+/** The share of a core that processes use when they are left alone. */
+async function idleShare(pids: readonly number[]): Promise<number> {
+  await sleep(2_000);
+  const [before_ms, begun_ms] = [cpuMs(pids), nowMs()];
+  await sleep(8_000);
+  return (cpuMs(pids) - before_ms) / (nowMs() - begun_ms);
+}
+
 async function measure(context: BenchContext, driver: KvmDriver): Promise<void> {
   const qemus = (await driver.list()).map(({ pid }) => pid);
+  const idle_share = await idleShare(qemus);
   const histories = new Histories();
   const sampler = startSampler({
     env: createRealEnv('bench', 'info'),
@@ -52,10 +62,14 @@ async function measure(context: BenchContext, driver: KvmDriver): Promise<void> 
       for (const [{ uuid }, figures] of guests) histories.add(uuid, instance_series, time_s, figures);
     },
   });
-  const seconds = context.quick ? 10 : 60;
 
   /** @param poll_s how often a client asks */
-  async function phase(name: string, goal: Goal | null, poll_s: number | null): Promise<void> {
+  async function phase(
+    name: string,
+    goal: Goal | null,
+    seconds: number,
+    poll_s: number | null,
+  ): Promise<void> {
     const series = measureSeries(context, `collection/${name}`, '%', goal);
     const [qemu_before_ms, own_before, begun_ms] = [cpuMs(qemus), process.cpuUsage(), nowMs()];
     for (let waited_s = 0; waited_s < seconds; waited_s += poll_s ?? seconds) {
@@ -64,20 +78,23 @@ async function measure(context: BenchContext, driver: KvmDriver): Promise<void> 
     }
     const { user, system } = process.cpuUsage(own_before);
     const percent = (ms: number): number => (100 * ms) / (nowMs() - begun_ms);
-    const [agent, qemu] = [percent((user + system) / 1000), percent(cpuMs(qemus) - qemu_before_ms)];
+    const [agent, qemu] = [
+      percent((user + system) / 1000),
+      Math.max(0, percent(cpuMs(qemus) - qemu_before_ms) - 100 * idle_share),
+    ];
     const complete = [...(await sampler.latest()).now.guests.values()].filter(
       ({ disks }) => disks[0]?.requests,
     );
-    if (complete.length !== guest_count) throw new Error(`only ${complete.length} guests were measured`);
+    if (complete.length !== qemus.length) throw new Error(`only ${complete.length} guests were measured`);
     series.add(agent + qemu);
     series.emit(`of one core, over ${seconds} s: agent ${agent.toFixed(2)}, QEMU ${qemu.toFixed(2)}`);
   }
 
   try {
     // The first sample opens the connections.
-    await sleep(11_000);
-    await phase(`${guest_count} guests`, { kind: 'below', value: 1 }, null);
-    await phase('the same with skein top', null, 2);
+    await sleep(2_000);
+    await phase(`${qemus.length} guests`, { kind: 'below', value: 1 }, context.quick ? 10 : 60, null);
+    await phase('the same with skein top', null, context.quick ? 4 : 10, 2);
   } finally {
     sampler.stop();
   }
@@ -85,7 +102,7 @@ async function measure(context: BenchContext, driver: KvmDriver): Promise<void> 
 
 export const collection: Figure = {
   name: 'collection',
-  summary: `processor time for collecting the figures of ${guest_count} guests`,
+  summary: `processor time for collecting the figures of ${usual_guests} guests`,
   root: false,
   needs: [['qemu-system-x86_64', 'qemu-system-x86']],
   async run(context) {
@@ -93,7 +110,7 @@ export const collection: Figure = {
     const keeper = createLocalProcessKeeper();
     try {
       const driver = createKvmDriver({ run_dir: join(dir, 'run'), keeper, network: new Map(), accel: 'tcg' });
-      await startGuests(driver, dir);
+      await startGuests(driver, dir, context.quick ? quick_guests : usual_guests);
       await measure(context, driver);
     } finally {
       await keeper.close();

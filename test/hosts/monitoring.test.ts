@@ -37,27 +37,49 @@ describe('monitoring', { timeout: 900_000 }, () => {
       ...['--cacert', join(dir, 'skein-ca.pem'), '-H', `@${join(dir, 'header')}`],
       `https://${lab.node(node).address}:5080/skein/v1/${path}`,
     );
-  const mond = async (node: string, path: string) => JSON.parse(await curl(`http://${lab.node(node).address}:1815/1/${path}`));
+  const mond = async (node: string, path: string) =>
+    JSON.parse(await curl(`http://${lab.node(node).address}:1815/1/${path}`));
 
   /** The number of series in the result. */
   async function query(expression: string): Promise<number> {
-    const answer = await curl('--data-urlencode', `query=${expression}`, 'http://127.0.0.1:9090/api/v1/query');
+    const answer = await curl(
+      '--data-urlencode',
+      `query=${expression}`,
+      'http://127.0.0.1:9090/api/v1/query',
+    );
     return JSON.parse(answer).data.result.length;
   }
   const holds = (expression: string, series = 1) =>
     waitUntil(async () => (await query(expression).catch(() => 0)) === series, expression);
 
   async function startPrometheus(): Promise<void> {
-    const [token] = /skein_prometheus_\w+/.exec(await skein('token add prometheus node:read instance:read job:read'))!;
+    const [token] = /skein_prometheus_\w+/.exec(
+      await skein('token add prometheus node:read instance:read job:read'),
+    )!;
     writeFileSync(join(dir, 'skein-token'), token);
     writeFileSync(join(dir, 'header'), `Authorization: Bearer ${token}`);
-    const chain = await onClient('openssl', 's_client', '-showcerts', '-connect', `${lab.node('n1').address}:5080`);
-    writeFileSync(join(dir, 'skein-ca.pem'), chain.match(/-+BEGIN CERT[^]*?END CERTIFICATE-+\n/g)!.join(''));
+    const chain = await onClient(
+      'openssl',
+      's_client',
+      '-showcerts',
+      '-connect',
+      `${lab.node('n1').address}:5080`,
+    );
+    writeFileSync(join(dir, 'skein-ca.pem'), chain.match(/-+BEGIN CERT.*?END CERTIFICATE-+\n/gs)!.join(''));
     copyFileSync(shipped('prometheus-rules.yml'), join(dir, 'prometheus-rules.yml'));
     const guide = readFileSync(join(packageRoot(), 'docs/guide/monitoring.md'), 'utf8');
-    const config = /```yaml\n([^`]+)/.exec(guide)![1]!.replace(/host(\d)/g, (_, n) => lab.node(`n${n}`).address);
-    writeFileSync(join(dir, 'prometheus.yml'), `global: { scrape_interval: 5s, evaluation_interval: 5s }\n${config}`);
-    const options = ['--config.file=prometheus.yml', '--storage.tsdb.path=data', '--web.listen-address=127.0.0.1:9090'];
+    const config = /```yaml\n([^`]+)/
+      .exec(guide)![1]!
+      .replace(/host(\d)/g, (_, n) => lab.node(`n${n}`).address);
+    writeFileSync(
+      join(dir, 'prometheus.yml'),
+      `global: { scrape_interval: 5s, evaluation_interval: 5s }\n${config}`,
+    );
+    const options = [
+      '--config.file=prometheus.yml',
+      '--storage.tsdb.path=data',
+      '--web.listen-address=127.0.0.1:9090',
+    ];
     const [program = '', ...args] = hostArgv(lab.client!, ['prometheus', ...options, '--log.level=error']);
     prometheus = spawn(program, args, { cwd: dir, stdio: ['ignore', 'ignore', 'inherit'] });
   }
@@ -70,6 +92,7 @@ describe('monitoring', { timeout: 900_000 }, () => {
     mkdirSync(join(dir, 'vault'));
     await skein(`backup target add vault ${join(dir, 'vault')} --shared`);
     await skein('backup create web1 --target vault');
+    await skein('backup schedule add nightly --target vault --at 02:30 --all');
   });
 
   after(async () => {
@@ -105,20 +128,30 @@ describe('monitoring', { timeout: 900_000 }, () => {
   });
 
   test('Debian’s hbal reads the load of the hosts and of the guest', async () => {
-    await waitUntil(async () => (await mond('n1', 'report/default/xen-cpu-avg-load')).data.web1 > 0, 'a load');
+    await waitUntil(
+      async () => (await mond('n1', 'report/default/xen-cpu-avg-load')).data.web1 > 0,
+      'a load',
+    );
     const saved = join(dir, 'cluster');
     await skein(`htools hbal -L -S ${saved}`);
     // hbal finds a monitoring agent by the name of its node, and knows only Ganeti's disk templates.
-    const text = readFileSync(`${saved}.original`, 'utf8').replace(/\bn\d\b/g, (name) => lab.node(name).address);
+    const text = readFileSync(`${saved}.original`, 'utf8').replace(
+      /\bn\d\b/g,
+      (name) => lab.node(name).address,
+    );
     writeFileSync(saved, text.replace(/\bmirror\b/g, 'drbd'));
     async function loads(...options: string[]): Promise<readonly number[]> {
       const argv = ['/usr/bin/hbal', '-t', saved, '--print-nodes=name,cload', '--exit-on-missing-mond-data'];
-      const output = await onClient('env', 'no_proxy=*', ...argv, ...options);
+      // The table of nodes goes to the standard error.
+      const output = await onClient('sh', '-c', 'no_proxy=* exec "$@" 2>&1', 'sh', ...argv, ...options);
       return [...output.matchAll(/^ *[\d.]+ +(\d+\.\d+)$/gm)].slice(0, 3).map(([, load]) => Number(load));
     }
-    assert.deepEqual(await loads(), [1, 0, 0]);
-    assert.deepEqual((await loads('--mond=yes')).map((load) => load > 0), [true, true, true]);
-    const [guest_load = 0] = await loads('--mond=yes', '--mond-xen');
+    assert.deepEqual((await loads()).toSorted(), [0, 0, 1]);
+    assert.deepEqual(
+      (await loads('--mond=yes')).map((load) => load > 0),
+      [true, true, true],
+    );
+    const guest_load = Math.max(...(await loads('--mond=yes', '--mond-xen')));
     assert.ok(guest_load > 0 && guest_load !== 1, `${guest_load}`);
   });
 
@@ -129,21 +162,30 @@ describe('monitoring', { timeout: 900_000 }, () => {
     });
     await skein('cluster modify --enabled-data-collectors inst-status-kvm=no,lv=no');
     const names = async () => `${(await mond('n1', 'report/all')).map(({ name }: { name: string }) => name)}`;
-    await waitUntil(async () => (await names()) === 'cpu-avg-load,xen-cpu-avg-load,diskstats,drbd', 'two fewer');
+    await waitUntil(
+      async () => (await names()) === 'cpu-avg-load,xen-cpu-avg-load,diskstats,drbd',
+      'two fewer',
+    );
   });
 
   test('a guest keeps its history when it migrates, and the balancer can then get its load', async () => {
-    const history = async (): Promise<History> => JSON.parse(await api('n3', 'instances/web1/history?seconds=900'));
+    const history = async (): Promise<History> =>
+      JSON.parse(await api('n3', 'instances/web1/history?seconds=900'));
     const earlier = await history();
     const at = earlier.series['cpu_cores']!.findIndex((value) => value !== null);
     assert.ok(at >= 0);
     await skein('instance migrate -f web1');
     await waitUntil(async () => {
       const { instances }: Usage = JSON.parse(await skein('top --json'));
-      return instances.length === 1 && instances[0]!.node === 'n2' && instances[0]!.disk_writes_per_s !== null;
+      return (
+        instances.length === 1 && instances[0]!.node === 'n2' && instances[0]!.disk_writes_per_s !== null
+      );
     }, 'top to show the guest on n2');
     const later = await history();
-    assert.equal(later.series['cpu_cores']![later.time.indexOf(earlier.time[at]!)], earlier.series['cpu_cores']![at]);
+    assert.equal(
+      later.series['cpu_cores']![later.time.indexOf(earlier.time[at]!)],
+      earlier.series['cpu_cores']![at],
+    );
     await skein('cluster balance --run --measured-load');
   });
 

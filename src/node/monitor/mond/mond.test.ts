@@ -37,6 +37,7 @@ test('the URLs and the form of a report are Ganeti’s', async () => {
 test('a port that is taken is one warning, and is used once it is free', async (t) => {
   const env = createTestEnv();
   const other = createServer().listen(0, '127.0.0.1');
+  t.after(() => void other.close());
   await once(other, 'listening');
   const { port } = other.address() as AddressInfo;
   t.after(startMondServer(env, { host: '127.0.0.1', port }, answer));

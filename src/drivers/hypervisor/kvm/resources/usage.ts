@@ -1,23 +1,15 @@
 /** What QEMU guests use, from /proc and from their statistics monitors. It never takes a guest's turn. */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { guestTraffic, parseInterfaces, readProc, ticks_per_s } from '../../../host/host-counters.ts';
 import { tapName } from '../../../network/tap.ts';
-import type { KeptProcess } from '../../../process/types.ts';
 import type { GuestSpec } from '../../types.ts';
 import type { DiskCounters, GuestCounters, TrafficCounters } from '../../usage-types.ts';
+import { type GuestFiles, type GuestRecord, readGuestRecord } from '../guest-directory.ts';
 import { type GuestProcesses, guestName } from '../guest-processes.ts';
 import { residentMib } from './balloon.ts';
 import { diskCounters, StatsMonitor } from './block-stats.ts';
 
 const bytes_per_mib = 1024 * 1024;
-
-/** What is remembered about one QEMU process. */
-interface Followed {
-  /** Null if the guest was started by a release that gave it no statistics monitor. */
-  readonly monitor: StatsMonitor | null;
-  vcpus: number;
-  threads: readonly string[];
-}
 
 /** QEMU names them `CPU 0/KVM`, or `ALL CPUs/TCG` if one thread emulates all. */
 function vcpuThreads(pid: number): readonly string[] {
@@ -56,77 +48,88 @@ function processIo(pid: number): readonly DiskCounters[] {
     : [{ disk: 'all', read_bytes: Number(read), written_bytes: Number(written) }];
 }
 
-export class KvmUsage {
-  readonly #guests: GuestProcesses;
-  /** By process ID. */
-  readonly #followed = new Map<number, Followed>();
+/** Reads the counters of one QEMU process. */
+class GuestUsage {
+  readonly #pid: number;
+  readonly #files: GuestFiles;
+  #record: GuestRecord | null = null;
+  #record_version = '';
+  #threads: readonly string[] = [];
+  #monitor: StatsMonitor | null = null;
 
-  constructor(guests: GuestProcesses) {
-    this.#guests = guests;
+  constructor(pid: number, files: GuestFiles) {
+    this.#pid = pid;
+    this.#files = files;
   }
 
-  /** Returns null until QEMU has created its sockets. */
-  #follow(pid: number, guest: GuestSpec): Followed | null {
-    let followed = this.#followed.get(pid);
-    if (followed === undefined) {
-      const threads = vcpuThreads(pid);
-      // QEMU creates its vCPUs after its sockets.
-      if (threads.length === 0) return null;
-      const { stats_qmp } = this.#guests.files(guest.name);
-      const monitor = existsSync(stats_qmp) ? new StatsMonitor(stats_qmp) : null;
-      followed = { monitor, vcpus: guest.vcpus, threads };
-      this.#followed.set(pid, followed);
-    } else if (followed.vcpus !== guest.vcpus) {
-      followed.vcpus = guest.vcpus;
-      followed.threads = vcpuThreads(pid);
-    }
-    return followed;
+  /** Reading the record would be a large part of a sample's cost, so that is done only when it has changed. */
+  async #refresh(): Promise<void> {
+    const { ino, mtimeMs } = statSync(this.#files.record, { throwIfNoEntry: false }) ?? {};
+    const version = `${ino} ${mtimeMs}`;
+    if (version === this.#record_version && this.#threads.length > 0) return;
+    this.#record = await readGuestRecord(this.#files);
+    this.#record_version = version;
+    this.#threads = vcpuThreads(this.#pid);
+    if (existsSync(this.#files.stats_qmp)) this.#monitor ??= new StatsMonitor(this.#files.stats_qmp);
   }
 
-  async #disks({ pid, frozen }: KeptProcess, guest: GuestSpec, followed: Followed | null) {
-    if (followed === null || frozen) return [];
-    return followed.monitor ? diskCounters(await followed.monitor.blockStats(), guest.disks) : processIo(pid);
+  async #disks(guest: GuestSpec): Promise<readonly DiskCounters[]> {
+    if (this.#monitor) return diskCounters(await this.#monitor.blockStats(), guest.disks);
+    // QEMU creates its sockets before its vCPUs. So if those exist, an older release has started it without this monitor.
+    return this.#threads.length > 0 ? processIo(this.#pid) : [];
   }
 
-  async #read(
-    process: KeptProcess,
-    taps: ReadonlyMap<string, TrafficCounters>,
-  ): Promise<GuestCounters | null> {
-    const { pid } = process;
-    const record = await this.#guests.record(guestName(process));
+  async read(frozen: boolean, taps: ReadonlyMap<string, TrafficCounters>): Promise<GuestCounters | null> {
+    await this.#refresh();
+    const [pid, record] = [this.#pid, this.#record];
     const cpu_s = cpuSeconds(pid);
     // Until a migration ends, the guest is counted on its source.
     if (record === null || record.incoming || cpu_s === null) return null;
     const { guest } = record;
-    const followed = this.#follow(pid, guest);
     return {
       name: guest.name,
       uuid: guest.uuid,
       run: pid,
       vcpus: guest.vcpus,
       cpu_s,
-      steal_s: stealSeconds(pid, followed?.threads ?? []),
+      steal_s: stealSeconds(pid, this.#threads),
       memory_total_bytes: guest.memory_mib * bytes_per_mib,
       memory_used_bytes: Math.min(guest.memory_mib, residentMib(pid, guest)) * bytes_per_mib,
       nics: guest.nics.flatMap(({ uuid }, nic) => {
         const tap = taps.get(tapName(uuid));
         return tap ? [{ nic, ...guestTraffic([tap]) }] : [];
       }),
-      disks: await this.#disks(process, guest, followed),
+      disks: frozen ? [] : await this.#disks(guest),
     };
+  }
+
+  close(): void {
+    this.#monitor?.close();
+  }
+}
+
+export class KvmUsage {
+  readonly #guests: GuestProcesses;
+  /** By the ID and the name of the process. */
+  #followed = new Map<string, GuestUsage>();
+
+  constructor(guests: GuestProcesses) {
+    this.#guests = guests;
   }
 
   async read(): Promise<readonly GuestCounters[]> {
     const processes = await this.#guests.all();
-    const pids = new Set(processes.map(({ pid }) => pid));
-    for (const [pid, { monitor }] of this.#followed) {
-      if (pids.has(pid)) continue;
-      monitor?.close();
-      this.#followed.delete(pid);
-    }
-    if (processes.length === 0) return [];
-    const taps = parseInterfaces(readProc('net/dev'));
-    const found = await Promise.all(processes.map((process) => this.#read(process, taps)));
-    return found.filter((counters) => counters !== null);
+    const taps = parseInterfaces(processes.length === 0 ? '' : readProc('net/dev'));
+    const earlier = this.#followed;
+    this.#followed = new Map();
+    const readings = processes.map((process) => {
+      const key = `${process.pid} ${process.name}`;
+      const usage = earlier.get(key) ?? new GuestUsage(process.pid, this.#guests.files(guestName(process)));
+      earlier.delete(key);
+      this.#followed.set(key, usage);
+      return usage.read(process.frozen, taps);
+    });
+    for (const ended of earlier.values()) ended.close();
+    return (await Promise.all(readings)).filter((counters) => counters !== null);
   }
 }
