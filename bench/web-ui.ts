@@ -9,8 +9,8 @@ import { fill } from './fill.ts';
 import { measureSeries } from './measure.ts';
 import { settled, withLab } from './skein-lab.ts';
 
-const nodes = 200;
-const instances = 4_000;
+const large = { nodes: 200, instances: 4_000 };
+const sizeOf = ({ quick }: BenchContext) => (quick ? { nodes: 6, instances: 300 } : large);
 const user = { name: 'bench', password: randomUUID(), rights: ['admin'] };
 
 /** A script that resolves with the browser's wall clock at the first frame after the condition has become true. */
@@ -35,6 +35,7 @@ async function firstLoad(context: BenchContext, browser: Browser, base: string, 
 }
 
 async function listUsable(context: BenchContext, page: Page, base: string): Promise<void> {
+  const { instances } = sizeOf(context);
   const times = measureSeries(context, 'web-ui/list usable', 'ms', { kind: 'below', value: 1_000 });
   await page.addInitScript(
     `window.shown = ${timeWhen(`document.querySelector('table[aria-rowcount="${instances + 1}"]')`)}`,
@@ -62,7 +63,7 @@ async function scrolling(context: BenchContext, page: Page): Promise<void> {
   times.emit('60 pixels a frame, without a GPU');
   // The figure means nothing unless the rows follow the scroll bar.
   await page.evaluate('scrollTo(0, document.body.scrollHeight)');
-  await page.locator(`tr[aria-rowindex="${instances + 1}"]`).waitFor();
+  await page.locator(`tr[aria-rowindex="${sizeOf(context).instances + 1}"]`).waitFor();
   await page.evaluate('scrollTo(0, 0)');
   await page.locator('tr[aria-rowindex="2"]').waitFor();
 }
@@ -84,7 +85,7 @@ async function changeShown(context: BenchContext, page: Page, leader: LabNode): 
 
 export const webUi: Figure = {
   name: 'web-ui',
-  summary: `the web interface with ${nodes} nodes and ${instances} instances configured`,
+  summary: `the web interface with ${large.nodes} nodes and ${large.instances} instances configured`,
   root: false,
   needs: [['chromium', 'chromium']],
   usual_trials: 10,
@@ -93,7 +94,9 @@ export const webUi: Figure = {
       async (lab) => {
         const { leader, followers } = await settled(lab);
         await leader.call('user.add', user);
+        const { nodes, instances } = sizeOf(context);
         await fill(lab, leader, nodes, instances);
+        context.say('the configuration is loaded');
         const base = (await labWeb(lab))[followers[0]!.name]!;
         await using browser = await launchBrowser();
         await (await firstLoad(context, browser, base, 'the overview', '')).close();
