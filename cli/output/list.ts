@@ -167,7 +167,8 @@ async function printFields(
 
 /** Adds `list-fields` to a noun. */
 export function addListFields(parent: Command, wrap: Wrap, what: QueryKind): void {
-  addExamples(parent.command('list-fields'), `skein ${parent.name()} list-fields`)
+  const words = parent.parent?.parent ? `${parent.parent.name()} ${parent.name()}` : parent.name();
+  addExamples(parent.command('list-fields'), `skein ${words} list-fields`)
     .description('list the fields that `list -o` and filters accept')
     .argument('[fields...]')
     .option('--no-headers', 'do not print column headers')

@@ -10,6 +10,10 @@ import { fillOpcode } from './resource.ts';
 
 /** A token needs `cluster:modify` for these, or the right to tag. */
 const without_rights: readonly string[] = [
+  'OP_BACKUP_SCHEDULE_ADD',
+  'OP_BACKUP_SCHEDULE_REMOVE',
+  'OP_BACKUP_SCHEDULE_RUN',
+  'OP_BACKUP_SCHEDULE_SET_PARAMS',
   'OP_BALANCE_RUN',
   'OP_CLUSTER_SET_PARAMS',
   'OP_CLUSTER_VERIFY',
