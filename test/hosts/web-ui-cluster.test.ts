@@ -153,7 +153,7 @@ describe('the cluster pages', { skip: no_browser }, () => {
     await button('Start the rolling reboot').click();
     await button('Pause').click();
     await page.getByRole('button', { name: /^Pause job/ }).click();
-    await sees('The job is paused');
+    await sees('The job is waiting to be resumed');
     await checkPage('reboot-paused');
     await button('Resume').click();
     await page.getByRole('button', { name: /^Resume job/ }).click();
@@ -221,7 +221,7 @@ describe('the cluster pages', { skip: no_browser }, () => {
   });
 
   step('the what-if agrees with the failover, whose timeline outlasts the leader', async () => {
-    for (const name of ['web1', 'web2', 'web3']) await skein(`instance remove -f ${name}`);
+    for (const name of Object.keys(await placement())) await skein(`instance remove -f ${name}`);
     // The loads differ clearly, because the free memory of the lab's hosts changes all the time.
     await add('resident', 'n2');
     await add('api', 'n3', 4);
@@ -259,6 +259,13 @@ describe('the cluster pages', { skip: no_browser }, () => {
   step('axe finds nothing serious on any page, in either theme or on a phone', async () => {
     await skein('network add --network 192.0.2.0/24 --gateway 192.0.2.1 --network6 2001:db8::/64 lan');
     await skein('instance add -t mirror -s 16m -o noop --no-nics --ignore-ipolicy -n n1:n2 db');
+    await skein(`backup target add --shared nightly ${join(theLab().dir, 'shared', 'backups')}`);
+    await open('storage');
+    await page.getByRole('row', { name: /^Shared Shared directory .* %/ }).waitFor();
+    await page.getByRole('row', { name: /^nightly .* Not used yet/ }).waitFor();
+    await sees('Replicas out of sync: 1 of 1');
+    await open('maintenance/reboot?nodes=n2');
+    await sees('The job proceeds only while the cluster is healthy, but node n3 is lost.');
     const paths = [
       ...[
         '',

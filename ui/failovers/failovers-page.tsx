@@ -51,7 +51,7 @@ function Failure({ failover, open }: { readonly failover: FailoverReport; readon
       <div class="card-body">
         {failover.last_heartbeat === null && events[0]?.kind !== 'rebooted' && (
           <p class="muted">
-            The time of the last heartbeat is not known, because the current leader was elected after it.
+            The time of the last heartbeat is not known, because the leader was elected after it.
           </p>
         )}
         <Timeline entries={timeline} />

@@ -116,7 +116,7 @@ export function RunPage({ params }: PageProps) {
       actions={<JobControls job={job} />}
     >
       {failure && <Notice tone="bad">{failure}</Notice>}
-      {paused && <Notice tone="warn">The job is paused: {paused}</Notice>}
+      {paused && <Notice tone="warn">The job is waiting to be resumed: {paused}</Notice>}
       <Loaded resource={run}>
         {(data) => (data ? <Steps id={id} run={data} /> : <Empty title="The job has been archived" />)}
       </Loaded>

@@ -36,7 +36,11 @@ function Figures({ health: { nodes, instances, quorum, redundancy, stale_s } }: 
       />
       <Stat
         label="Instances running"
-        value={`${running} of ${instance_count}`}
+        value={
+          instance_count > 0 && instances.unknown === instance_count
+            ? 'Unknown'
+            : `${running} of ${instance_count}`
+        }
         hint={counts(other_instances) || (instance_count > 0 ? 'None is stopped' : 'There are none yet')}
       />
       <Stat
@@ -50,7 +54,7 @@ function Figures({ health: { nodes, instances, quorum, redundancy, stale_s } }: 
         hint={
           survives === false ? (
             <>
-              Not that of <Links to="nodes" names={redundancy.failing} />
+              Not a failure of <Links to="nodes" names={redundancy.failing} />
             </>
           ) : node_count === 1 ? (
             'There is only one host'

@@ -36,11 +36,12 @@ function ProblemItem({
 }: {
   readonly problem: Problem;
 }) {
+  const [headline, ...details] = text.split(/(?<=\.) /);
   return (
     <li>
       <Badge tone={tones[severity]}>{severity === 'critical' ? 'Critical' : 'Warning'}</Badge>
       <div>
-        <strong>{text}</strong>
+        <strong>{headline}</strong> {details.join(' ')}
         <div class="muted">{next}</div>
         {command && (
           <div>

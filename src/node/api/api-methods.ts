@@ -3,6 +3,7 @@
  * confirms an index by a quorum round begun after the request, and the answer comes from this host's own replica once
  * it has applied it.
  */
+
 import { backupMethods } from '../backups/methods.ts';
 import type { Member } from '../member-types.ts';
 import { queryMethods } from '../query/methods.ts';
@@ -16,6 +17,7 @@ import { queueMethods } from './queue-methods.ts';
 import { raftMethods } from './raft-methods.ts';
 import { remoteMethods } from './remote-methods.ts';
 import { reportMethods } from './report-methods.ts';
+import { storageMethods } from './storage-methods.ts';
 import { tokenMethods } from './token-methods.ts';
 import { userMethods } from './user-methods.ts';
 
@@ -23,6 +25,7 @@ const subjects = [
   queryMethods,
   backupMethods,
   reportMethods,
+  storageMethods,
   queueMethods,
   remoteMethods,
   jobMethods,

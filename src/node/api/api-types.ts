@@ -212,7 +212,8 @@ export interface ApiMethods extends AlertMethods {
       /** Whether the plan may restart guests that cannot be migrated. The default is true. */
       allow_restart?: boolean;
     };
-    result: { plan: BalancePlan; lines: readonly string[] };
+    /** `trouble`: what is wrong in the cluster, and would keep the job from proceeding. */
+    result: { plan: BalancePlan; lines: readonly string[]; trouble?: string | null };
   };
   /** The cluster as the engine that places instances sees it now. Linearizable. The node that leads is the `master`. */
   'placement.cluster': { params: Record<string, never>; result: { cluster: PlacementCluster } };
@@ -223,7 +224,8 @@ export interface ApiMethods extends AlertMethods {
   };
   'maintenance.plan': {
     params: { nodes: readonly string[]; group?: string; offline: boolean; at_once?: number };
-    result: { plan: MaintenancePlan; lines: readonly string[] };
+    /** `trouble`: what is wrong in the cluster, and would keep the job from proceeding. */
+    result: { plan: MaintenancePlan; lines: readonly string[]; trouble?: string | null };
   };
   'job.archive': { params: { jobs: readonly number[] }; result: { archived: number } };
   /** Those that ended at least so long ago, and on which no other waits. */

@@ -6,7 +6,8 @@
 import { z } from 'zod';
 import { template_without_disks } from '../../config/disk-templates.ts';
 import { findNamed } from '../../ops/engine/full-names.ts';
-import { clusterOf, needGroup, nodesToReboot } from '../../ops/opcodes/common/lookup.ts';
+import { copyBehind, troubleOf } from '../../ops/maintenance/trouble.ts';
+import { needGroup, nodesToReboot } from '../../ops/opcodes/common/lookup.ts';
 import { recordedChoices } from '../../ops/planning/choices.ts';
 import { evacuation_modes, evacuationRefusal, planEvacuation } from '../../ops/planning/evacuation.ts';
 import { readLost } from '../../ops/planning/loss-query.ts';
@@ -26,7 +27,6 @@ import { measuredLoad } from '../monitor/measured-load.ts';
 import { ApiFailure, type ApiHandler } from './api-server.ts';
 import { needNode, read_timeout_ms } from './member-calls.ts';
 import { methodTable, no_params } from './method-table.ts';
-import { backupTargetRows, storagePools } from './storage-pools.ts';
 
 const capacity_schema = z.object({ disk_template: z.string().optional(), lost: z.string().optional() });
 const maintenance_schema = z.object({
@@ -70,6 +70,11 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     }
   }
 
+  function trouble(): string | null {
+    const live = member.liveNodes();
+    return troubleOf(state, (uuid) => live.get(uuid)) ?? copyBehind(state);
+  }
+
   on('cluster.capacity', capacity_schema, async ({ disk_template, lost }) => {
     const enabled = state.get('cluster', 'cluster')?.enabled_disk_templates ?? [];
     const template = disk_template ?? enabled[0] ?? template_without_disks;
@@ -98,14 +103,14 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
       offline,
     });
     if ('problem' in plan) throw new ApiFailure('refused', plan.problem, 'skein node list');
-    return { plan, lines: maintenanceLines(plan) };
+    return { plan, lines: maintenanceLines(plan), trouble: trouble() };
   });
 
   on('balance.plan', balance_schema, async ({ group, measured_load, ...rest }) => {
     const uuid = group === undefined ? null : named(() => needGroup(state, group).uuid);
     const load = measured_load && { cpu_load: await measuredLoad(member).catch(rethrown) };
     const plan = await report({ type: 'balance', group: uuid, ...rest, ...load });
-    return { plan, lines: balanceLines(plan) };
+    return { plan, lines: balanceLines(plan), trouble: trouble() };
   });
 
   on('placement.cluster', no_params, async () => {
@@ -129,11 +134,6 @@ export function reportMethods(member: Member): ReadonlyMap<string, ApiHandler> {
     const place = (only: readonly string[]) => report({ ...ask, only }, node.uuid);
     return whatIfNodeFails({ state, voters, wall_s: member.env.wall_s(), place }, node);
   });
-
-  on('storage.pools', no_params, async () => ({
-    pools: storagePools(clusterOf(state), state.list('nodes'), member.liveNodes()),
-    backup_targets: backupTargetRows(state),
-  }));
 
   return methods;
 }

@@ -9,7 +9,7 @@ import {
   storage_pools,
 } from '../../config/disk-templates.ts';
 import type { Cluster, Node } from '../../config/model.ts';
-import type { DiskSpace, LiveNode } from '../../ops/types.ts';
+import type { DiskSpace, LiveNode, SharedPoolSpace } from '../../ops/types.ts';
 import type { BackupTargetRow, StoragePoolRow } from './plan-types.ts';
 
 const unknown = { total_mib: null, free_mib: null };
@@ -47,6 +47,7 @@ export function storagePools(
   cluster: Cluster,
   nodes: readonly Node[],
   live: ReadonlyMap<string, LiveNode>,
+  shared_directory: Omit<SharedPoolSpace, 'location'> | null = null,
 ): readonly StoragePoolRow[] {
   const hosts = nodes
     .filter(({ vm_capable }) => vm_capable)
@@ -54,13 +55,16 @@ export function storagePools(
   const reportOf = ({ uuid, health }: Node) =>
     health === 'lost' || health === 'fenced' ? undefined : live.get(uuid);
   const reports = hosts.flatMap((node) => reportOf(node) ?? []);
+  const { total_mib, free_mib } = shared_directory?.total_mib ? shared_directory : unknown;
   const directory = {
     type: storage_pools['shared-dir'].storage_type,
     location: cluster.shared_file_storage_dir,
     node: null,
   };
   return [
-    ...(isPoolEnabled(cluster, 'shared-dir') ? [{ ...directory, ...unknown, problem: null }] : []),
+    ...(isPoolEnabled(cluster, 'shared-dir')
+      ? [{ ...directory, total_mib, free_mib, problem: shared_directory?.problem ?? null }]
+      : []),
     ...sharedPoolTemplates(cluster).flatMap((template) => sharedPools(cluster, template, reports)),
     ...hosts.flatMap((node) => localPools(cluster, node, reportOf(node))),
   ];

@@ -12,12 +12,15 @@ const node_titles: Readonly<Record<NodeEvent['kind'], string>> = {
 
 /** How each kind of evidence proves that a guest cannot run twice. */
 const fencing_methods: Readonly<Record<string, string>> = {
-  horizon: 'its lease had expired, after which a host stops its own HA-managed guests',
+  horizon: 'its lease had expired',
   power: 'its BMC reported that it had no power',
   word: 'an operator confirmed that it was powered off',
   boot: 'it had rebooted, which ended its guests',
   released: 'it reported that it had stopped the guest',
 };
+
+const self_fencing =
+  'a host that loses its lease stops its own HA-managed guests before the failover timeout';
 
 /** One entry for the first use of each kind of evidence. */
 function evidenceEntries({ node, instances }: Failover): TimelineEntry[] {
@@ -26,7 +29,8 @@ function evidenceEntries({ node, instances }: Failover): TimelineEntry[] {
     const first = assignments.find(({ evidence }) => evidence.kind === kind);
     if (!first) return [];
     const title = `${node} was known to be fenced, because ${method}`;
-    return [{ time: first.time, kind: 'evidence', title, detail: first.evidence.text, job: null }];
+    const detail = kind === 'horizon' ? self_fencing : first.evidence.text;
+    return [{ time: first.time, kind: 'evidence', title, detail, job: null }];
   });
 }
 

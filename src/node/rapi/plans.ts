@@ -40,6 +40,12 @@ const movesOf = ({ steps }: Pick<Plan, 'steps'>) =>
     .slice(0, max_given_moves)
     .map(({ instance, node, to }) => [instance, node, to]);
 
+function withTrouble(plan: Omit<Plan, 'op'>, trouble: string | null | undefined): Omit<Plan, 'op'> {
+  if (!trouble || plan.steps.length === 0) return plan;
+  const warning = `The job proceeds only while the cluster is healthy, but ${trouble}.`;
+  return { ...plan, warnings: [warning, ...plan.warnings] };
+}
+
 const drain: Resource['answer'] = async ({ query, signal }, cluster): Promise<Plan> => {
   const to = query.text('to');
   const options = { mode: 'primary-only', allow_restart: query.flag('allow_restart') } as const;
@@ -55,7 +61,8 @@ const balance: Resource['answer'] = async ({ query, signal }, cluster): Promise<
   const allow_restart = query.flag('allow_restart');
   const limits = { max_moves: count(query, 'max_moves') ?? 50, min_gain: 0.01 };
   const params = { ...limits, gain_per_gib: 0, gain_per_down_s: 0, allow_restart, ...(group && { group }) };
-  const found = balanceSteps((await cluster.call('balance.plan', params, signal)).plan);
+  const { plan, trouble } = await cluster.call('balance.plan', params, signal);
+  const found = withTrouble(balanceSteps(plan), trouble);
   const skein_moves = movesOf(found);
   const op = { OP_ID: 'OP_BALANCE_RUN', max_moves: Math.max(1, skein_moves.length), allow_restart };
   return { ...found, op: { ...op, ...(group && { group_name: group }), skein_moves } };
@@ -69,9 +76,13 @@ const maintenance: Resource['answer'] = async ({ query, signal }, cluster): Prom
     offline: query.flag('offline'),
     ...(at_once && { at_once }),
   };
-  const { plan } = await cluster.call('maintenance.plan', { ...options, ...(group && { group }) }, signal);
+  const { plan, trouble } = await cluster.call(
+    'maintenance.plan',
+    { ...options, ...(group && { group }) },
+    signal,
+  );
   const op = { OP_ID: 'OP_MAINTENANCE_RUN', ...options, ...(group && { group_name: group }) };
-  return { ...maintenanceSteps(plan), op };
+  return { ...withTrouble(maintenanceSteps(plan), trouble), op };
 };
 
 const hold = (method: 'PUT' | 'DELETE', about: string): Resource => ({
