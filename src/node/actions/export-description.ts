@@ -69,7 +69,10 @@ export function backupOfConfig(
   const in_use = Object.entries(config.hvparams).filter(
     ([key, value]) => Object.hasOwn(table, key) || !/^(False|0|)$/.test(String(value)),
   );
-  const hvparams = typed(Object.fromEntries(in_use), (key) => table[key]?.type);
+  const hvparams = Object.entries(typed(Object.fromEntries(in_use), (key) => table[key]?.type));
+  // Skein's own parameters, such as `uefi`, have no default, and would be left out as unknown.
+  const own = hvparams.filter(([key, value]) => table[key]?.level !== undefined && table[key].accepts(value));
+  const theirs = Object.fromEntries(hvparams.filter((entry) => !own.includes(entry)));
   const defaults: Params = { ...default_beparams, memory: 0 };
   const { memory, ...beparams } = typed(config.beparams, (key) => typeof defaults[key]);
   const template = fromGanetiTemplate(config.disk_template, cluster);
@@ -82,7 +85,7 @@ export function backupOfConfig(
     disk_template: isTemplateName(template) ? template : '',
     os: config.os ?? '',
     hypervisor,
-    hvparams: takeHvParams(hypervisor, hvparams, '', notes),
+    hvparams: { ...takeHvParams(hypervisor, theirs, '', notes), ...Object.fromEntries(own) },
     beparams: takeBeParams({ ...(memory && { maxmem: memory, minmem: memory }), ...beparams }, '', notes),
     osparams: config.osparams,
     tags: config.tags,

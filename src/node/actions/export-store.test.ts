@@ -39,6 +39,7 @@ const ganetis = `[export]\nversion = 0\nos = image+default
 [instance]\nname = web\ndisk_template = drbd\nhypervisor = kvm\ndisk0_dump = dump\ndisk0_size = 1024
 nic0_mac = AA:00:00:00:00:01\nnic0_ip = None\nnic0_network = None\nnic0_mode = routed\nnic0_link = 100
 [hypervisor]\nacpi = False\nserial_speed = 9600\nkernel_args = 1\nfuture = 1\nunused = False
+[skein_hypervisor]\nuefi = True
 [backend]\nmemory = 512\nvcpus = auto\nauto_balance = False
 [os_private]\npassword = hunter2\n`;
 
@@ -56,7 +57,7 @@ test('an export of Ganeti is listed, and described with typed settings and witho
     [found.disk_template, found.hvparams, found.beparams],
     [
       'mirror',
-      { acpi: false, serial_speed: 9600, kernel_args: '1' },
+      { acpi: false, serial_speed: 9600, kernel_args: '1', uefi: true },
       { maxmem: 512, minmem: 512, auto_balance: false },
     ],
   );
