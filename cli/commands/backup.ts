@@ -47,7 +47,7 @@ export function exportOp(name: string, options: ExportOptions): OpInput {
 async function exportInstance(session: Session, name: string, options: ExportOptions): Promise<ExitStatus> {
   const { ganeti } = session.globals;
   const asks = !(options.force || options.noshutdown || options.longSleep || options.params?.remove_instance);
-  const [cluster] = asks || ganeti ? await session.query('cluster', [], false) : [];
+  const [cluster] = asks ? await session.query('cluster', [], false) : [];
   const is_upgraded = Number(cluster?.feature_level) >= 3;
   if (asks) {
     const { name: instance, admin_state, hypervisor } = await session.queryOne('instance', name);
@@ -59,12 +59,7 @@ async function exportInstance(session: Session, name: string, options: ExportOpt
     const is_allowed = admin_state !== 'up' || (ganeti === true && is_brief);
     await confirm(session.terminal, text, is_allowed, ganeti ? '--long-sleep' : '--force');
   }
-  const defaults = ganeti && is_upgraded ? { dumps: 'auto' } : {};
-  return submitJobs(
-    session,
-    [[exportOp(name, { ...defaults, ...options, shutdown: !options.noshutdown })]],
-    options,
-  );
+  return submitJobs(session, [[exportOp(name, { ...options, shutdown: !options.noshutdown })]], options);
 }
 
 interface ImportOptions extends SubmitOptions, OsParameterOptions {
@@ -127,8 +122,8 @@ function addCommands(backup: Command, wrap: Wrap): void {
     .addOption(
       new Option(
         '--dumps <kind>',
-        'save raw images, or the output of the OS definition’s export script (default: raw; for gnt-backup, auto)',
-      ).choices(['raw', 'script', 'auto']),
+        'save raw images, or the output of the OS definition’s export script (default: raw)',
+      ).choices(['raw', 'script']),
     )
     .action(wrap(exportInstance));
   addOsParameterOptions(

@@ -152,7 +152,7 @@ test('exports of running guests', { timeout: 900_000 }, async (t) => {
     async () => {
       const add = 'instance add -t file -s 8m -o records --no-nics -B memory=128m --ignore-ipolicy';
       await run(`${add} -H uefi=true,tpm=true -n n2 efi`, 'n3');
-      await run('backup export -f --shutdown-timeout 0 --dumps auto -n n3 efi', 'n3');
+      await run('backup export -f --shutdown-timeout 0 --dumps script -n n3 efi', 'n3');
       await run('instance remove -f --shutdown-timeout 0 efi', 'n3');
       const own = join(lab.node('n3').data_dir, 'export', 'efi');
       const by_script = globSync(join(own, '*-*')).map((file) =>

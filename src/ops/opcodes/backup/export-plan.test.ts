@@ -5,10 +5,10 @@ import { lead, runOp } from '../../testing/harness.ts';
 import { NodeCallError } from '../../types.ts';
 import { exportMethod } from './export-plan.ts';
 
-const instance = { name: 'web', os: 'image+a', osparams: {}, hypervisor: 'kvm', admin_state: 'up' } as const;
+const instance = { name: 'web', os: 'image+a', hypervisor: 'kvm', admin_state: 'up' } as const;
 const wishes = { shutdown: true, long_sleep: false, remove_instance: false, dumps: 'raw' } as const;
 const method = (its: object, wished: object) =>
-  exportMethod({ ...instance, ...its }, { ...wishes, ...wished }, ['image+b', 'skein-debian+default']);
+  exportMethod({ ...instance, ...its }, { ...wishes, ...wished });
 
 test('a guest is down for the whole copy only if that is asked for or necessary', () => {
   for (const [its, wished, guest] of [
@@ -24,19 +24,8 @@ test('a guest is down for the whole copy only if that is asked for or necessary'
   assert.throws(() => method({ hypervisor: 'xen-pvm' }, { shutdown: false }), /needs kvm/);
 });
 
-test('an export script is used on request, or where its definition has laid out the disk', () => {
-  const auto = { dumps: 'auto' };
-  for (const [its, wished, by_script] of [
-    [{}, {}, false],
-    [{}, auto, true],
-    [{}, { ...auto, remove_instance: true }, false],
-    [{ os: '' }, auto, false],
-    [{ os: 'missing' }, auto, false],
-    [{ os: 'skein-debian+default' }, auto, false],
-    [{ osparams: { 'os-image': 'debian' } }, auto, false],
-    [{ osparams: { 'os-image': 'debian' } }, { dumps: 'script' }, true],
-  ] as const)
-    assert.equal(method(its, wished).by_script, by_script, JSON.stringify([its, wished]));
+test('an export script is used only on request', () => {
+  assert.deepEqual([method({}, {}).by_script, method({}, { dumps: 'script' }).by_script], [false, true]);
   assert.throws(() => method({ os: '' }, { dumps: 'script' }), /has no OS definition/);
 });
 

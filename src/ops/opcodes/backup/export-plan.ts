@@ -3,12 +3,11 @@
 import type { StateView } from '../../../config/api.ts';
 import { hypervisorHas, hypervisorsWith } from '../../../config/hypervisors/index.ts';
 import type { Instance } from '../../../config/model.ts';
-import { os_image_param, os_iso_param } from '../../../config/os-parameters.ts';
-import { osBase } from '../../../config/params.ts';
 import { wrongInput } from '../../params.ts';
 import { clusterOf } from '../common/lookup.ts';
 
-export const dump_choices = ['raw', 'script', 'auto'] as const;
+/** A script may save only the layout that its definition creates, so it is never the default. */
+export const dump_choices = ['raw', 'script'] as const;
 
 export interface ExportWishes {
   readonly shutdown: boolean;
@@ -23,7 +22,7 @@ export interface ExportMethod {
   readonly by_script: boolean;
 }
 
-type Exported = Pick<Instance, 'name' | 'os' | 'osparams' | 'hypervisor' | 'admin_state'>;
+type Exported = Pick<Instance, 'name' | 'os' | 'hypervisor' | 'admin_state'>;
 
 /** Whether every agent has the `export.*` verbs. */
 export const hasExportVerbs = (state: StateView): boolean => clusterOf(state).feature_level >= 3;
@@ -43,27 +42,10 @@ function guestDuring(
   );
 }
 
-/** A script may save only the layout that its definition creates, so `auto` uses it only where that is all there is to lose. */
-function usesScript(
-  { name, os, osparams }: Exported,
-  wishes: ExportWishes,
-  installed: readonly string[],
-): boolean {
-  if (wishes.dumps === 'raw') return false;
-  if (wishes.dumps === 'script' && os === '')
-    throw wrongInput(`instance ${name} has no OS definition, and so no export script`);
-  if (wishes.dumps === 'script') return true;
-  const is_foreign_layout = Boolean(osparams[os_image_param] || osparams[os_iso_param]);
-  // The scripts of Skein's own definitions only compress the whole disk.
-  const has_script = !os.startsWith('skein-') && installed.some((each) => osBase(each) === osBase(os));
-  return has_script && !is_foreign_layout && !wishes.remove_instance;
-}
-
-/** @param installed the OS definitions on its node. @throws OpError */
-export function exportMethod(
-  instance: Exported,
-  wishes: ExportWishes,
-  installed: readonly string[],
-): ExportMethod {
-  return { guest: guestDuring(instance, wishes), by_script: usesScript(instance, wishes, installed) };
+/** @throws OpError */
+export function exportMethod(instance: Exported, wishes: ExportWishes): ExportMethod {
+  const by_script = wishes.dumps === 'script';
+  if (by_script && instance.os === '')
+    throw wrongInput(`instance ${instance.name} has no OS definition, and so no export script`);
+  return { guest: guestDuring(instance, wishes), by_script };
 }

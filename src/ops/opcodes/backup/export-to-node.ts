@@ -45,7 +45,7 @@ function plan(ctx: RunContext, given: LocalExport, node: string): Plan {
   if (offline) throw new OpError('OpPrereqError', `node ${name} is marked offline`, 'wrong_state');
   const facts = exportFacts(ctx, given);
   const instance = needInstance(ctx.state, facts.uuid);
-  const method = exportMethod(instance, given, ctx.ports.live(facts.owner.node)?.os ?? []);
+  const method = exportMethod(instance, given);
   if (hasExportVerbs(ctx.state))
     return { facts, target: { uuid, name }, method: { ...method, os: instance.os } };
   if (method.guest === 'up' || given.dumps === 'script' || given.export_name !== null)
