@@ -202,6 +202,7 @@ const needs_lease: ReadonlySet<VerbName> = new Set([
   'backup.restore',
   'backup.create',
   'backup.load',
+  'export.send',
   'export.restore',
   'transfer.send',
   'transfer.receive',
