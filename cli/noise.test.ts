@@ -105,9 +105,10 @@ test('any command line ends, in words', { timeout: 170_000 }, async (t) => {
     const late = new Promise<never>((_, reject) => {
       timer = setTimeout(() => reject(new Error(`${shown} has not ended`)), most_ms);
     });
-    const { status, err } = await Promise.race([runCli(agent.socket, argv, { cwd }), late]).catch(
-      (error: Error) => assert.fail(`${shown}: ${error.stack}`),
-    );
+    const { status, err } = await Promise.race([
+      runCli(agent.socket, argv, { cwd, input_ends: true }),
+      late,
+    ]).catch((error: Error) => assert.fail(`${shown}: ${error.stack}`));
     clearTimeout(timer);
     statuses.set(status, (statuses.get(status) ?? 0) + 1);
     assert.ok(Object.values<number>(exit_status).includes(status), `${shown}: status ${status}`);

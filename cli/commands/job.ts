@@ -142,14 +142,7 @@ export const register: Register = (program, wrap) => {
     .option('--archived', 'include the jobs in this node’s archive')
     .action(
       wrap((session, args: string[], options: JobListOptions) =>
-        printList(
-          session,
-          'job',
-          args,
-          options,
-          statusFilter(options),
-          session.globals.ganeti ? [] : ['submitter'],
-        ),
+        printList(session, 'job', args, options, statusFilter(options)),
       ),
     );
   addListFields(job, wrap, 'job');

@@ -128,6 +128,8 @@ export function rowsHandler(
 export interface RunOptions {
   readonly tty?: boolean;
   readonly input?: string;
+  /** Otherwise standard input stays open, as on a terminal. */
+  readonly input_ends?: true;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   readonly columns?: number;
@@ -152,6 +154,7 @@ export async function runCli(
   const interrupts = new Set<() => void>();
   const stdin = new PassThrough();
   if (options.input !== undefined) stdin.write(options.input);
+  if (options.input_ends) stdin.end();
   const terminal: Terminal = {
     out: (text) => out.push(Buffer.from(text)),
     err: (text) => {

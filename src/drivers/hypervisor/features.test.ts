@@ -6,6 +6,7 @@ import { createHypervisorDrivers, type HypervisorHost } from './registry.ts';
 
 const drivers = createHypervisorDrivers({
   run_dir: '/nonexistent',
+  data_dir: '/nonexistent',
   network: new Map(),
 } as unknown as HypervisorHost);
 
