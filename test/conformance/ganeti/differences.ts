@@ -124,6 +124,15 @@ export const differences: readonly Difference[] = [
     ],
   },
   {
+    why: 'the reason trail has one more entry, which names the submitter',
+    asked: ['GET /2/jobs/2'],
+    differs: [
+      'body.ops[].reason: 2 items, ours 3',
+      'body.ops[].reason[][]: "gnt:opcode:network_add", ours "skein:file"',
+      'body.ops[].reason[][]: "job=2;index=0", ours "writer"',
+    ],
+  },
+  {
     why: 'the settings of data collectors are shown by skein cluster list-parameters',
     asked: ['gnt-cluster info'],
     differs: [
