@@ -71,7 +71,7 @@ async function peakMib(node: LabNode, work: () => Promise<unknown>): Promise<num
 
 async function measure(context: BenchContext, lab: Lab): Promise<void> {
   const { leader } = await settled(lab);
-  const size_mib = context.quick ? 256 : 4_096;
+  const size_mib = context.quick ? 256 : 2_048;
   const env = { PATH: process.env.PATH, SKEIN_SOCKET: leader.socket };
   const time = async (...argv: string[]): Promise<number> => (await timed(argv, env))[0];
   const skein = (line: string) => time(join(packageRoot(), 'bin', 'skein'), ...line.split(' '));
@@ -81,7 +81,7 @@ async function measure(context: BenchContext, lab: Lab): Promise<void> {
     (await leader.call('backup.list', { instance: 'web' })).backups.at(-1)!.size_bytes;
 
   await skein(
-    `instance add -t sharedfile -s ${size_mib} -n ${leader.name} --no-nics --no-install --no-start -B memory=32 web`,
+    `instance add -t sharedfile -s ${size_mib} -n ${leader.name} --no-nics --no-install --no-start -B memory=32m web`,
   );
   const [disk = ''] = await imagesOf(lab, leader.name, 'web');
   execFileSync('dd', [
@@ -133,7 +133,7 @@ async function measure(context: BenchContext, lab: Lab): Promise<void> {
 
 export const backup: Figure = {
   name: 'backup',
-  summary: 'backups and a restore of a running guest with 4 GiB of data, beside qemu-img convert',
+  summary: 'backups and a restore of a running guest with 2 GiB of data, beside qemu-img convert',
   root: false,
   needs: [
     ['qemu-img', 'qemu-utils'],
