@@ -93,7 +93,7 @@ async function measure(context: BenchContext, driver: KvmDriver): Promise<void> 
   try {
     // The first sample opens the connections.
     await sleep(2_000);
-    await phase(`${qemus.length} guests`, { kind: 'below', value: 1 }, context.quick ? 10 : 60, null);
+    await phase(`${qemus.length} guests`, { kind: 'below', value: 1 }, context.quick ? 15 : 60, null);
     await phase('the same with skein top', null, context.quick ? 4 : 10, 2);
   } finally {
     sampler.stop();

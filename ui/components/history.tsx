@@ -59,7 +59,7 @@ export function HistoryGraphs({ kind, name, graphs }: Props) {
             </Grid>
           ) : (
             <Empty title="No usage was recorded in this period">
-              Usage is recorded every 10 seconds while it runs.
+              Usage is recorded every 15 seconds while it runs.
             </Empty>
           )
         }

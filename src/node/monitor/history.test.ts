@@ -9,14 +9,14 @@ import { meanLoads, ownLoadParts } from './measured-load.ts';
 
 const start_s = 1_800_000_000;
 
-/** One sample every 10 seconds, the first 10 seconds after `from_s`. */
+/** One sample every 15 seconds, the first 15 seconds after `from_s`. */
 function filled(
   values: readonly (number | null)[],
   from_s = start_s,
   histories = new Histories(),
 ): Histories {
   for (const [at, cpu_cores] of values.entries())
-    histories.add('u1', ['cpu_cores'], from_s + 10 * (at + 1), { cpu_cores });
+    histories.add('u1', ['cpu_cores'], from_s + 15 * (at + 1), { cpu_cores });
   return histories;
 }
 
@@ -24,9 +24,9 @@ const read = (histories: Histories, seconds: number, now_s: number) =>
   histories.read('u1', gridOf(seconds, now_s))?.['cpu_cores'];
 
 test('the last hour has every sample, and a longer time has the mean of two minutes', () => {
-  const histories = filled([...Array(11).fill(1), null, 2, 4]);
-  assert.deepEqual(read(histories, 40, start_s + 145), [1, null, 2, 4]);
-  assert.deepEqual(read(histories, 7_200, start_s + 145)?.slice(-3), [null, 1, 3]);
+  const histories = filled([...Array(7).fill(1), null, 2, 4]);
+  assert.deepEqual(read(histories, 60, start_s + 155), [1, null, 2, 4]);
+  assert.deepEqual(read(histories, 7_200, start_s + 155)?.slice(-3), [null, 1, 3]);
 });
 
 test('an old value does not reappear when the ring comes round', () => {
@@ -44,11 +44,11 @@ test('a guest that left a day ago is forgotten, and so are the earliest of too m
 });
 
 test('the history and the load of a migrated guest are joined from both nodes', () => {
-  const nodes = [filled([4], start_s + 30), filled([1, 1, 1, 0])];
-  const parts = nodes.map((histories) => histories.read('u1', gridOf(40, start_s + 45))!);
+  const nodes = [filled([4], start_s + 45), filled([1, 1, 1, 0])];
+  const parts = nodes.map((histories) => histories.read('u1', gridOf(60, start_s + 65))!);
   assert.deepEqual(mergeSeries(['cpu_cores'], 4, parts), { cpu_cores: [1, 1, 1, 4] });
   assert.equal(
-    meanLoads(nodes.flatMap((histories) => ownLoadParts(histories, start_s + 45))).get('u1'),
+    meanLoads(nodes.flatMap((histories) => ownLoadParts(histories, start_s + 65))).get('u1'),
     7 / 5,
   );
 });
@@ -60,7 +60,7 @@ test('the history survives a restart, and a damaged file is ignored', async (t) 
   await writeHistoryFile(path, filled([1, 2]).save());
   const restarted = new Histories();
   restarted.load(await readHistoryFile(path));
-  assert.deepEqual(read(filled([3], start_s + 20, restarted), 30, start_s + 35), [1, 2, 3]);
+  assert.deepEqual(read(filled([3], start_s + 30, restarted), 45, start_s + 50), [1, 2, 3]);
   const bytes = await readFile(path);
   for (const damaged of [Buffer.alloc(0), bytes.subarray(0, 500), Buffer.from(bytes).fill(1, 500, 510)]) {
     await writeFile(path, damaged);

@@ -1,11 +1,11 @@
 /**
- * The history of a host and its guests, in rings of a fixed size: the last hour in steps of 10 seconds, and the last day
+ * The history of a host and its guests, in rings of a fixed size: the last hour in steps of 15 seconds, and the last day
  * in steps of 2 minutes. A subject takes about 64 kB. Pure.
  */
 import { rounded } from './rates.ts';
 import { max_history_s, type Series } from './usage-types.ts';
 
-export const fine_step_s = 10;
+export const fine_step_s = 15;
 const fine_span_s = 3_600;
 const coarse_step_s = 120;
 /** A host that sees more guests than this in a day forgets those that left first. */

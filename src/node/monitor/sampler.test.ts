@@ -23,14 +23,14 @@ test('a hypervisor that hangs is asked once, and holds up neither the others nor
     ]),
     onStep: (_time_s, _before, now) => steps.push(now),
   });
-  await env.advance(25_000);
+  await env.advance(35_000);
   assert.deepEqual(
     steps.map(({ guests, answered }) => [guests.size, answered.get('hung')]),
     Array(3).fill([1, false]),
   );
   assert.deepEqual([calls, env.complaints.length], [1, 1]);
   hung.resolve([]);
-  await env.advance(10_000);
+  await env.advance(15_000);
   assert.equal(steps.at(-1)?.answered.get('hung'), true);
   sampler.stop();
   assert.equal(env.timers, 0);

@@ -1,4 +1,4 @@
-/** Reads the counters of this host and its guests: every 10 seconds for the history, and in between for whoever asks. */
+/** Reads the counters of this host and its guests: every 15 seconds for the history, and in between for whoever asks. */
 import type { HostCounters } from '../../drivers/host/host-counters.ts';
 import type { GuestCounters } from '../../drivers/hypervisor/usage-types.ts';
 import type { Env } from '../host/env.ts';
