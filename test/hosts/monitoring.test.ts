@@ -171,7 +171,10 @@ describe('monitoring', { timeout: 900_000 }, () => {
   test('a guest keeps its history when it migrates, and the balancer can then get its load', async () => {
     const history = async (): Promise<History> =>
       JSON.parse(await api('n3', 'instances/web1/history?seconds=900'));
-    await waitUntil(async () => (await history()).series['cpu_cores']!.some((value) => value !== null), 'a sample');
+    await waitUntil(
+      async () => (await history()).series['cpu_cores']!.some((value) => value !== null),
+      'a sample',
+    );
     const earlier = await history();
     const at = earlier.series['cpu_cores']!.findIndex((value) => value !== null);
     assert.ok(at >= 0);
