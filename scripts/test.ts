@@ -23,6 +23,15 @@ interface Suite {
 
 /** A file belongs to the first suite here that matches it. Most tests of real agents wait, so two run at once. */
 const suites: Readonly<Record<string, Suite>> = {
+  // With these, CI would not end within its hour.
+  slow: {
+    files: [
+      'test/conformance/htools-hspace.test.ts',
+      'test/cluster/{ganeti-move,leave-leader-death,load,mirror-copies,moving-in}.test.ts',
+    ],
+    concurrency: 2,
+    timeout_ms: 600_000,
+  },
   peers: {
     files: [
       'test/cluster/ganeti*.test.ts',
