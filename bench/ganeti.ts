@@ -9,9 +9,10 @@ import { ganetiPrograms, type RunCommand } from '../test/conformance/ganeti/peer
 import { type RealGaneti, startGaneti } from '../test/conformance/ganeti/real-ganeti.ts';
 import { nowMs } from './clock.ts';
 import type { BenchContext, Figure } from './figure.ts';
-import { pidsOf, pssMib } from './idle.ts';
+
 import { jobsTogether, oneJob, together } from './job.ts';
 import { emitRatio, measureSeries } from './measure.ts';
+import { pidsOf, pssMib } from './node-cost.ts';
 import { settled, withLab } from './skein-lab.ts';
 
 interface Step {

@@ -1,68 +1,67 @@
-/** What a node costs that has nothing to do: memory of all its processes (PSS: shared pages split) and processor time. */
-import { readFileSync } from 'node:fs';
-import { hostProcesses } from '../cli/lab/host.ts';
-import type { LabNode } from '../cli/lab/lab.ts';
-import { nowMs, sleep } from './clock.ts';
-import type { BenchContext, Figure } from './figure.ts';
+/** What a node costs that has nothing to do: the memory and processor time of all its processes, by its role. */
+import type { Lab } from '../cli/lab/lab.ts';
+import { sleep } from './clock.ts';
+import type { BenchContext, Figure, Goal } from './figure.ts';
 import { measureSeries } from './measure.ts';
-import { settled, withLab } from './skein-lab.ts';
+import { measureNodes } from './node-cost.ts';
+import { withLab } from './skein-lab.ts';
 
-/** USER_HZ of every Linux that Node runs on. */
-const tick_ms = 10;
-/** After start-up, garbage is collected and code compiled. */
+/** After start-up, garbage is collected, code is compiled and the voters are chosen. */
 const rest_s = 90;
 
-/** Proportional set size, in MiB. */
-export function pssMib(pid: number): number {
-  const match = /^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'));
-  if (!match) throw new Error(`/proc/${pid}/smaps_rollup names no Pss`);
-  return Number(match[1]) / 1024;
+const below = (value: number): Goal => ({ kind: 'below', value });
+
+export interface IdleGoals {
+  /** Percent of one core. */
+  readonly leader_cpu: number;
+  /** null in a small lab, where few processes share the pages of Node itself. */
+  readonly pss_mib: number | null;
 }
 
-/** Time in user and system mode since the process began (proc(5), fields 14 and 15). */
-function cpuMs(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * tick_ms;
-}
-
-/** Keeper and agent. */
-export function pidsOf(node: LabNode): readonly number[] {
-  return hostProcesses(node).map(({ pid }) => pid);
-}
-
-async function measure(context: BenchContext, nodes: readonly LabNode[], seconds: number): Promise<void> {
-  const memory = measureSeries(context, 'idle/PSS of a node', 'MiB', { kind: 'below', value: 220 });
-  const cpu = measureSeries(context, 'idle/CPU of a node', '%', { kind: 'below', value: 2 });
-  const before = nodes.map((node) => pidsOf(node).map((pid) => [pid, cpuMs(pid)] as const));
-  const begun_ms = nowMs();
-  await sleep(seconds * 1000);
-  const took_ms = nowMs() - begun_ms;
-  const parts: string[] = [];
-  for (const [at, node] of nodes.entries()) {
-    // Helpers that have ended meanwhile are no part of an idle node.
-    const lasting = new Set(pidsOf(node));
-    const processes = (before[at] ?? []).filter(([pid]) => lasting.has(pid));
-    const each = processes.map(([pid]) => pssMib(pid));
-    memory.add(each.reduce((sum, mib) => sum + mib, 0));
-    cpu.add((100 * processes.reduce((sum, [pid, used_ms]) => sum + cpuMs(pid) - used_ms, 0)) / took_ms);
-    parts.push(each.map((mib) => mib.toFixed(0)).join('+'));
+/** Measures all nodes of a lab at rest, and reports the leader, the other voters and the non-voters under `prefix`. */
+export async function reportIdle(
+  context: Pick<BenchContext, 'emit'>,
+  prefix: string,
+  lab: Lab,
+  seconds: number,
+  goals: IdleGoals,
+): Promise<void> {
+  const { rows } = await lab.nodes[0]!.call('query', { resource: 'node', fields: ['name', 'role'] });
+  const roles = new Map(rows.map((row) => [row.name, row.role]));
+  const cpu = (who: string, goal: number) =>
+    measureSeries(context, `${prefix}/CPU of ${who}`, '%', below(goal));
+  const [leader, voters, others] = [
+    cpu('the leader', goals.leader_cpu),
+    cpu('a voter', 1),
+    cpu('a non-voter', 0.4),
+  ];
+  const memory_goal = goals.pss_mib === null ? null : below(goals.pss_mib);
+  const memory = measureSeries(context, `${prefix}/PSS of a node`, 'MiB', memory_goal);
+  for (const { node, cpu_percent, pss_mib } of await measureNodes(lab.nodes, seconds)) {
+    const role = roles.get(node.name);
+    (role === 'M' ? leader : role === 'C' ? voters : others).add(cpu_percent);
+    memory.add(pss_mib);
   }
-  memory.emit(`keeper+agent of the three nodes: ${parts.join(', ')}`);
-  cpu.emit(
-    `of one core, over ${seconds} s, the three nodes: ${cpu.values.map((v) => v.toFixed(2)).join(', ')}`,
-  );
+  for (const series of [leader, voters, others])
+    if (series.values.length > 0) series.emit(`of one core, over ${seconds} s`);
+  memory.emit('keeper, agent and helpers');
 }
 
 export const idle: Figure = {
   name: 'idle',
-  summary: 'memory and processor time of a node with nothing to do, three nodes',
+  summary: 'memory and processor time of a node with nothing to do, in clusters of three and seven nodes',
   root: false,
   needs: [],
-  run: (context) =>
-    withLab(async (lab) => {
-      await settled(lab);
-      await sleep((context.quick ? 2 : rest_s) * 1000);
-      await measure(context, lab.nodes, context.quick ? 10 : 60);
-    }),
+  async run(context) {
+    for (const nodes of [3, 7]) {
+      const measure = async (lab: Lab): Promise<void> => {
+        await sleep((context.quick ? 5 : rest_s) * 1000);
+        await reportIdle(context, `idle/${nodes} nodes`, lab, context.quick ? 10 : 60, {
+          leader_cpu: 1,
+          pss_mib: null,
+        });
+      };
+      await withLab(measure, 'fake', undefined, nodes);
+    }
+  },
 };

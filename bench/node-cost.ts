@@ -1,0 +1,69 @@
+/** What the processes of lab nodes cost: memory, with shared pages split between their users, and processor time. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { hostProcesses } from '../cli/lab/host.ts';
+import type { LabNode } from '../cli/lab/lab.ts';
+import { nowMs, sleep } from './clock.ts';
+
+export interface NodeCost {
+  readonly node: LabNode;
+  /** Percent of one core. */
+  readonly cpu_percent: number;
+  /** At the end of the measurement. */
+  readonly pss_mib: number;
+}
+
+/** Proportional set size, in MiB. */
+export function pssMib(pid: number): number {
+  const match = /^Pss:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'));
+  if (!match) throw new Error(`/proc/${pid}/smaps_rollup names no Pss`);
+  return Number(match[1]) / 1024;
+}
+
+/** The time that the present threads of a process have run. The scheduler counts nanoseconds, unlike `/proc/PID/stat`. */
+export function cpuMs(pid: number): number {
+  const nanoseconds = readdirSync(`/proc/${pid}/task`).map(
+    (thread) =>
+      unlessGone(() =>
+        Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1'), 10),
+      ) ?? 0,
+  );
+  return sum(nanoseconds) / 1e6;
+}
+
+/** The keeper, the agent and their helpers. */
+export function pidsOf(node: LabNode): readonly number[] {
+  return hostProcesses(node).map(({ pid }) => pid);
+}
+
+/** Watches the nodes for `seconds`. A process that begins or ends meanwhile is not counted. */
+export async function measureNodes(nodes: readonly LabNode[], seconds: number): Promise<readonly NodeCost[]> {
+  const reading = (pid: number) => unlessGone(() => ({ pid, used_ms: cpuMs(pid), at_ms: nowMs() }));
+  const before = nodes.map(pidsOf).map((pids) => pids.flatMap((pid) => reading(pid) ?? []));
+  await sleep(seconds * 1000);
+  const shares = before.map((processes) =>
+    processes.map((first) => {
+      const last = reading(first.pid);
+      return last ? (100 * (last.used_ms - first.used_ms)) / (last.at_ms - first.at_ms) : 0;
+    }),
+  );
+  return nodes.map((node, at) => ({
+    node,
+    cpu_percent: sum(shares[at] ?? []),
+    pss_mib: sum((before[at] ?? []).map(({ pid }) => unlessGone(() => pssMib(pid)) ?? 0)),
+  }));
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
+
+/** null: the process or thread has ended. */
+function unlessGone<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ESRCH') return null;
+    throw error;
+  }
+}
