@@ -8,26 +8,37 @@ import type { Env, LogLevel } from './env.ts';
 import { fatalStatus } from './fatal-error.ts';
 
 const longest_delay_ms = 2 ** 31 - 1;
+const reread_ms = 1000;
+/** `Date.now` counts whole milliseconds, so a smaller difference means nothing. */
+const wall_step_ms = 2;
 
 const level_rank: Record<LogLevel, number> = { debug: 0, info: 1, warn: 2, error: 3 };
 
 /**
  * `/proc/uptime` counts suspends but has a resolution of 10 ms; the monotonic clock is fine but stands still in a
  * suspend. Their difference only grows (by suspends), so its largest reading makes one clock out of both.
+ *
+ * Reading the file is expensive, and a suspend also moves the wall clock. The file is therefore read only when the wall
+ * clock has moved against the monotonic clock, and at least once a second in case a step has hidden a suspend.
  */
 export function bootClock(): () => number {
   const fd = openSync('/proc/uptime', 'r');
   const buffer = Buffer.alloc(64);
   let offset_ms = Number.NEGATIVE_INFINITY;
-  let last_ms = 0;
+  let read_at_ms = Number.NEGATIVE_INFINITY;
+  let wall_offset_ms = 0;
   process.once('exit', () => closeSync(fd));
   return () => {
+    const monotonic_ms = performance.now();
+    const wall_ms = Date.now() - monotonic_ms;
+    if (monotonic_ms - read_at_ms < reread_ms && Math.abs(wall_ms - wall_offset_ms) < wall_step_ms)
+      return monotonic_ms + offset_ms;
     const length = readSync(fd, buffer, 0, buffer.length, 0);
     const uptime_ms = Number.parseFloat(buffer.toString('latin1', 0, length)) * 1000;
-    const monotonic_ms = performance.now();
-    offset_ms = Math.max(offset_ms, uptime_ms - monotonic_ms);
-    last_ms = Math.max(last_ms, monotonic_ms + offset_ms);
-    return last_ms;
+    read_at_ms = performance.now();
+    wall_offset_ms = wall_ms;
+    offset_ms = Math.max(offset_ms, uptime_ms - read_at_ms);
+    return read_at_ms + offset_ms;
   };
 }
 

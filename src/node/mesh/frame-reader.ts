@@ -89,7 +89,7 @@ function frameLength(bytes: Uint8Array, at: number): number {
 export function joinFrames(frames: readonly Uint8Array[]): Uint8Array {
   let total = 0;
   for (const frame of frames) total += frame_header_bytes + frame.byteLength;
-  const out = new Uint8Array(total);
+  const out = Buffer.allocUnsafe(total);
   let at = 0;
   for (const frame of frames) {
     const length = frame.byteLength;

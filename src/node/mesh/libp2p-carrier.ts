@@ -4,7 +4,7 @@
  * guard against strangers only.
  */
 
-import type { Connection, ConnectionEncrypter, PrivateKey, Stream } from '@libp2p/interface';
+import type { Connection, PrivateKey, Stream } from '@libp2p/interface';
 import { noise } from '@libp2p/noise';
 import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
@@ -17,8 +17,8 @@ import {
   DialError,
   type MeshEnv,
 } from './carrier.ts';
-import { joinWrites } from './joined-writes.ts';
 import { Libp2pConnection, Libp2pStream } from './libp2p-connection.ts';
+import { withFastPath } from './libp2p-fast-path.ts';
 import {
   join_protocol,
   type MeshProtocol,
@@ -57,14 +57,16 @@ export async function createLibp2pCarrier(
       // No inactivity timeout: an idle link is the mesh's business.
       tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, backlog: 511 }),
     ],
-    connectionEncrypters: [joiningWrites(noise(), env)],
+    connectionEncrypters: [noise()],
     streamMuxers: [
-      yamux({
-        enableKeepAlive: false,
-        maxInboundStreams: mesh_limits.max_byte_streams + 16,
-        maxOutboundStreams: mesh_limits.max_byte_streams + 16,
-        streamOptions: { maxWriteBufferLength: 16 * 1024 * 1024 },
-      }),
+      withFastPath(
+        yamux({
+          enableKeepAlive: false,
+          maxInboundStreams: mesh_limits.max_byte_streams + 16,
+          maxOutboundStreams: mesh_limits.max_byte_streams + 16,
+          streamOptions: { maxWriteBufferLength: 16 * 1024 * 1024 },
+        }),
+      ),
     ],
     connectionMonitor: { enabled: false },
     connectionManager: {
@@ -89,21 +91,6 @@ export async function createLibp2pCarrier(
     },
   });
   return new Libp2pCarrier(node, env, events).begin();
-}
-
-/** Most of our frames are heartbeats of some forty bytes: joined, an idle leader makes a third of the system calls. */
-function joiningWrites<C>(
-  make: (components: C) => ConnectionEncrypter,
-  env: MeshEnv,
-): (components: C) => ConnectionEncrypter {
-  return (components) => {
-    const encrypter = make(components);
-    return {
-      protocol: encrypter.protocol,
-      secureInbound: (connection, options) => encrypter.secureInbound(joinWrites(connection, env), options),
-      secureOutbound: (connection, options) => encrypter.secureOutbound(joinWrites(connection, env), options),
-    };
-  };
 }
 
 class Libp2pCarrier implements Carrier {

@@ -1,6 +1,7 @@
 /** libp2p's connections and streams in the carrier's terms. Nothing here decides anything. */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { CarrierConnection, CarrierStream, MeshEnv } from './carrier.ts';
+import { onStreamData } from './libp2p-fast-path.ts';
 import type { MeshProtocol } from './limits.ts';
 import { errorText } from './wire.ts';
 
@@ -36,11 +37,7 @@ export class Libp2pStream implements CarrierStream {
   }
 
   onData(handler: (chunk: Uint8Array) => void): void {
-    this.#stream.addEventListener('message', (event) => {
-      const { data } = event;
-      if (data instanceof Uint8Array) handler(data);
-      else for (const part of data) handler(part);
-    });
+    onStreamData(this.#stream, handler);
   }
 
   onDrain(handler: () => void): void {
