@@ -22,6 +22,7 @@ import { HarmOracle } from './oracles-harm.ts';
 import { doneAgain } from './oracles-jobs.ts';
 import { MirrorOracle } from './oracles-mirror.ts';
 import { writesOn } from './oracles-programs.ts';
+import { TimingOracle } from './oracles-timing.ts';
 import { RareStates } from './rare-states.ts';
 import type { Turn } from './virtual-time.ts';
 import { VirtualTime } from './virtual-time.ts';
@@ -100,6 +101,7 @@ export class SimCluster {
     const ha = options.lease === 'scaled' ? scaled_ha : default_ha;
     this.weather = new Weather(this);
     this.rare = new RareStates(this);
+    this.oracles.timing = new TimingOracle(this, options.habits.master_ip_hangs > 0);
     this.oracles.leading = (name, what) => this.#leading(name, what);
     this.oracles.asksForStep = (name, key) => {
       const state = this.hosts.find((host) => host.name === name)?.member?.state;
@@ -246,11 +248,13 @@ export class SimCluster {
     if (!host || !member) return;
     if (what === 'hands-over') {
       this.rare.handsOver();
+      this.oracles.timing?.excuse(name);
       return;
     }
     this.oracles.leases.elected(member.file.generation, member.replica.status().term);
     if (what === 'elected') {
       this.rare.elected(member);
+      this.oracles.timing?.leads(host);
       return;
     }
     this.oracles.leads(host.name, member);

@@ -20,8 +20,11 @@ export class Links {
   /** How often, by sender, then by receiver: asked for all pairs several times a second. */
   readonly #cut = new Map<string, Map<string, number>>();
   readonly #frozen = new Set<string>();
+  readonly #time: VirtualTime;
+  #changed_ms = Number.NEGATIVE_INFINITY;
 
   constructor(time: VirtualTime, knobs: Knobs, delays: Delays) {
+    this.#time = time;
     this.#delays = delays;
     this.network = createMemoryNetwork(
       {
@@ -31,6 +34,7 @@ export class Links {
         log: () => undefined,
       },
       () => this.#delays.least_ms + knobs.exponential(this.#delays.mean_ms),
+      (from, to) => !this.isCut(from, to),
     );
   }
 
@@ -41,6 +45,13 @@ export class Links {
   /** From now on, between all hosts. */
   setDelays(delays: Delays): void {
     this.#delays = delays;
+    this.#changed_ms = this.#time.now_ms;
+  }
+
+  /** Whether the two have been connected for `for_ms`, by a network that fast. */
+  wasSound(a: string, b: string, for_ms: number, round_trip_ms: number): boolean {
+    const is_fast = 2 * (this.#delays.least_ms + 5 * this.#delays.mean_ms) <= round_trip_ms;
+    return is_fast && this.#time.now_ms - this.#changed_ms > for_ms && !this.isCut(a, b) && !this.isCut(b, a);
   }
 
   /** Mean of what comes on top, in milliseconds. */
@@ -60,6 +71,7 @@ export class Links {
   }
 
   heal(from: string, to: string): void {
+    this.#changed_ms = this.#time.now_ms;
     const cut = this.#cut.get(from);
     const left = (cut?.get(to) ?? 0) - 1;
     if (left > 0) cut?.set(to, left);
@@ -71,6 +83,7 @@ export class Links {
   healAll(): void {
     const pairs = [...this.#cut].flatMap(([from, cut]) => [...cut.keys()].map((to) => [from, to] as const));
     this.#cut.clear();
+    this.#changed_ms = this.#time.now_ms;
     for (const [from, to] of pairs) this.#apply(from, to);
   }
 

@@ -14,6 +14,7 @@ import type { Harm } from './oracles-harm.ts';
 import { LeaseOracles } from './oracles-leases.ts';
 import type { MirrorOracle } from './oracles-mirror.ts';
 import { PlacementOracle } from './oracles-placement.ts';
+import type { TimingOracle } from './oracles-timing.ts';
 import type { VirtualTime } from './virtual-time.ts';
 import { type Leading, total_memory_mib } from './world.ts';
 
@@ -127,6 +128,7 @@ export class Oracles {
     if (held) {
       this.#address.set(host, this.#time.now_ms);
       this.#taken_by.set(host, this.actingOn(host));
+      this.timing?.tookAddress(host, this.holders);
       if (this.#address.size > 1)
         for (const most_ms of [most_address_overlap_ms, most_dead_overlap_ms])
           this.#time.after(most_ms, () => this.#checkOverlap(most_ms));
@@ -137,6 +139,7 @@ export class Oracles {
 
   keeperStoodStill(host: string): void {
     this.#stood_still.set(host, this.#time.now_ms);
+    this.timing?.excuse(host);
   }
 
   /** Called while a host stands still, too: `frozen` says so. */
@@ -166,6 +169,15 @@ export class Oracles {
 
   get holders(): readonly string[] {
     return [...this.#address.keys()];
+  }
+
+  // ---- O14
+
+  /** Set by the cluster. */
+  timing: TimingOracle | null = null;
+
+  gaveUpLeader(host: string, leader: number): void {
+    this.timing?.gaveUp(host, leader);
   }
 
   // ---- O11

@@ -11,6 +11,10 @@ import type { CoreStatus, Entry, MemberId, Message, Ready } from '../../src/cons
 function wrapped(inner: Core, changed: Partial<Core>): Core {
   const real: Core = {
     tick: () => inner.tick(),
+    idleTicks: () => inner.idleTicks(),
+    lateLeader: () => inner.lateLeader(),
+    leaderUnreachable: (delay_ticks) => inner.leaderUnreachable(delay_ticks),
+    electedAfter: () => inner.electedAfter(),
     step: (m) => inner.step(m),
     propose: (payloads) => inner.propose(payloads),
     proposeChange: (changes) => inner.proposeChange(changes),

@@ -22,8 +22,8 @@ export const election_mutants: readonly Mutant[] = [
     edits: [
       consensus(
         'core/election',
-        's.votes.clear();\n  ask(s, false, transfer);',
-        's.votes.clear();\n  if (!isLoneVoter(s.configuration, s.id)) s.votes.set(s.id, true);\n  ask(s, false, transfer);',
+        'ask(s, false, transfer);',
+        'if (!isLoneVoter(s.configuration, s.id)) s.votes.set(s.id, true);\n  ask(s, false, transfer);',
       ),
       consensus(
         'core/election',
@@ -169,11 +169,7 @@ export const election_mutants: readonly Mutant[] = [
     danger: 'A leader that was frozen for longer than an election timeout acts on a lead that is over.',
     simulator: 'raft',
     edits: [
-      consensus(
-        'replica/replica',
-        "this.stepDown('the agent hung for longer than an election timeout');",
-        '',
-      ),
+      consensus('replica/replica', "this.#resign('the agent hung for longer than an election timeout');", ''),
     ],
   },
   {

@@ -32,6 +32,7 @@ const names: readonly (readonly [RegExp, string])[] = [
   [/finds damage where none/, 'damage without any'],
   [/committed, but no quorum/, 'commit by a quorum'],
   [/beyond commit|went from/, 'monotony of status'],
+  [/^silence of predecessors/, 'silence of predecessors'],
   [/^read index|^read \d+: index/, 'read index'],
   [/^relay \d+ forwards/, 'relays forward what is committed'],
   [/^entry .* before it is on disk/, 'applied before durable'],

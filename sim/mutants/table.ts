@@ -14,11 +14,13 @@ import { relay_mutants } from './relays.ts';
 import { repair_mutants } from './repairs.ts';
 import { replication_mutants } from './replication.ts';
 import { storage_mutants } from './storage.ts';
+import { timing_mutants } from './timing.ts';
 import { watchdog_mutants } from './watchdogs.ts';
 import { xen_mutants } from './xen.ts';
 
 export const mutants: readonly Mutant[] = [
   ...election_mutants,
+  ...timing_mutants,
   ...replication_mutants,
   ...membership_mutants,
   ...relay_mutants,

@@ -224,7 +224,11 @@ export class Member {
       ...flow,
       ...(relays === null ? {} : { relays }),
     };
-    const replica = openReplica({ id: this.id, timing, limits }, { log, machine, transport, env, spool });
+    const replica = openReplica(
+      { id: this.id, timing, limits, adaptive: () => w.knobs.adaptive },
+      { log, machine, transport, env, spool },
+    );
+    w.watch.succession.watchReads(replica);
     life.running = { replica, log, machine };
     w.clock.stir(env);
   }

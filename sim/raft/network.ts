@@ -94,6 +94,10 @@ export class SimNetwork {
       onPeer: (handler) => {
         end.onPeer = handler;
       },
+      probe: (to) => {
+        const reached = this.#ends.has(to) && this.#link(id, to).blocks + this.#link(to, id).blocks === 0;
+        return new Promise((resolve) => void process.after(2 * this.knobs.delay_ms, () => resolve(reached)));
+      },
     };
   }
 

@@ -20,6 +20,7 @@ export interface SwarmKnobs {
   readonly learners: number;
   readonly max_members: number;
   readonly timing: Timing;
+  readonly adaptive: boolean;
   readonly network: NetworkKnobs;
   readonly clock_drift: number;
   readonly event_cost_ms: number;
@@ -189,6 +190,7 @@ function drawFaults(k: Knobs): SwarmKnobs {
     restart_ms: k.exponential(2000, 10_000),
     stability_ms: k.range(500, 10_000),
     relays: null,
+    adaptive: k.chance(0.7),
   };
 }
 

@@ -7,6 +7,7 @@ import { decodeCommand } from './kv.ts';
 import type { Member } from './member.ts';
 import { textOf } from './oracle.ts';
 import { relayEnds } from './relays.ts';
+import { SuccessionOracle } from './succession.ts';
 import { FrameWatch } from './watch-frames.ts';
 import { lastIndex, type Slot, type WatchedLog } from './watched-log.ts';
 import type { World } from './world.ts';
@@ -14,6 +15,7 @@ import type { World } from './world.ts';
 export class Watch {
   readonly #world: World;
   readonly frames: FrameWatch;
+  readonly succession: SuccessionOracle;
   #leader: { readonly id: MemberId; readonly term: number } = { id: 0, term: 0 };
   #joint_at_leader = false;
   #down = 0;
@@ -22,6 +24,7 @@ export class Watch {
   constructor(world: World) {
     this.#world = world;
     this.frames = new FrameWatch(world);
+    this.succession = new SuccessionOracle(world);
   }
 
   /** After every event of a member. */
@@ -146,6 +149,7 @@ export class Watch {
         w.relied(member, other, age_ms);
     }
     this.frames.leads(member.id);
+    this.succession.elected(now, member.now_ms);
     this.#leader = { id: member.id, term: now.term };
     this.#joint_at_leader = isJoint(now);
   }

@@ -33,6 +33,9 @@ export const first_level: KnownLevels = { oldest: 1, newest: 1 };
 /** What this version can be part of. */
 export const known_levels: KnownLevels = { oldest: 1, newest: 3 };
 
+/** From this level on, Raft uses adaptive timing (docs/internals/consensus.md). */
+export const adaptive_timing_level = 3;
+
 /** A command, or what a field of one asks for. */
 type Feature =
   | Command['type']

@@ -33,6 +33,17 @@ export class ConsensusError extends Error {
   }
 }
 
+/** What a leader knows about all earlier leaders, on the `now_ms` clock. */
+export interface Predecessors {
+  /** No quorum round of theirs that succeeded began later than this. Without adaptive timing, it is the time of the election. */
+  readonly quorum_at_ms: number;
+  /**
+   * One that went silent may rely on its last round until then. It is 0 if that is over, if the leader handed over or
+   * its connections closed, and without adaptive timing.
+   */
+  readonly rely_until_ms: number;
+}
+
 export interface ReplicaStatus extends CoreStatus {
   /** The leader has committed and applied an entry of its own term: it may take up a leader's duties. */
   readonly established: boolean;
@@ -41,6 +52,8 @@ export interface ReplicaStatus extends CoreStatus {
    * leader have closed elect another within a few ticks, while this one has heard of nothing. It can commit nothing then.
    */
   readonly quorum_at_ms: number;
+  /** Leader only. */
+  readonly predecessors?: Predecessors;
 }
 
 export interface ReplicaEvents {

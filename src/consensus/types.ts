@@ -92,6 +92,14 @@ export interface RelayReport {
   readonly round: number;
 }
 
+/** What a voter knows about the leaders that it has heard. */
+export interface Silence {
+  /** It has heard no leader for at least this long. */
+  readonly ticks: number;
+  /** A leader that went silent may rely on its last quorum round for at most this much longer. */
+  readonly wait_ticks: number;
+}
+
 export type Message =
   | (Envelope & {
       readonly type: 'vote';
@@ -101,8 +109,15 @@ export type Message =
       readonly last_term: number;
       /** Set on a leadership transfer: voters answer although they hear a leader (thesis, section 4.2.3). */
       readonly transfer: boolean;
+      /** Asks for the voter's {@link Silence}. Only members with adaptive timing can read the question or the answer. */
+      readonly asks_silence?: true;
     })
-  | (Envelope & { readonly type: 'vote-reply'; readonly pre: boolean; readonly granted: boolean })
+  | (Envelope & {
+      readonly type: 'vote-reply';
+      readonly pre: boolean;
+      readonly granted: boolean;
+      readonly silence?: Silence;
+    })
   | (Envelope & {
       readonly type: 'append';
       readonly prev_index: number;
@@ -234,6 +249,11 @@ export interface Transport {
   onMessage(handler: (from: MemberId, bytes: Uint8Array) => void): void;
   /** Called with `true` when a connection to a peer is up, `false` at once when it closed. */
   onPeer(handler: (peer: MemberId, up: boolean) => void): void;
+  /**
+   * Whether the peer's host answers within the timeout, even if its process is stalled. Never rejects. Without this
+   * method, a silent leader is always given the whole election timeout.
+   */
+  probe?(peer: MemberId, timeout_ms: number): Promise<boolean>;
 }
 
 /** Time and chance, handed in so that a simulation can own both. */

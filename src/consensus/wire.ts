@@ -12,6 +12,7 @@ import type {
   Message,
   RelayBranch,
   RelayReport,
+  Silence,
   SnapshotMeta,
 } from './types.ts';
 
@@ -108,9 +109,19 @@ export function encodeFrame(frame: Frame): Uint8Array {
 function fieldsOf(frame: Frame): readonly unknown[] {
   switch (frame.type) {
     case 'vote':
-      return [frame.pre, frame.last_index, frame.last_term, frame.transfer];
+      return [
+        frame.pre,
+        frame.last_index,
+        frame.last_term,
+        frame.transfer,
+        ...(frame.asks_silence ? [true] : []),
+      ];
     case 'vote-reply':
-      return [frame.pre, frame.granted];
+      return [
+        frame.pre,
+        frame.granted,
+        ...(frame.silence ? [[frame.silence.ticks, frame.silence.wait_ticks]] : []),
+      ];
     case 'append':
       return [
         frame.prev_index,
@@ -176,10 +187,20 @@ function decodeFields(
     case 'vote': {
       const pre = f.boolean('pre');
       const [last_index, last_term] = [f.number('last_index'), f.number('last_term')];
-      return { ...envelope, type, pre, last_index, last_term, transfer: f.boolean('transfer') };
+      const vote = {
+        ...envelope,
+        type,
+        pre,
+        last_index,
+        last_term,
+        transfer: f.boolean('transfer'),
+      } as const;
+      return f.nextIsTrue && f.boolean('asks_silence') ? { ...vote, asks_silence: true } : vote;
     }
-    case 'vote-reply':
-      return { ...envelope, type, pre: f.boolean('pre'), granted: f.boolean('granted') };
+    case 'vote-reply': {
+      const reply = { ...envelope, type, pre: f.boolean('pre'), granted: f.boolean('granted') } as const;
+      return f.nextIsList ? { ...reply, silence: unpackSilence(f.list('silence', 2)) } : reply;
+    }
     case 'append': {
       const [prev_index, prev_term] = [f.number('prev_index'), f.number('prev_term')];
       const commit = f.number('commit');
@@ -290,6 +311,11 @@ function unpackEntries(
     last = entry;
     return { ...entry, kind, data };
   });
+}
+
+function unpackSilence(value: readonly unknown[]): Silence {
+  const f = new Fields(value, 'silence');
+  return { ticks: f.number('ticks'), wait_ticks: f.number('wait_ticks') };
 }
 
 function packRelay(relay: { leader: MemberId; below: readonly RelayBranch[] }): readonly unknown[] {

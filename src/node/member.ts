@@ -2,6 +2,7 @@
  * Starts a member of a cluster. This file only wires the parts together, and fixes the order in which they start, wake
  * and stop. The rules of each part are in its own file.
  */
+import { adaptive_timing_level } from '../config/levels.ts';
 import { openReplica } from '../consensus/index.ts';
 import { opcodes } from '../ops/opcodes/registry.ts';
 import { openJournal } from './actions/journal.ts';
@@ -92,7 +93,12 @@ export async function startMember(deps: MemberDeps): Promise<Member> {
   if (archive) machine.onChanges(feedArchive(state, archive));
 
   const replica = await openReplica(
-    { id: file.member, timing: options.timing, limits: options.raft_limits ?? {} },
+    {
+      id: file.member,
+      timing: options.timing,
+      limits: options.raft_limits ?? {},
+      adaptive: () => (state.get('cluster', 'cluster')?.feature_level ?? 1) >= adaptive_timing_level,
+    },
     { log, machine, transport: mesh.raft, env, spool: opened.spool },
   );
   const surveyRecovery = serveSurvey({ env, mesh, replica, state, file, last });

@@ -306,6 +306,8 @@ export class SimAgent {
       marks.hit('new leader');
       watcher.leading(name, 'leads');
     } else if (message === 'transferring leadership') watcher.leading(name, 'hands-over');
+    else if (message === "the leader's host is unreachable")
+      watcher.gaveUpLeader(name, Number(fields['leader']));
     else if (message === 'recovered the cluster on this host: starting a new generation')
       marks.hit('cluster recovered');
     else if (message === 'installed a Raft snapshot') marks.hit('snapshot installed');

@@ -12,6 +12,7 @@ import type {
   MemberProgress,
   Message,
   Ready,
+  Silence,
   SnapshotMeta,
 } from '../types.ts';
 import type { RelayLimits } from './relay-types.ts';
@@ -31,6 +32,8 @@ export interface CoreOptions {
   readonly relays?: RelayLimits;
   /** A commit index that has nothing to travel with waits for {@link Core.tellCommit}. Absent: it is sent at once. */
   readonly defer_commit?: boolean;
+  /** See `ReplicaOptions.adaptive`. */
+  readonly adaptive?: () => boolean;
   /** Uniform in [0, 1). */
   readonly random: () => number;
 }
@@ -55,6 +58,14 @@ export type ProposeResult =
 
 export interface Core {
   tick(): void;
+  /** The caller may sleep for this many ticks, if it delivers those that are due before anything else. At least 1. */
+  idleTicks(): number;
+  /** The leader, if this member votes and a heartbeat is late; otherwise 0. */
+  lateLeader(): MemberId;
+  /** The leader's host does not answer: forget the leader, and start a pre-vote in `delay_ticks`. */
+  leaderUnreachable(delay_ticks: number): void;
+  /** Leader only: the silence of the majority that elected it, as of the election. */
+  electedAfter(): Silence;
   step(message: Message): void;
   propose(payloads: readonly Uint8Array[]): ProposeResult;
   /** One change or a joint one, as needed. Refused while another is unapplied or before an own-term entry is committed. */

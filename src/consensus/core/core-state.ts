@@ -6,7 +6,7 @@
 
 import { InvariantError, invariant } from '../invariant.ts';
 import { term_step } from '../log/recover-log.ts';
-import type { Configuration, Entry, HardState, MemberId, Role, SnapshotMeta } from '../types.ts';
+import type { Configuration, Entry, HardState, MemberId, Role, Silence, SnapshotMeta } from '../types.ts';
 import { ConfigHistory } from './config-history.ts';
 import { isVoter } from './configuration.ts';
 import type { CoreInitial, CoreOptions } from './core-api.ts';
@@ -16,6 +16,7 @@ import { Outbox } from './outbox.ts';
 import type { Progress } from './progress.ts';
 import type { QuorumRounds } from './quorum-rounds.ts';
 import type { Relaying, Relays } from './relay-types.ts';
+import { LeaderContact } from './succession.ts';
 
 /** What exists only while this member leads. */
 export interface Leadership {
@@ -23,7 +24,11 @@ export interface Leadership {
   readonly progress: Map<MemberId, Progress>;
   readonly relays: Relays;
   readonly rounds: QuorumRounds;
+  readonly elected_after: Silence;
   heartbeat_elapsed: number;
+  learners_heartbeat_at: number;
+  /** The tick of the last commit or change of the relays. */
+  changed_at: number;
   uncommitted_bytes: number;
   transfer: { readonly to: MemberId; elapsed: number; told: boolean } | null;
   /**
@@ -39,6 +44,7 @@ export class CoreState {
   readonly log: EntryLog;
   readonly outbox: Outbox;
   readonly timer: ElectionTimer;
+  readonly contact: LeaderContact;
   configs: ConfigHistory;
   /** What a follower gets when the log no longer reaches it. */
   image: SnapshotMeta;
@@ -50,6 +56,8 @@ export class CoreState {
   silent_ticks = 0;
   /** Answers of the campaign under way. */
   votes = new Map<MemberId, boolean>();
+  /** What the voters for this member have reported in its last real campaign. */
+  silences = new Map<MemberId, Silence>();
   leadership: Leadership | null = null;
   /** Whom this member feeds for the leader. */
   relaying: Relaying | null = null;
@@ -75,6 +83,7 @@ export class CoreState {
     this.outbox = new Outbox(hard_state, initial.fault);
     if (initial.fault !== undefined) this.faulty.set(this.id, initial.fault);
     this.timer = new ElectionTimer(options.election_ticks, options.random);
+    this.contact = new LeaderContact(options.election_ticks);
     // A snapshot may have been installed before this member had heard of its term: then it has not voted in it either.
     const behind = snapshot.term > hard_state.term;
     this.#term = behind ? snapshot.term : hard_state.term;
@@ -113,6 +122,10 @@ export class CoreState {
 
   get configuration(): Configuration {
     return this.configs.current;
+  }
+
+  get adaptive(): boolean {
+    return this.options.adaptive?.() === true;
   }
 
   /** The leadership; only for a leader. */

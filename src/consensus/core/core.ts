@@ -15,6 +15,7 @@ import type {
   MemberProgress,
   Message,
   Ready,
+  Silence,
   SnapshotMeta,
 } from '../types.ts';
 import { isLoneVoter, isVoter, membersOf } from './configuration.ts';
@@ -30,6 +31,7 @@ import {
   settleRounds,
   tickLeader,
 } from './leader.ts';
+import { idleTicks, leaderIsLate } from './pace.ts';
 import { propose, proposeChange } from './proposals.ts';
 import { feedChildren, isRelayed, mayBeFed, onChildReply } from './relay.ts';
 import { relayedProgress, takeBack, takeReports } from './relay-plan.ts';
@@ -81,6 +83,25 @@ class RaftCore implements Core {
       s.timer.rest();
     }
     seek(s);
+  }
+
+  idleTicks(): number {
+    return idleTicks(this.#s);
+  }
+
+  lateLeader(): MemberId {
+    return leaderIsLate(this.#s) ? this.#s.leader : 0;
+  }
+
+  leaderUnreachable(delay_ticks: number): void {
+    const s = this.#s;
+    if (s.role !== 'follower') return;
+    s.leader = 0;
+    s.timer.hurry(delay_ticks);
+  }
+
+  electedAfter(): Silence {
+    return this.#s.lead.elected_after;
   }
 
   step(m: Message): void {
@@ -135,6 +156,7 @@ class RaftCore implements Core {
   leaderLost(id: MemberId, delay_ticks: number): void {
     const s = this.#s;
     if (id === 0 || id === s.id || s.leader !== id) return;
+    s.contact.left();
     s.leader = 0;
     s.timer.hurry(delay_ticks);
     if (delay_ticks <= 0 && mayCampaign(s)) campaign(s, false);

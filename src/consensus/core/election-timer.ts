@@ -27,6 +27,14 @@ export class ElectionTimer {
     this.#left = this.#election_ticks + this.#draw(this.#election_ticks);
   }
 
+  postpone(ticks: number): void {
+    this.#left += ticks;
+  }
+
+  get left(): number {
+    return this.#left;
+  }
+
   /** The leader is known to be lost: campaign in `delay_ticks`. */
   hurry(delay_ticks: number): void {
     this.#campaigns = 0;

@@ -9,6 +9,7 @@ import { isLoneVoter, isVoter, membersOf } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import { becomeLeader } from './leader.ts';
 import { quorumVote } from './quorum.ts';
+import { commonSilence, unknown_silence } from './succession.ts';
 import { becomeFollower } from './transitions.ts';
 
 type VoteRequest = Extract<Message, { type: 'vote' }>;
@@ -20,6 +21,7 @@ export function campaign(s: CoreState, transfer: boolean): void {
   s.votes.clear();
   s.timer.campaigned();
   if (transfer || isLoneVoter(s.configuration, s.id)) {
+    s.contact.left();
     requestVotes(s, transfer);
     return;
   }
@@ -51,6 +53,7 @@ export function onVoteRequest(s: CoreState, m: VoteRequest): void {
     reply(s, m, s.term, false);
     return;
   }
+  if (m.transfer || m.from === s.leader) s.contact.left();
   if (!m.pre && m.term > s.term) becomeFollower(s, m.term, 0);
   const free = m.term > s.term || s.vote === m.from || (s.vote === 0 && s.leader === 0);
   const granted = free && s.log.isUpToDate(m.last_index, m.last_term);
@@ -71,6 +74,7 @@ export function onVoteReply(s: CoreState, m: VoteReply): void {
     : s.role === 'candidate' && m.term === s.term;
   if (!expected || s.votes.has(m.from)) return;
   s.votes.set(m.from, m.granted && !s.faulty.has(m.from));
+  if (m.granted && !m.pre) s.silences.set(m.from, m.silence ?? unknown_silence);
   countVotes(s);
 }
 
@@ -97,7 +101,7 @@ function countVotes(s: CoreState): void {
       break;
     case 'won':
       if (s.role === 'pre-candidate') requestVotes(s, false);
-      else if (ownVoteIsDurable(s)) becomeLeader(s);
+      else if (ownVoteIsDurable(s)) becomeLeader(s, commonSilence(s.silences.values()));
       break;
   }
 }
@@ -107,6 +111,7 @@ function requestVotes(s: CoreState, transfer: boolean): void {
   s.voteFor(s.id);
   s.role = 'candidate';
   s.votes.clear();
+  s.silences = new Map([[s.id, s.adaptive ? s.contact.silence(s.now) : unknown_silence]]);
   ask(s, false, transfer);
 }
 
@@ -122,10 +127,12 @@ function ask(s: CoreState, pre: boolean, transfer: boolean): void {
       last_index: s.log.lastIndex,
       last_term: s.log.lastTerm,
       transfer,
+      ...(s.adaptive && !pre && { asks_silence: true }),
     });
   }
 }
 
 function reply(s: CoreState, m: VoteRequest, term: number, granted: boolean): void {
-  s.outbox.send({ type: 'vote-reply', from: s.id, to: m.from, term, pre: m.pre, granted });
+  const silence = granted && m.asks_silence === true && { silence: s.contact.silence(s.now) };
+  s.outbox.send({ type: 'vote-reply', from: s.id, to: m.from, term, pre: m.pre, granted, ...silence });
 }

@@ -4,10 +4,11 @@
  */
 
 import { invariant } from '../invariant.ts';
-import type { Entry, EntryKind, MemberId, Message } from '../types.ts';
+import type { Entry, EntryKind, MemberId, Message, Silence } from '../types.ts';
 import { encodeConfiguration, isJoint, isVoter, membersOf } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 import { leaveJoint } from './membership.ts';
+import { heartbeatTicks, learnerDelayTicks, learnersAreDue } from './pace.ts';
 import { Progress } from './progress.ts';
 import { quorumReached } from './quorum.ts';
 import { QuorumRounds } from './quorum-rounds.ts';
@@ -19,7 +20,7 @@ type Heartbeat = Extract<Message, { type: 'heartbeat' }>;
 
 const nothing = new Uint8Array(0);
 
-export function becomeLeader(s: CoreState): void {
+export function becomeLeader(s: CoreState, elected_after: Silence): void {
   invariant(s.outbox.durable.term === s.term && s.outbox.durable.vote === s.id, () => {
     return `lead of term ${s.term} on a vote that is not on disk`;
   });
@@ -28,12 +29,16 @@ export function becomeLeader(s: CoreState): void {
   s.leader = s.id;
   s.votes.clear();
   s.silent_ticks = 0;
+  s.contact.elected(s.term, s.now, elected_after);
   const uncommitted = s.log.slice(s.commit + 1, s.log.lastIndex);
   s.leadership = {
     progress: new Map(),
     relays: noRelays(),
     rounds: new QuorumRounds(s.id),
+    elected_after,
     heartbeat_elapsed: 0,
+    learners_heartbeat_at: s.now,
+    changed_at: s.now,
     uncommitted_bytes: payloadBytes(uncommitted),
     transfer: null,
     told: new Map(),
@@ -58,6 +63,7 @@ export function advanceCommit(s: CoreState): void {
   if (reached <= s.commit || !s.log.matches(reached, s.term)) return;
   const before = s.commit;
   s.commitTo(reached);
+  s.lead.changed_at = s.now;
   s.lead.uncommitted_bytes -= payloadBytes(s.log.slice(before + 1, reached));
   if (s.configs.current_index > s.commit) return;
   if (isJoint(s.configuration)) {
@@ -69,20 +75,22 @@ export function advanceCommit(s: CoreState): void {
 }
 
 /**
- * A round for reads that wait. Late in the heartbeat interval it goes to everybody and is the heartbeat too; earlier, only
- * the voters, whose answers count, are asked.
+ * A round for reads that wait. Late in the heartbeat interval it is the heartbeat too. Earlier, only the voters, whose
+ * answers count, are asked.
  */
 export function beginReadRound(s: CoreState): void {
-  beginRound(s, 2 * s.lead.heartbeat_elapsed >= s.options.heartbeat_ticks);
+  beginRound(s, 2 * s.lead.heartbeat_elapsed >= heartbeatTicks(s));
 }
 
-/** Numbers a heartbeat and sends it: to all, or to the voters only. */
-export function beginRound(s: CoreState, everybody: boolean): void {
+/** Numbers a round and sends it to the voters. The regular heartbeat also goes to the learners, if they are due. */
+export function beginRound(s: CoreState, is_heartbeat: boolean): void {
   const lead = s.lead;
-  if (everybody) {
+  if (is_heartbeat) {
     lead.heartbeat_elapsed = 0;
     planRelays(s);
   }
+  const everybody = is_heartbeat && (!s.adaptive || learnersAreDue(s));
+  if (everybody) lead.learners_heartbeat_at = s.now;
   const round = lead.rounds.begin(s.now);
   for (const progress of lead.progress.values()) {
     if (!everybody && !isVoter(s.configuration, progress.id)) continue;
@@ -105,7 +113,7 @@ export function settleRounds(s: CoreState): void {
 
 export function tickLeader(s: CoreState): void {
   const lead = s.lead;
-  const { election_ticks, heartbeat_ticks } = s.options;
+  const { election_ticks } = s.options;
   const heard_at = quorumReached(s.configuration, (id) => {
     if (id === s.id) return s.now;
     return s.faulty.has(id) ? undefined : lead.progress.get(id)?.heard_at;
@@ -116,7 +124,7 @@ export function tickLeader(s: CoreState): void {
   }
   for (const progress of lead.progress.values()) progress.tick(s.now, election_ticks);
   if (lead.transfer !== null && ++lead.transfer.elapsed >= election_ticks) giveUpTransfer(s);
-  if (++lead.heartbeat_elapsed >= heartbeat_ticks) beginRound(s, true);
+  if (++lead.heartbeat_elapsed >= heartbeatTicks(s)) beginRound(s, true);
 }
 
 /** Ends the lead, and asks the voter that knows most to take it up, so that nobody has to wait for silence. */
@@ -163,7 +171,8 @@ export function mostAdvanced(s: CoreState): MemberId {
 }
 
 export function isActive(s: CoreState, progress: Progress): boolean {
-  return s.now - progress.heard_at < s.options.election_ticks;
+  const delay_ticks = isVoter(s.configuration, progress.id) ? 0 : learnerDelayTicks(s);
+  return s.now - progress.heard_at < s.options.election_ticks + delay_ticks;
 }
 
 /** What a relay is told with its heartbeat. */

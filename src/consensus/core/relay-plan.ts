@@ -7,8 +7,9 @@
 
 import type { MemberId, MemberProgress, RelayReport } from '../types.ts';
 import type { CoreState } from './core-state.ts';
+import { heartbeatTicks, learnerDelayTicks } from './pace.ts';
 import { Progress } from './progress.ts';
-import { branchesBelow, nextTree, root } from './relay-tree.ts';
+import { branchesBelow, max_depth, nextTree, root } from './relay-tree.ts';
 import type { RelayLimits, Relays } from './relay-types.ts';
 
 /** Derivations in docs/internals/consensus.md. */
@@ -27,7 +28,7 @@ export function noRelays(): Relays {
   return { tree: new Map(), relayed: new Map(), below: new Map(), shunned: new Map(), commits: [] };
 }
 
-/** Before each heartbeat to everybody: plans anew, and takes over whom no relay reaches. */
+/** Before each heartbeat: plans anew, and takes over whom no relay reaches. */
 export function planRelays(s: CoreState): void {
   const { relays } = s.lead;
   const { over, fan_out } = limitsOf(s);
@@ -63,7 +64,7 @@ export function takeReports(s: CoreState, reports: readonly RelayReport[]): void
 /** The connection to a member closed, or it is no learner any more: the leader feeds it itself from now on. */
 export function takeBack(s: CoreState, id: MemberId): void {
   const { relays, progress } = s.lead;
-  relays.tree.delete(id);
+  if (relays.tree.delete(id)) s.lead.changed_at = s.now;
   const known = relays.relayed.get(id);
   if (known === undefined) return;
   relays.relayed.delete(id);
@@ -78,7 +79,8 @@ export function takeBack(s: CoreState, id: MemberId): void {
 export function relayedProgress(s: CoreState): RelayedProgress[] {
   const { relayed, tree } = s.lead.relays;
   return [...relayed].map(([id, { match, heard_at }]) => {
-    const active = s.now - heard_at < s.options.election_ticks && !s.faulty.has(id);
+    const active =
+      s.now - heard_at < s.options.election_ticks + max_depth * learnerDelayTicks(s) && !s.faulty.has(id);
     return { id, match, state: 'replicate', active, via: tree.get(id)! };
   });
 }
@@ -91,15 +93,16 @@ export function followMembers(s: CoreState, members: ReadonlySet<MemberId>): voi
   for (const id of [...progress.keys()]) if (!members.has(id)) progress.delete(id);
 }
 
-function patience(s: CoreState, heartbeats: number): number {
-  return heartbeats * s.options.heartbeat_ticks;
+/** In a quiet group, each level of the tree delays an answer by one of the learners' rare heartbeats. */
+function patience(s: CoreState, heartbeats: number, levels: number): number {
+  return heartbeats * heartbeatTicks(s) + levels * learnerDelayTicks(s);
 }
 
 function shunSilent(s: CoreState): void {
   const { tree, relayed, shunned } = s.lead.relays;
   for (const [pair, until] of shunned) if (s.now > until) shunned.delete(pair);
   for (const [id, { heard_at }] of [...relayed]) {
-    if (s.now - heard_at <= patience(s, relayed_heartbeats)) continue;
+    if (s.now - heard_at <= patience(s, relayed_heartbeats, max_depth)) continue;
     shunned.set(`${id}>${tree.get(id)}`, s.now + shun_timeouts * s.options.election_ticks);
     takeBack(s, id);
   }
@@ -112,7 +115,7 @@ function mayBePlaced(s: CoreState, id: MemberId): boolean {
   if (relays.relayed.has(id)) return true;
   const own = progress.get(id);
   if (own === undefined || own.state === 'snapshot') return false;
-  if (s.now - own.heard_at > patience(s, direct_heartbeats)) return false;
+  if (s.now - own.heard_at > patience(s, direct_heartbeats, 1)) return false;
   if (relays.tree.has(id)) return true;
   const settled = s.configs.current_index <= s.commit && own.match >= s.configs.current_index;
   return settled && own.state === 'replicate' && own.match >= (relays.commits[0] ?? 0);
@@ -131,7 +134,9 @@ function follow(s: CoreState, tree: Map<MemberId, MemberId>): void {
     if (parent === root || before.get(id) === parent) continue;
     relays.relayed.set(id, { match: matchHeard(s, id), round: rounds.begun, heard_at: s.now });
     progress.delete(id);
+    s.lead.changed_at = s.now;
   }
+  if (tree.size !== before.size) s.lead.changed_at = s.now;
   relays.tree = tree;
   relays.below.clear();
   for (const { id, below } of branchesBelow(tree, root)) if (below.length > 0) relays.below.set(id, below);

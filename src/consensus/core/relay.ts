@@ -7,6 +7,7 @@
 
 import type { MemberId, Message, RelayBranch, RelayReport } from '../types.ts';
 import type { CoreState } from './core-state.ts';
+import { learnerDelayTicks } from './pace.ts';
 import { Progress } from './progress.ts';
 import type { Child } from './relay-types.ts';
 import { sendEntries } from './replication.ts';
@@ -50,7 +51,7 @@ export function takeDuty(s: CoreState, m: Heartbeat): void {
     children.set(branch.id, child);
     passOn(s, child, m.round, leader, branch.below);
   }
-  const until = s.now + duty_heartbeats * s.options.heartbeat_ticks;
+  const until = s.now + duty_heartbeats * s.options.heartbeat_ticks + learnerDelayTicks(s);
   s.relaying = { term: s.term, leader, until, children };
 }
 

@@ -7,19 +7,32 @@
  */
 
 import type { MemberId, Message } from '../types.ts';
-import { membersOf } from './configuration.ts';
+import { isVoter, membersOf } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
 
 /** Silence of so many election timeouts: most elections are over before that. */
 const patience_timeouts = 2;
 
+/** Besides the voters, a member asks this many of those before and after it by number. */
+const neighbours = 2;
+
 /** The election timer ran out once more: asks the next member, if no leader has been heard for long. */
 export function seek(s: CoreState): void {
   if (s.leader !== 0 || s.role === 'leader' || s.listensOnly) return;
   if (s.silent_ticks < patience_timeouts * s.options.election_ticks) return;
-  const others = membersOf(s.configuration).filter((id) => id !== s.id && !s.faulty.has(id));
+  const others = whomToAsk(s).filter((id) => id !== s.id && !s.faulty.has(id));
   s.sought = others.find((id) => id > s.sought) ?? others[0] ?? 0;
   if (s.sought !== 0) ask(s, s.sought);
+}
+
+/** Only a few, because asking may cost a new connection, and all members of a large group may be without a leader. */
+function whomToAsk({ configuration, id: self }: CoreState): readonly MemberId[] {
+  const members = membersOf(configuration);
+  const own = members.indexOf(self);
+  return members.filter((id, at) => {
+    const distance = Math.abs(at - own);
+    return isVoter(configuration, id) || Math.min(distance, members.length - distance) <= neighbours;
+  });
 }
 
 /** Entries came from whoever was asked: there may be more. */
@@ -33,6 +46,7 @@ export function seekOn(s: CoreState, m: Extract<Message, { type: 'append' }>): v
  */
 export function onSeek(s: CoreState, m: Extract<Message, { type: 'seek' }>): void {
   if (m.from === s.leader && m.term === s.term && s.role === 'follower') {
+    s.contact.left();
     s.leader = 0;
     s.timer.campaigned();
     return;

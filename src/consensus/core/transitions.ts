@@ -5,13 +5,20 @@
 
 import { invariant } from '../invariant.ts';
 import type { MemberId } from '../types.ts';
+import { isVoter } from './configuration.ts';
 import type { CoreState } from './core-state.ts';
+import { learnerDelayTicks } from './pace.ts';
 
 /**
  * Follows `leader` (0: nobody known) in `term`. The election timer is left alone unless a leader was heard: neither a
  * pre-vote nor a mere higher term is a sign of life.
  */
 export function becomeFollower(s: CoreState, term: number, leader: MemberId): void {
+  if (s.leadership !== null) {
+    // A leader counts itself in each of its rounds.
+    s.contact.heard(s.term, s.now);
+    s.contact.left();
+  }
   if (term > s.term) {
     s.enterTerm(term);
   } else {
@@ -32,5 +39,7 @@ export function becomeFollower(s: CoreState, term: number, leader: MemberId): vo
   if (leader !== 0) {
     s.timer.rest();
     s.silent_ticks = 0;
+    s.contact.heard(term, s.now);
+    if (!isVoter(s.configuration, s.id)) s.timer.postpone(learnerDelayTicks(s));
   }
 }

@@ -14,6 +14,11 @@ export interface ReplicaOptions {
   readonly id: MemberId;
   readonly timing: Timing;
   readonly limits?: Partial<ReplicaLimits>;
+  /**
+   * Whether to use adaptive timing: an unreachable leader is replaced early, learners of a quiet group get fewer
+   * heartbeats, and votes report the voter's silence. It may be true only while every member's version supports it.
+   */
+  readonly adaptive?: () => boolean;
 }
 
 export interface ReplicaLimits {

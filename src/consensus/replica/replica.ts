@@ -6,6 +6,7 @@
  */
 import {
   ConsensusError,
+  type Predecessors,
   type ReplicaApi,
   type ReplicaEvents,
   type ReplicaStatus,
@@ -31,6 +32,7 @@ import type {
 } from '../types.ts';
 import { decodeFrame, encodeFrame, type Frame, WireError } from '../wire.ts';
 import { ApplyQueue } from './apply-queue.ts';
+import { LeaderProbe } from './leader-probe.ts';
 import { LogPipeline } from './log-pipeline.ts';
 import { ReplicaEmitter } from './replica-emitter.ts';
 import { limitsOf, type ReplicaDeps, type ReplicaOptions } from './replica-options.ts';
@@ -63,6 +65,7 @@ class Replica implements ReplicaApi {
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #clock: TickClock;
+  readonly #probe: LeaderProbe;
   readonly #proposals = new WaitingProposals();
   readonly #waits: Waits;
   readonly #emitter: ReplicaEmitter;
@@ -72,7 +75,10 @@ class Replica implements ReplicaApi {
   #tell_due = false;
   /** Somebody asked to read since the reads were last handed to the core. */
   #reads_wait = false;
-  #cancelTick: () => void = () => undefined;
+  /** The one timer, which is set for the next tick that may have an effect. */
+  #alarm: { readonly at_ms: number; readonly cancel: () => void } | null = null;
+  #planned_ticks = 0;
+  #predecessors: (Predecessors & { readonly term: number }) | null = null;
   /** While the log store is being reset: the core must neither move nor be asked. */
   #held: Promise<void> | null = null;
   #installing: Promise<boolean> | null = null;
@@ -95,6 +101,7 @@ class Replica implements ReplicaApi {
       ...timing,
       id,
       defer_commit: true,
+      adaptive: options.adaptive ?? (() => false),
       random: () => env.random(),
     };
     this.#core = createCore(core_options, start.initial);
@@ -143,12 +150,12 @@ class Replica implements ReplicaApi {
     this.#waits = new Waits(env);
     this.#emitter = new ReplicaEmitter(env);
     this.#clock = new TickClock(timing, env.now_ms());
+    this.#probe = new LeaderProbe(timing, transport, env);
     this.#shown = roleView(this.#core.status(), this.#apply.term);
     if (start.reset) this.#hold(log.reset(start.initial.snapshot, start.initial.hard_state));
     this.#receive(this.#receiver.begin());
     transport.onMessage((from, bytes) => this.#onMessage(from, bytes));
     transport.onPeer((peer, up) => this.#onPeer(peer, up));
-    this.#scheduleTick();
     this.#schedulePump();
   }
 
@@ -198,9 +205,7 @@ class Replica implements ReplicaApi {
   }
 
   stepDown(reason: string): void {
-    if (this.#closed || this.#held !== null || this.#core.status().role !== 'leader') return;
-    this.#deps.env.log('warn', 'stepping down as leader', { reason });
-    this.#act(() => this.#core.stepDown());
+    if (this.#held === null) this.#act(() => this.#resign(reason));
   }
 
   status(): ReplicaStatus {
@@ -208,7 +213,8 @@ class Replica implements ReplicaApi {
     const status = this.#core.status();
     const { established } = roleView(status, this.#apply.term);
     const quorum_at_ms = status.role === 'leader' ? this.#clock.momentOf(this.#core.quorumAgeTicks()) : 0;
-    return { ...status, applied: this.#apply.index, established, quorum_at_ms };
+    const shown = { ...status, applied: this.#apply.index, established, quorum_at_ms };
+    return status.role === 'leader' ? { ...shown, predecessors: this.#predecessorsOf(status.term) } : shown;
   }
 
   progress(): readonly MemberProgress[] {
@@ -240,7 +246,6 @@ class Replica implements ReplicaApi {
     }
     // The transport may lose frames: while the core is held, these are.
     if (frame.to !== this.#id || this.#held !== null) return;
-    this.#noticeStandstill();
     switch (frame.type) {
       case 'snapshot-offer':
         this.#receive(this.#receiver.onOffer(frame));
@@ -258,7 +263,6 @@ class Replica implements ReplicaApi {
 
   #onPeer(peer: MemberId, up: boolean): void {
     if (this.#closed || this.#held !== null) return;
-    this.#noticeStandstill();
     this.#act(() => {
       this.#core.peer(peer, up);
       const { configuration } = this.#core.status();
@@ -266,36 +270,73 @@ class Replica implements ReplicaApi {
     });
   }
 
-  #scheduleTick(): void {
-    this.#cancelTick = this.#deps.env.after(this.#timing.tick_ms, () => {
-      if (this.#closed) return;
-      this.#guard(() => this.#tick());
-      if (!this.#closed) this.#scheduleTick();
+  #setAlarm(): void {
+    const { env } = this.#deps;
+    this.#planned_ticks = this.#core.idleTicks();
+    const at_ms = this.#clock.dueAt(this.#planned_ticks);
+    if (this.#closed || this.#alarm?.at_ms === at_ms) return;
+    this.#alarm?.cancel();
+    const cancel = env.after(Math.max(0, Math.ceil(at_ms - env.now_ms())), () => {
+      this.#alarm = null;
+      this.#guard(() => this.#wake());
     });
+    this.#alarm = { at_ms, cancel };
   }
 
-  #tick(): void {
-    const now_ms = this.#deps.env.now_ms();
-    if (this.#held !== null) {
-      this.#clock.skip(now_ms);
-      return;
+  #wake(): void {
+    const ticks = this.#catchUp();
+    const late = ticks > 0 ? this.#core.lateLeader() : 0;
+    if (late !== 0 && this.#probe.look(late)) {
+      this.#deps.env.log('warn', "the leader's host is unreachable", { leader: late });
+      // The other voters reach the same verdict within a tick.
+      this.#core.leaderUnreachable(1 + campaignDelay(this.#core.status().configuration, this.#id, late));
     }
-    this.#noticeStandstill();
-    const ticks = this.#clock.advance(now_ms);
+    this.#pump();
+  }
+
+  /** Delivers the ticks that are due, and returns their number. It comes before everything else that the core is told. */
+  #catchUp(): number {
+    if (this.#held !== null) return 0;
+    const now_ms = this.#deps.env.now_ms();
+    if (this.#clock.stoodStill(now_ms)) this.#resign('the agent hung for longer than an election timeout');
+    const ticks = this.#clock.advance(now_ms, this.#planned_ticks);
+    if (ticks === 0) return 0;
+    this.#planned_ticks = 0;
     for (let i = 0; i < ticks; i++) this.#core.tick();
     const age_ms = this.#pipeline.age_ms(now_ms);
     if (age_ms > this.#limits.slow_append_ms)
-      this.stepDown(`a write to the Raft log has been pending for ${(age_ms / 1000).toFixed(1)} s`);
+      this.#resign(`a write to the Raft log has been pending for ${(age_ms / 1000).toFixed(1)} s`);
     this.#receive(this.#receiver.expire());
     this.#sender.expire();
     this.#proposals.expire(now_ms);
-    this.#pump();
+    return ticks;
   }
 
   /** A leader that stood still for an election timeout may have a successor: it goes before it does anything else. */
   #noticeStandstill(): void {
-    if (this.#closed || this.#held !== null || !this.#clock.stoodStill(this.#deps.env.now_ms())) return;
-    this.stepDown('the agent hung for longer than an election timeout');
+    if (this.#clock.stoodStill(this.#deps.env.now_ms()) && this.#core.status().role === 'leader')
+      this.#act(() => undefined);
+  }
+
+  #resign(reason: string): void {
+    if (this.#core.status().role !== 'leader') return;
+    this.#deps.env.log('warn', 'stepping down as leader', { reason });
+    this.#core.stepDown();
+  }
+
+  /** The election was before the first call, which makes both moments later and therefore safer. */
+  #predecessorsOf(term: number): Predecessors {
+    if (this.#predecessors?.term !== term) {
+      const { ticks, wait_ticks } = this.#core.electedAfter();
+      const now_ms = this.#deps.env.now_ms();
+      const { tick_ms } = this.#timing;
+      this.#predecessors = {
+        term,
+        quorum_at_ms: now_ms - ticks * tick_ms,
+        rely_until_ms: wait_ticks === 0 ? 0 : now_ms + wait_ticks * tick_ms,
+      };
+    }
+    return this.#predecessors;
   }
 
   // ---------------------------------------------------------------- what the core wants done
@@ -303,6 +344,7 @@ class Replica implements ReplicaApi {
   #act(act: () => void): void {
     if (this.#closed) return;
     this.#guard(() => {
+      this.#catchUp();
       act();
       this.#schedulePump();
     });
@@ -327,6 +369,8 @@ class Replica implements ReplicaApi {
     this.#tellCommitSoon();
     this.#showChanges();
     this.#compactIfDue();
+    if (this.#core.lateLeader() === 0) this.#probe.reset();
+    this.#setAlarm();
   }
 
   /** Most of the time the next append is there first and carries it; whoever proposed has its answer from here anyway. */
@@ -352,6 +396,7 @@ class Replica implements ReplicaApi {
   #durable(seq: number, messages: readonly Message[]): void {
     if (this.#closed) return;
     for (const message of messages) this.#dispatch(message);
+    if (messages.length > 0) this.#catchUp();
     this.#core.synced(seq);
     this.#schedulePump();
   }
@@ -376,6 +421,7 @@ class Replica implements ReplicaApi {
   #requestReads(): void {
     if (!this.#reads_wait) return;
     this.#reads_wait = false;
+    this.#catchUp();
     const { role, leader, term } = this.#core.status();
     const context = this.#waits.takeReads(term);
     if (context === null || this.#core.requestRead(context)) return;
@@ -527,7 +573,7 @@ class Replica implements ReplicaApi {
 
   #stop(): void {
     this.#closed = true;
-    this.#cancelTick();
+    this.#alarm?.cancel();
     this.#sender.abort();
     this.#proposals.close();
     this.#waits.close();

@@ -5,6 +5,9 @@
  */
 import type { Timing } from '../api.ts';
 
+/** Timers count in whole milliseconds, and may fire this much before the clock reaches their deadline. */
+const rounding_ms = 0.5;
+
 export class TickClock {
   readonly #tick_ms: number;
   readonly #max_ticks: number;
@@ -30,10 +33,18 @@ export class TickClock {
     return now_ms - this.#last_seen_ms > this.#election_ms;
   }
 
-  /** How many ticks are due; they count as made. */
-  advance(now_ms: number): number {
-    const due = Math.max(0, Math.floor((now_ms - this.#base_ms) / this.#tick_ms));
-    const ticks = Math.min(due, this.#max_ticks);
+  /** When the tick is due that comes `ticks` after the last one. */
+  dueAt(ticks: number): number {
+    return this.#base_ms + ticks * this.#tick_ms;
+  }
+
+  /**
+   * How many ticks are due; they count as made.
+   * @param planned_ticks for how long the process meant to sleep, which is no stall
+   */
+  advance(now_ms: number, planned_ticks = 0): number {
+    const due = Math.max(0, Math.floor((now_ms - this.#base_ms + rounding_ms) / this.#tick_ms));
+    const ticks = Math.min(due, Math.max(this.#max_ticks, planned_ticks));
     this.#base_ms = due > ticks ? now_ms : this.#base_ms + ticks * this.#tick_ms;
     this.#last_seen_ms = now_ms;
     for (let i = 0; i < ticks; i++) {

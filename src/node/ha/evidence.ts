@@ -12,13 +12,22 @@ import type { HaView, HeardNode } from './ha-types.ts';
 
 export type EvidenceView = Pick<
   HaView,
-  'now_ms' | 'leader_since_ms' | 'joined_ms' | 'leader' | 'ha' | 'nodes' | 'heard' | 'unseen' | 'no_power'
+  | 'now_ms'
+  | 'leader_since_ms'
+  | 'earlier_grants_ms'
+  | 'joined_ms'
+  | 'leader'
+  | 'ha'
+  | 'nodes'
+  | 'heard'
+  | 'unseen'
+  | 'no_power'
 >;
 
 /**
  * Evidence that what ran on `node` under `boot` (default: the boot in the log) runs no more, or null.
  * `boot`: it renewed with a higher boot number. `horizon`: T has passed since the last renewal that may have been
- * granted, or since this leader's election if it heard none (rules 6 and 7). Neither counts for a node not seen since the
+ * granted, which is an earlier leader's if this one heard none (rules 5 and 6). Neither counts for a node not seen since the
  * cluster was recovered (docs/internals/consensus.md): the lost voters may have given it leases, boots and instances that no log here
  * tells of. `word`: an operator says that such a node is off; or, once T has passed, that any node is. `power`: its out-of-band program says that it has none,
  * asked while it was silent; that counts for any node, since all that a host ran is over without power.
@@ -48,10 +57,10 @@ export function evidenceFor(view: EvidenceView, node_uuid: string, boot?: number
   }
   // Its keeper may let guests run on without a lease.
   if (node.disarmed !== undefined) return null;
-  const silent_ms = silentMs(view, node_uuid);
+  const silent_ms = silentMs(view, node_uuid) + silentBeforeElectionMs(view, node_uuid);
   const horizon_ms = waitFor(view, node);
   if (silent_ms < horizon_ms) return null;
-  const since = heard?.heard_at_ms == null ? ' since the leader was elected' : '';
+  const since = heard?.heard_at_ms == null ? ' since the previous leader was last heard' : '';
   return {
     kind: 'horizon',
     text: `${node.name} is down: no heartbeat for ${durationText(silent_ms)}${since} (failover timeout: ${durationText(horizon_ms)})`,
@@ -98,6 +107,16 @@ export function isSuspect(view: EvidenceView, node_uuid: string): boolean {
 /** For how long this leader has not heard the node; since its election or the node's joining, if never. */
 export function silentMs(view: EvidenceView, node_uuid: string): number {
   return view.now_ms - heardSinceMs(view, node_uuid);
+}
+
+/**
+ * For how long before its election this leader knows that a node got no lease. The limit leaves live nodes the time to
+ * report after a long period without a leader.
+ */
+function silentBeforeElectionMs(view: EvidenceView, node_uuid: string): number {
+  const { leader_since_ms, earlier_grants_ms = leader_since_ms } = view;
+  if (heardSinceMs(view, node_uuid) > leader_since_ms || view.heard.has(node_uuid)) return 0;
+  return Math.min(Math.max(0, leader_since_ms - earlier_grants_ms), suspect_at * view.ha.lease_ms);
 }
 
 function heardSinceMs(view: EvidenceView, node_uuid: string): number {

@@ -63,6 +63,8 @@ export interface HaLoopDeps {
   readonly term: number;
   /** When this leader's own-term entry was applied. */
   readonly since_ms: number;
+  /** {@link HaView.earlier_grants_ms} */
+  readonly earlier_grants_ms?: number | undefined;
   propose(command: Command): Promise<{ index: number; value: unknown }>;
   /** Of another host, by an out-of-band program. Ends in bounded time. */
   isPowered(program: string, node: string): Promise<boolean>;
@@ -89,6 +91,7 @@ export function createHaLoop(deps: HaLoopDeps): HaLoop {
     granter,
     self_member,
     since_ms,
+    earlier_grants_ms: deps.earlier_grants_ms,
     clocksOff,
     powerProofs: () => power.proofs(),
     underRepair: jobs.tracked,

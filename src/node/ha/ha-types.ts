@@ -60,6 +60,8 @@ export interface HaView {
   readonly now_ms: number;
   /** When this leader was elected (its own-term entry applied). */
   readonly leader_since_ms: number;
+  /** Earlier leaders granted no renewal that was sent after this. Absent: `leader_since_ms`. */
+  readonly earlier_grants_ms?: number;
   /** When this leader first saw each node that has joined since its election; absent: none has. */
   readonly joined_ms?: ReadonlyMap<string, number>;
   /** uuid of the node that leads; absent: its clock is as good as others. */

@@ -20,6 +20,8 @@ export interface LeaderViewDeps {
   readonly self_member: number;
   /** When this leader's own-term entry was applied. */
   readonly since_ms: number;
+  /** {@link HaView.earlier_grants_ms} */
+  readonly earlier_grants_ms?: number | undefined;
   clocksOff(): ReadonlyMap<string, number>;
   powerProofs(): NonNullable<EvidenceView['no_power']>;
   /** UUIDs of instances with a recent repair, which the deciders must see even if they look healthy. */
@@ -52,6 +54,7 @@ export function createLeaderView(deps: LeaderViewDeps): LeaderView {
     return {
       now_ms: env.now_ms(),
       leader_since_ms: deps.since_ms,
+      earlier_grants_ms: deps.earlier_grants_ms ?? deps.since_ms,
       joined_ms,
       ...(own === undefined ? {} : { leader: own.uuid }),
       ha: cluster.ha,

@@ -136,6 +136,7 @@ export function startLeaderDuties(deps: LeaderDutiesDeps, term: number): LeaderD
     votesAlone: () => replica.status().configuration.voters.length === 1,
     term,
     since_ms,
+    earlier_grants_ms: replica.status().predecessors?.quorum_at_ms,
     propose,
     isPowered: deps.isPowered,
     powerOff: deps.powerOff,

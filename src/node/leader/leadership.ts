@@ -16,6 +16,11 @@ import { createMasterRole } from './master-role.ts';
 /** For one run of an out-of-band script, as in Ganeti. */
 const power_off_timeout_ms = 60_000;
 
+/** Time for a predecessor's stop script, and for the difference between two clocks. */
+const removal_ms = 300;
+/** An operator's script may be slow. After a second, the address is removed without it. */
+const external_removal_ms = 1_300;
+
 export interface LeadershipDeps
   extends Pick<
     LeaderDutiesDeps,
@@ -44,20 +49,36 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
   const { state } = machine;
   let duties: LeaderDuties | null = null;
   let closing = false;
+  /** When a predecessor that is cut off has removed the master IP. */
+  let address_free_ms = 0;
 
-  const master = startMasterRole(deps, () => {
-    const status = replica.status();
-    if (closing || status.role !== 'leader' || !status.established) return null;
-    if (duties?.awaitsPeer() ?? status.configuration.voters.length === 1) return null;
-    const deadline_ms = status.quorum_at_ms + options.timing.tick_ms * options.timing.election_ticks;
-    return deadline_ms > env.now_ms() ? deadline_ms : null;
-  });
+  const master = startMasterRole(
+    deps,
+    () => {
+      const status = replica.status();
+      if (closing || status.role !== 'leader' || !status.established) return null;
+      if (duties?.awaitsPeer() ?? status.configuration.voters.length === 1) return null;
+      const now_ms = env.now_ms();
+      if (now_ms < address_free_ms) return null;
+      const deadline_ms = status.quorum_at_ms + options.timing.tick_ms * options.timing.election_ticks;
+      return deadline_ms > now_ms ? deadline_ms : null;
+    },
+    () => duties !== null,
+  );
   keeper.onMasterDropped(() => master.dropped());
 
   async function proposePendingInit(): Promise<void> {
     if (file.pending_init === null || state.get('cluster', 'cluster') || isDestroyed(state)) return;
     await duties?.propose(file.pending_init);
     event_hooks.founded();
+  }
+
+  function awaitPredecessors(rely_until_ms: number): void {
+    const is_external = state.get('cluster', 'cluster')?.use_external_mip_script === true;
+    address_free_ms =
+      rely_until_ms === 0 ? 0 : rely_until_ms + (is_external ? external_removal_ms : removal_ms);
+    const left_ms = address_free_ms - env.now_ms();
+    if (left_ms > 0) env.after(left_ms + 1, master.wake);
   }
 
   /** A member that loses the lead first stops granting leases, then releases the address. */
@@ -69,6 +90,7 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
       duties = null;
       env.log('info', 'no longer the leader', { term: status.term, leader: status.leader });
     }
+    if (leads && !duties) awaitPredecessors(status.predecessors?.rely_until_ms ?? 0);
     master.wake();
     if (leads && !duties) {
       duties = startLeaderDuties(
@@ -120,7 +142,11 @@ export function startLeadership(deps: LeadershipDeps): Leadership {
 }
 
 /** @param deadline until when this member may hold the master IP; null if it may not */
-function startMasterRole(deps: LeadershipDeps, deadline: () => number | null): MasterRole {
+function startMasterRole(
+  deps: LeadershipDeps,
+  deadline: () => number | null,
+  leads: () => boolean,
+): MasterRole {
   const { env, options, file, keeper, drivers, events, event_hooks } = deps;
   const { state } = deps.machine;
   const masterParams = (): MasterIpParams | null => {
@@ -141,6 +167,7 @@ function startMasterRole(deps: LeadershipDeps, deadline: () => number | null): M
     setMaster: (deadline_ms, params) => keeper.setMaster(deadline_ms, params),
     extendMaster: (deadline_ms, params) => keeper.extendMaster(deadline_ms, params),
     deadline,
+    leads,
     params: masterParams,
     beforeStart: event_hooks.beforeTurnup,
     beforeStop: event_hooks.beforeTurndown,

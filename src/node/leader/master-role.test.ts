@@ -42,6 +42,7 @@ function createRig() {
       acts.push(`extend +${deadline_ms - env.now_ms()}`);
     },
     deadline: () => (rig.leads_ms === null ? null : env.now_ms() + rig.leads_ms),
+    leads: () => rig.leads_ms !== null,
     params: () => rig.params,
     beforeStart: (_params, signal) => rig.beforeStart(signal),
     beforeStop: () => rig.beforeStop(),

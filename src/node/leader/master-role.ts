@@ -14,6 +14,8 @@ import { createMasterAddress, type MasterAddressDeps, same } from './master-addr
 export interface MasterRoleDeps extends MasterAddressDeps {
   /** A later deadline for the address that is up. */
   extendMaster(deadline_ms: number, params: MasterIpParams): void;
+  /** Whether this member leads, so that a deadline may come without a call of `wake`. */
+  leads(): boolean;
   /** null: the cluster has no master IP, or this host has no state yet. */
   params(): MasterIpParams | null;
 }
@@ -32,7 +34,7 @@ export interface MasterRole {
   close(): Promise<void>;
 }
 
-const extend_every_ms = 250;
+const extend_every_ms = 400;
 const check_tries = 10;
 const check_pause_ms = 500;
 
@@ -41,6 +43,8 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
   let closing = false;
   let busy: Promise<void> | null = null;
   let again = false;
+  let cancelTimer: (() => void) | null = null;
+  let extended_to_ms = 0;
 
   /** What should be up now. */
   const wanted = (): MasterIpParams | null => (closing || deps.deadline() === null ? null : deps.params());
@@ -63,6 +67,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
   }
 
   function wake(): void {
+    if (!closing && needsTimer()) cancelTimer ??= env.after(extend_every_ms, extend);
     if (busy) {
       again = true;
       address.abortUnwantedStart();
@@ -76,9 +81,14 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
       });
   }
 
-  let cancel_timer: () => void = () => undefined;
-  let extended_to_ms = 0;
-  const extend = () => {
+  function needsTimer(): boolean {
+    return (
+      busy !== null || up() !== null || pendingStop() !== null || (deps.leads() && deps.params() !== null)
+    );
+  }
+
+  function extend(): void {
+    cancelTimer = null;
     const deadline_ms = deps.deadline();
     const current = up();
     if (current && deadline_ms !== null && deadline_ms !== extended_to_ms) {
@@ -86,9 +96,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
       deps.extendMaster(deadline_ms, current);
     }
     wake();
-    if (!closing) cancel_timer = env.after(extend_every_ms, extend);
-  };
-  cancel_timer = env.after(extend_every_ms, extend);
+  }
 
   async function check(): Promise<string> {
     for (let tries = 1; ; tries += 1) {
@@ -119,7 +127,7 @@ export function createMasterRole(deps: MasterRoleDeps): MasterRole {
     check,
     async close() {
       closing = true;
-      cancel_timer();
+      cancelTimer?.();
       address.abortUnwantedStart();
       while (busy) await busy;
       wake();

@@ -55,6 +55,8 @@ export interface Carrier {
   readonly addresses: readonly string[];
   /** Always a new connection. Rejects with {@link DialError}. */
   dial(peer_id: string, address: string, signal: AbortSignal): Promise<CarrierConnection>;
+  /** Whether a host accepts connections at the address. It needs no work from the process there. Never rejects. */
+  probe(address: string, timeout_ms: number): Promise<boolean>;
   /** Ends every connection with a peer, tracked by the mesh or not. */
   disconnect(peer_id: string, reason: string): void;
   close(): Promise<void>;

@@ -27,6 +27,7 @@ import {
   rpc_protocol,
   stream_protocol,
 } from './limits.ts';
+import { probeTcp } from './tcp-probe.ts';
 import { errorText } from './wire.ts';
 
 /** Inbound streams of one protocol per connection; libp2p resets what is above without a word, so it must not be near. */
@@ -96,6 +97,7 @@ export async function createLibp2pCarrier(
 class Libp2pCarrier implements Carrier {
   readonly peer_id: string;
   readonly addresses: readonly string[];
+  readonly probe = probeTcp;
   readonly #node: Libp2p;
   readonly #env: MeshEnv;
   readonly #events: CarrierEvents;

@@ -74,6 +74,7 @@ export class MeshCore implements RawMesh, CarrierEvents {
       onPeer: (handler) => {
         this.#peer_listeners.add(handler);
       },
+      probe: (member, timeout_ms) => this.#probe(member, timeout_ms),
     };
   }
 
@@ -271,6 +272,18 @@ export class MeshCore implements RawMesh, CarrierEvents {
       return;
     }
     this.#links.get(to)?.session?.sendRaft(bytes);
+  }
+
+  /** The first address that answers decides. */
+  #probe(member: number, timeout_ms: number): Promise<boolean> {
+    const addresses = this.#peers.find((peer) => peer.member === member)?.addresses ?? [];
+    if (addresses.length === 0) return Promise.resolve(true);
+    return new Promise((resolve) => {
+      const probes = addresses.map(async (address) => {
+        if (await this.#carrier.probe(address, timeout_ms)) resolve(true);
+      });
+      void Promise.all(probes).then(() => resolve(false));
+    });
   }
 
   #notifyPeer(member: number, up: boolean): void {

@@ -44,6 +44,8 @@ export interface MemoryNetwork {
   connections(a: string, b: string): number;
 }
 
+type IsStall = (from: string, to: string) => boolean;
+
 interface Host {
   readonly peer_id: string;
   readonly addresses: readonly string[];
@@ -54,8 +56,13 @@ interface Host {
   state: 'alive' | 'dead' | 'dark';
 }
 
-export function createMemoryNetwork(env: MeshEnv, default_delay_ms: () => number = () => 0.2): MemoryNetwork {
-  return new Network(env, default_delay_ms);
+/** @param isStall whether a cut stands for a stalled process, whose kernel still answers probes */
+export function createMemoryNetwork(
+  env: MeshEnv,
+  default_delay_ms: () => number = () => 0.2,
+  isStall: IsStall = () => false,
+): MemoryNetwork {
+  return new Network(env, default_delay_ms, isStall);
 }
 
 class Network implements MemoryNetwork {
@@ -69,7 +76,10 @@ class Network implements MemoryNetwork {
   /** By direction, see {@link pairKey}. */
   readonly #pipes = new Map<string, Set<MemoryPipe>>();
 
-  constructor(env: MeshEnv, default_delay_ms: () => number) {
+  readonly #isStall: IsStall;
+
+  constructor(env: MeshEnv, default_delay_ms: () => number, isStall: IsStall) {
+    this.#isStall = isStall;
     this.#env = env;
     this.#default_delay_ms = default_delay_ms;
   }
@@ -85,6 +95,7 @@ class Network implements MemoryNetwork {
       peer_id,
       addresses,
       dial: (to, address, signal) => this.#dial(host, to, address, signal),
+      probe: (address, timeout_ms) => this.#probe(peer_id, address, timeout_ms),
       disconnect: (to, reason) => {
         for (const connection of [...host.connections])
           if (connection.peer_id === to) connection.abort(reason);
@@ -208,6 +219,18 @@ class Network implements MemoryNetwork {
         target.events.inbound(far);
       });
     });
+  }
+
+  #probe(from: string, address: string, timeout_ms: number): Promise<boolean> {
+    const target = this.#hostAt(address);
+    const passes = (a: string, b: string) => !this.#cuts.has(pairKey(a, b)) || this.#isStall(a, b);
+    const answers = target?.state === 'alive' && passes(from, target.peer_id) && passes(target.peer_id, from);
+    const delay_ms = answers
+      ? 2 * (this.#delays.get(pairKey(from, target.peer_id)) ?? this.#default_delay_ms)()
+      : timeout_ms;
+    return new Promise(
+      (resolve) => void this.#env.after(Math.min(delay_ms, timeout_ms), () => resolve(delay_ms < timeout_ms)),
+    );
   }
 
   #hostAt(address: string): Host | undefined {

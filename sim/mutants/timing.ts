@@ -1,0 +1,66 @@
+/** Mutants of adaptive timing: the early replacement of a leader, and what its successor concludes. */
+import { consensus, type Mutant } from './mutant.ts';
+
+export const timing_mutants: readonly Mutant[] = [
+  {
+    name: 'silence-of-the-longest',
+    danger: 'A new leader counts the failover timeout from before the last leases of its predecessor.',
+    simulator: 'raft',
+    edits: [consensus('core/succession', 'ticks: Math.min(', 'ticks: Math.max(')],
+  },
+  {
+    name: 'former-leader-reports-silence',
+    danger: 'A former leader votes as if it had heard no leader during its own term.',
+    simulator: 'raft',
+    edits: [consensus('core/transitions', '    s.contact.heard(s.term, s.now);\n', '')],
+  },
+  {
+    name: 'silence-credited-without-limit',
+    danger: 'After a long time without a leader, live nodes are declared lost before they can report.',
+    simulator: 'scenarios',
+    scenario: 'late-reporter-after-long-outage',
+    edits: [
+      {
+        file: 'src/node/ha/evidence.ts',
+        find: 'earlier_grants_ms), suspect_at * view.ha.lease_ms);',
+        replace: 'earlier_grants_ms), Number.POSITIVE_INFINITY);',
+      },
+    ],
+  },
+  {
+    name: 'successor-takes-address-at-once',
+    danger: 'A leader that is cut off and its successor both hold the master IP.',
+    simulator: 'scenarios',
+    scenario: 'leader-cut-off-replaced-early',
+    edits: [
+      { file: 'src/node/leader/leadership.ts', find: 'now_ms < address_free_ms', replace: 'now_ms < 0' },
+    ],
+  },
+  {
+    name: 'second-successor-forgets-the-first',
+    danger: 'A successor hands over at once, and its heir takes the master IP from a leader that is cut off.',
+    simulator: 'scenarios',
+    scenario: 'leader-cut-off-successor-killed',
+    edits: [consensus('core/succession', 'return Math.max(until, this.#earlier_until);', 'return until;')],
+  },
+  {
+    name: 'probe-answer-ignored',
+    danger: 'A leader that is only slow is replaced.',
+    simulator: 'scenarios',
+    scenario: 'stalls-cause-no-election',
+    edits: [consensus('replica/leader-probe', 'if (!reached) return;', 'if (reached || !reached) return;')],
+  },
+  {
+    name: 'stalled-voter-blames-the-leader',
+    danger: 'A voter that was stalled gives its leader up before it has read what arrived meanwhile.',
+    simulator: 'scenarios',
+    scenario: 'stalls-cause-no-election',
+    edits: [
+      consensus(
+        'replica/replica',
+        'late !== 0 && this.#probe.look(late)',
+        'late !== 0 && Array.from({ length: ticks }).some(() => this.#probe.look(late))',
+      ),
+    ],
+  },
+];

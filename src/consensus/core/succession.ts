@@ -1,0 +1,64 @@
+/**
+ * What a new leader may conclude about its predecessors from the voters that elected it.
+ *
+ * Each quorum round of an earlier leader was answered by one of those voters, before it voted. The shortest silence among
+ * them therefore bounds when the last such round began, and with it everything that was granted or held because of it.
+ */
+import type { Silence } from '../types.ts';
+
+/** For a voter that does not report its silence. Nothing is concluded, and nothing is waited for. */
+export const unknown_silence: Silence = { ticks: 0, wait_ticks: 0 };
+
+/** What holds for a majority of which each member reported one of these. */
+export function commonSilence(reports: Iterable<Silence>): Silence {
+  const all = [...reports];
+  return {
+    ticks: Math.min(...all.map(({ ticks }) => ticks)),
+    wait_ticks: Math.max(...all.map(({ wait_ticks }) => wait_ticks)),
+  };
+}
+
+/** This member's last contact with a leader. A member that has just started may have had one immediately before. */
+export class LeaderContact {
+  readonly #election_ticks: number;
+  #term = 0;
+  #heard_at = 0;
+  /** Whether that leader is known to have ended or to have given up its role. */
+  #has_left = false;
+  /** Until when leaders before that one may rely on their last quorum round. */
+  #earlier_until = 0;
+
+  constructor(election_ticks: number) {
+    this.#election_ticks = election_ticks;
+  }
+
+  heard(term: number, now: number): void {
+    if (term !== this.#term) this.#earlier_until = this.#reliesUntil();
+    this.#term = term;
+    this.#heard_at = now;
+    this.#has_left = false;
+  }
+
+  left(): void {
+    this.#has_left = true;
+  }
+
+  /** This member was elected. If it leaves again soon, its successor must wait for the same predecessors. */
+  elected(term: number, now: number, { wait_ticks }: Silence): void {
+    this.#term = term;
+    this.#earlier_until = now + wait_ticks;
+  }
+
+  silence(now: number): Silence {
+    return {
+      // The first tick may have come immediately after the contact.
+      ticks: Math.max(0, now - this.#heard_at - 1),
+      wait_ticks: Math.max(0, this.#reliesUntil() - now),
+    };
+  }
+
+  #reliesUntil(): number {
+    const until = this.#has_left ? 0 : this.#heard_at + this.#election_ticks + 1;
+    return Math.max(until, this.#earlier_until);
+  }
+}
